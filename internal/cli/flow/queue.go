@@ -52,6 +52,7 @@ type queue struct {
 	waiting, open []*task
 	retryAt       time.Time
 	changedAt     time.Time // when a job last did
+	sweptAt       time.Time // when all open jobs were last asked for
 	explained     bool      // the observer knows what a job waits for
 	offline       bool
 }
@@ -117,14 +118,20 @@ func (q *queue) start(ctx context.Context, t *task) (busy *api.Problem, _ error)
 	return nil, nil
 }
 
-// poll waits a moment for the oldest job, and takes the settled ones out of the queue.
+// poll waits a moment for the oldest job, and takes the settled ones out of the queue. Jobs end roughly in their order, and
+// each question costs the master a sync, so it asks for the others only now and then.
 func (q *queue) poll(ctx context.Context) error {
 	if len(q.open) == 0 {
 		return sleep(ctx, pollInterval)
 	}
-	var open []api.Job
+	watched := q.open[:min(len(q.open), maxOpenJobs)]
+	asked := watched[:1]
+	if time.Since(q.sweptAt) >= q.sweepInterval() {
+		asked = watched
+		q.sweptAt = time.Now()
+	}
 	wait := q.pause()
-	for _, t := range q.open[:min(len(q.open), maxOpenJobs)] {
+	for _, t := range asked {
 		next, err := q.master.WaitJob(ctx, t.Job.ID, t.Job.Revision, wait)
 		if ctx.Err() != nil || err != nil && !isTransient(err) {
 			return cmp.Or(ctx.Err(), err)
@@ -145,8 +152,12 @@ func (q *queue) poll(ctx context.Context) error {
 		if settled(next) {
 			q.retryAt = time.Time{}
 			q.Ended(next)
-		} else if !next.State.Terminal() {
-			open = append(open, next)
+		}
+	}
+	var open []api.Job
+	for _, t := range watched {
+		if !settled(*t.Job) && !t.Job.State.Terminal() {
+			open = append(open, *t.Job)
 		}
 	}
 	q.open = slices.DeleteFunc(q.open, func(t *task) bool { return settled(*t.Job) })
@@ -155,6 +166,13 @@ func (q *queue) poll(ctx context.Context) error {
 	}
 	q.Open(open...)
 	return nil
+}
+
+func (q *queue) sweepInterval() time.Duration {
+	if q.Live {
+		return pollInterval / 4
+	}
+	return pollInterval
 }
 
 // pause is how long a poll may go without an answer. A worker's progress is no change of the job, so it must be polled.

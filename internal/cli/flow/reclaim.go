@@ -22,6 +22,9 @@ const (
 	DefaultOrphanAge = times.Duration(24 * time.Hour)
 	// maxRounds bounds the compactions of a table. Each merges one size tier, or what fits on the disk.
 	maxRounds = 50
+	// A table of up to smallTable live bytes is compacted in about the time that it takes to start a job. They are taken
+	// smallAtOnce at a time, so that a reclaim which is cut short leaves few of them larger.
+	smallTable, smallAtOnce = 16 << 20, 256
 )
 
 // ReclaimOptions are the flags of reclaim.
@@ -96,7 +99,7 @@ func (r *reclaimer) free(ctx context.Context) (err error) {
 		return err
 	}
 	r.result.Confirmed = true
-	if err := r.cleanUp(ctx, only(planned, hasRemovable)); err != nil {
+	if err := r.freeFirst(ctx, planned); err != nil {
 		return err
 	}
 	if r.Copied {
@@ -104,6 +107,57 @@ func (r *reclaimer) free(ctx context.Context) (err error) {
 		return err
 	}
 	return r.compact(ctx)
+}
+
+// freeFirst cleans up all tables. Where the disk has room, it compacts the small ones before that, which saves each a cleanup.
+func (r *reclaimer) freeFirst(ctx context.Context, planned []*ReclaimedTable) error {
+	roomy := !r.Copied && r.hasRoomToCompact(planned)
+	small := func(t *ReclaimedTable) bool {
+		// The files of a compaction that fails would keep the orphans from going.
+		return roomy && t.Compacts && t.Before.Live <= smallTable && t.Before.Orphans == 0
+	}
+	if err := r.cleanUp(ctx, only(planned, func(t *ReclaimedTable) bool { return !small(t) && hasRemovable(t) })); err != nil {
+		return err
+	}
+	for some := range slices.Chunk(only(planned, small), smallAtOnce) {
+		if err := r.compactAndCleanUp(ctx, some); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compactAndCleanUp records no failure of a compaction: the cleanup may remove its cause, and compact tries again.
+func (r *reclaimer) compactAndCleanUp(ctx context.Context, tables []*ReclaimedTable) error {
+	tasks, err := r.runJobs(ctx, tables, (*ReclaimedTable).compaction)
+	if err != nil {
+		return err
+	}
+	var removable []*ReclaimedTable
+	for i, t := range tables {
+		j := tasks[i].Job
+		if j != nil && changedTable(*j) {
+			t.recordCompaction(j, nil)
+		}
+		if hasRewritten(j) || hasRemovable(t) {
+			removable = append(removable, t)
+		}
+	}
+	return r.cleanUp(ctx, removable)
+}
+
+func hasRewritten(j *api.Job) bool {
+	return j != nil && (changedTable(*j) || j.Result.Work.Amount > 0)
+}
+
+// hasRoomToCompact reports whether the disk takes a second copy of the tables, and as much again.
+func (r *reclaimer) hasRoomToCompact(tables []*ReclaimedTable) bool {
+	var live int64
+	for _, t := range tables {
+		live += t.Space().Live
+	}
+	free, known := local.FreeBytes(r.Folder.String())
+	return !known || free >= 2*live
 }
 
 // resume gives the compactions to the journal itself, after the cleanups on its copy have made room.
@@ -178,12 +232,8 @@ func (r *reclaimer) compactable() []*ReclaimedTable {
 // compact compacts and cleans up, for as long as that shrinks a table. On a tight disk it takes one at a time.
 func (r *reclaimer) compact(ctx context.Context) (err error) {
 	tables := r.compactable()
-	var live int64
-	for _, t := range tables {
-		live += t.Space().Live
-	}
 	atOnce := maxOpenJobs
-	if free, known := local.FreeBytes(r.Folder.String()); known && free < 2*live {
+	if !r.hasRoomToCompact(tables) {
 		atOnce = 1
 	}
 	for some := range slices.Chunk(tables, atOnce) {
@@ -207,7 +257,7 @@ func (r *reclaimer) compactOnce(ctx context.Context, tables []*ReclaimedTable) (
 	for i, t := range tables {
 		j := tasks[i].Job
 		t.recordCompaction(j, r.failure(tasks[i]))
-		if j != nil && (changedTable(*j) || j.Result.Work.Amount > 0) {
+		if hasRewritten(j) {
 			before[t] = t.Space().Stored
 			rewritten = append(rewritten, t)
 		}
