@@ -8,7 +8,9 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
@@ -27,6 +29,7 @@ type Clone struct {
 	blobsOf []string
 	pins    []pin    // if it is a permutation
 	links   []string // where its linked folders are
+	plainAt string   // the manifest that shows a table to be none of these; empty if that takes more
 }
 
 // IsPermutation reports whether it is a stored LanceDB permutation, and no shallow clone.
@@ -35,14 +38,33 @@ func (c Clone) IsPermutation() bool { return len(c.pins) > 0 && len(c.units)+len
 // Survey is what a search for clones has found.
 type Survey struct {
 	Clones []Clone
-	Tables int   // that were read
+	Tables int   // that were read, or proven to be unchanged
 	Doubt  error // why there may be more clones
+
+	plain map[string]proof // of local tables that are no clones, by locator
 }
 
 // Clones finds the clones at and below a locator.
-func (r *Reader) Clones(ctx context.Context, locator string, options map[string]string) (found Survey) {
+func (r *Reader) Clones(ctx context.Context, locator string, options map[string]string) Survey {
+	return r.ClonesAgain(ctx, locator, options, Survey{})
+}
+
+// ClonesAgain finds the same as Clones. It does not read the tables that are provably as an earlier search has found them.
+func (r *Reader) ClonesAgain(ctx context.Context, locator string, options map[string]string, earlier Survey) Survey {
 	var mu sync.Mutex
+	found := Survey{plain: make(map[string]proof, len(earlier.plain))}
 	s := &search{Effort: Effort{Trust: remote}, follow: eachFolderOnce()}
+	s.skip = func(p place) bool {
+		known, ok := earlier.plain[p.locator]
+		if !ok || !known.holds(p.folder) {
+			return false
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		found.Tables++
+		found.plain[p.locator] = known
+		return true
+	}
 	s.failed = func(at string, err error) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -52,14 +74,23 @@ func (r *Reader) Clones(ctx context.Context, locator string, options map[string]
 		}
 	}
 	s.read = func(ctx context.Context, p place, _ Table) bool {
+		began := time.Now()
 		c, err := inTime(ctx, historyTime, p.locator, func(ctx context.Context) (Clone, error) { return readClone(ctx, p) })
 		if p.trusted && CodeOf(err) == DatasetMissing {
 			return false
 		}
 		s.failed(p.locator, err)
+		var plain proof
+		var proven bool
+		if err == nil && strings.HasSuffix(p.locator, Suffix) { // the search looks into any other folder, too
+			plain, proven = prove(p.folder, c.plainAt, began)
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		found.Tables++
+		if proven {
+			found.plain[p.locator] = plain
+		}
 		if len(c.units)+len(c.blobsOf)+len(c.pins)+len(c.links) > 0 {
 			found.Clones = append(found.Clones, c)
 		}
@@ -86,13 +117,18 @@ func eachFolderOnce() func(link string) bool {
 // readClone collects what a table borrows, in all its versions and branches. A table never forgets its bases, so one
 // manifest tells whether there is anything to collect.
 func readClone(ctx context.Context, p place) (Clone, error) {
-	latest, err := latestOutline(ctx, p, false)
+	latest, err := latestOutline(ctx, p.folder, false)
 	if err != nil {
 		return Clone{}, err
 	}
-	c := Clone{Locator: p.locator, origin: math.MaxInt64, units: map[string]bool{}, links: linkedFolders(p.folder)}
+	c := Clone{Locator: p.locator, origin: math.MaxInt64, units: map[string]bool{}}
+	var linked bool
+	c.links, linked = linkedFolders(p.folder)
 	if permutationOf(latest.metadata) > 0 {
 		c.pins, err = readPins(ctx, p)
+	}
+	if len(latest.bases) == 0 && permutationOf(latest.metadata) == 0 && latest.newest && !linked {
+		c.plainAt = latest.path
 	}
 	if err != nil || len(latest.bases) == 0 {
 		return c, err

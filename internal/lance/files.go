@@ -2,14 +2,9 @@ package lance
 
 import (
 	"context"
-	"errors"
 	"io/fs"
-	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
-
-	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // entry is one file of a dataset.
@@ -18,34 +13,6 @@ type entry struct {
 	size     int64
 	modified time.Time
 	arrived  time.Time // here, at the latest; a copy can backdate only the other time
-}
-
-// walk visits the files in and below a subfolder, until visit returns false. A folder that is not there has none.
-func (d dir) walk(ctx context.Context, sub string, visit func(entry) bool) error {
-	root := filepath.Join(string(d), sub) + string(filepath.Separator) // a link is followed
-	return filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
-		var info fs.FileInfo
-		if err == nil {
-			info, err = e.Info()
-		}
-		switch {
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
-			return nil
-		case err != nil:
-			return unlisted(err)
-		case !e.IsDir() && !visit(localEntry(sub+filepath.ToSlash(strings.TrimPrefix(path, root)), info)):
-			return fs.SkipAll
-		}
-		return ctx.Err()
-	})
-}
-
-func localEntry(path string, info fs.FileInfo) entry {
-	f := entry{path: path, size: info.Size(), modified: info.ModTime(), arrived: info.ModTime()}
-	if s, ok := info.Sys().(*syscall.Stat_t); ok {
-		f.arrived = times.Later(f.modified, changeTime(s))
-	}
-	return f
 }
 
 func (b *bucket) walk(ctx context.Context, sub string, visit func(entry) bool) error {

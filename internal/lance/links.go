@@ -32,18 +32,19 @@ func (d dir) outsideLinks() (subs []string) {
 	return subs
 }
 
-// linkedFolders returns where the links of a dataset lead.
-func linkedFolders(in folder) (targets []string) {
+// linkedFolders returns where the links of a dataset lead, and whether it has any. One may lead nowhere yet.
+func linkedFolders(in folder) (targets []string, linked bool) {
 	local, onDisk := in.(dir)
 	if !onDisk {
-		return nil
+		return nil, false
 	}
-	for _, sub := range local.links() {
+	subs := local.links()
+	for _, sub := range subs {
 		if target, err := filepath.EvalSymlinks(filepath.Join(string(local), sub)); err == nil {
 			targets = append(targets, target)
 		}
 	}
-	return targets
+	return targets, len(subs) > 0
 }
 
 // checkUnshared fails if another table links to a folder of this one, as a copy by `cp -r` does if that is a link itself.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +18,8 @@ import (
 // outline is what a manifest says of its commit and its files. Unlike a Dataset, it can be read whatever features the table
 // uses.
 type outline struct {
+	path         string // of the manifest
+	newest       bool   // latestOutline has found no later manifest, not even a damaged one
 	version      int64
 	at           time.Time
 	writer       readers.LanceVersion
@@ -98,16 +99,23 @@ type outliner struct {
 
 func (o *outliner) fields(v value) fields {
 	f := fields{}
-	o.err = cmp.Or(o.err, walkMessage(v.bytes, func(field int32, v value) error {
-		f[field] = append(f[field], v)
-		return nil
-	}))
+	o.visit(v, func(field int32, v value) { f[field] = append(f[field], v) })
 	return f
+}
+
+func (o *outliner) visit(message value, each func(field int32, v value)) {
+	err := walkMessage(message.bytes, func(field int32, v value) error {
+		each(field, v)
+		return nil
+	})
+	if o.err == nil {
+		o.err = err
+	}
 }
 
 // readOutline reads a manifest, with or without its refs. The outline is nil if the file has been removed.
 func readOutline(ctx context.Context, in folder, f entry, withRefs bool) (*outline, error) {
-	o := &outliner{outline: outline{bases: map[uint64]base{}, metadata: map[string]string{}}}
+	o := &outliner{outline: outline{path: f.path, bases: map[uint64]base{}, metadata: map[string]string{}}}
 	object, err := in.openFile(ctx, f)
 	if err == nil {
 		defer object.Close()
@@ -179,7 +187,7 @@ func (o *outliner) field(field int32, v value) bool {
 		o.columns = fmt.Appendf(o.columns, "%q %d %d %q %d\n", f.text(2), f.number(3), f.number(4), f.text(5), f.number(6))
 		o.keyed = o.keyed || f.number(12) != 0
 	case 2:
-		o.fragment(o.fields(v))
+		o.fragment(v)
 	case 5:
 		f := o.fields(v)
 		o.metadata[f.text(1)] = f.text(2)
@@ -207,22 +215,49 @@ func (o *outliner) add(path, index string, of fields, baseField int32) {
 	o.refs = append(o.refs, ref{path: path, index: index, borrowed: of[baseField] != nil, base: of.number(baseField)})
 }
 
-func (o *outliner) fragment(f fields) {
-	files := slices.Clone(f[2])
-	for _, overlay := range f[11] {
-		files = append(files, o.fields(overlay)[1]...)
+// fragment adds the files of one. A long history has millions, so the usual one is decoded without a map.
+func (o *outliner) fragment(fragment value) {
+	rare := false
+	o.visit(fragment, func(field int32, v value) {
+		if field == 2 {
+			o.dataFile(v)
+		}
+		rare = rare || field == 3 || field == 11
+	})
+	if !rare {
+		return
 	}
-	for _, v := range files {
-		data := o.fields(v)
-		o.add(dataDir+data.text(1), "", data, 7)
-		o.refs[len(o.refs)-1].size = signed(data.number(6))
-		o.refs[len(o.refs)-1].fieldIDs = data.text(2)
+	f := o.fields(fragment)
+	for _, overlay := range f[11] {
+		for _, v := range o.fields(overlay)[1] {
+			o.dataFile(v)
+		}
 	}
 	for _, v := range f[3] {
 		if d := o.fields(v); d[inlineDeletions] == nil {
 			o.add(deletionFile(f, d), "", d, 7)
 		}
 	}
+}
+
+func (o *outliner) dataFile(file value) {
+	var r ref
+	var name []byte
+	o.visit(file, func(field int32, v value) {
+		switch field {
+		case 1:
+			name = v.bytes
+		case 2:
+			r.fieldIDs = string(v.bytes)
+		case 6:
+			r.size, _ = v.int64() // 0 if it is no number
+		case 7:
+			r.borrowed = true
+			r.base, _ = v.uint64()
+		}
+	})
+	r.path = dataDir + string(name)
+	o.refs = append(o.refs, r)
 }
 
 // inlineDeletions is the field of a deletion file that holds its content, if it is no file.

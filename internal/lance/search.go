@@ -71,6 +71,7 @@ type search struct {
 	read   func(context.Context, place, Table) (table bool)
 	failed func(locator string, failure error) // and with each folder that cannot be listed
 	follow func(path string) bool              // whether to look behind a link that leads to no table; nil: never
+	skip   func(place) bool                    // whether a table needs no reading; nil: never
 
 	mu      sync.Mutex
 	changed sync.Cond
@@ -125,6 +126,9 @@ func (s *search) work(ctx context.Context) {
 
 // visit reports a table, and returns where to look next.
 func (s *search) visit(ctx context.Context, p place) (more []place) {
+	if s.skip != nil && s.skip(p) {
+		return nil
+	}
 	t := p.around.describe(p.locator)
 	t.Link = p.link
 	likely := strings.HasSuffix(p.locator, Suffix) || t.Alias != ""

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -16,6 +17,8 @@ const (
 	historyTime = 10 * time.Minute
 	// manifestsAtOnce is how many manifests of one dataset are read at once.
 	manifestsAtOnce = 16
+	// localTurn is how many manifests on a local disk are worth a goroutine.
+	localTurn = 16
 )
 
 // manifest is the file of one version.
@@ -57,26 +60,48 @@ func listManifests(ctx context.Context, in folder, most int) (list []manifest, e
 // such a version either.
 func eachOutline(ctx context.Context, in folder, list []manifest, withRefs bool, visit func(*outline)) error {
 	var mu sync.Mutex
-	reading, within := errgroup.WithContext(ctx)
-	reading.SetLimit(manifestsAtOnce)
-	for _, m := range list {
-		if within.Err() != nil {
-			break
+	return inTurns(ctx, in, len(list), func(ctx context.Context, i int) error {
+		o, err := readOutline(ctx, in, list[i].entry, withRefs)
+		if o != nil {
+			mu.Lock()
+			defer mu.Unlock()
+			visit(o)
 		}
-		reading.Go(func() error {
-			o, err := readOutline(within, in, m.entry, withRefs)
-			if o != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				visit(o)
+		if CodeOf(err) == ManifestDamaged {
+			return nil
+		}
+		return err
+	})
+}
+
+// inTurns reads n files of a dataset, several at once, until one fails. To read a small local file takes less than to start a
+// goroutine, so each takes many.
+func inTurns(ctx context.Context, in folder, n int, read func(ctx context.Context, i int) error) error {
+	var next atomic.Int64
+	work := func(ctx context.Context) error {
+		for ctx.Err() == nil {
+			i := int(next.Add(1)) - 1
+			if i >= n {
+				break
 			}
-			if CodeOf(err) == ManifestDamaged {
-				return nil
+			if err := read(ctx, i); err != nil {
+				return err
 			}
-			return err
-		})
+		}
+		return ctx.Err()
 	}
-	return cmp.Or(reading.Wait(), ctx.Err())
+	readers := n
+	if _, onDisk := in.(dir); onDisk {
+		readers = n / localTurn
+	}
+	if readers <= 1 {
+		return work(ctx)
+	}
+	reading, within := errgroup.WithContext(ctx)
+	for range min(readers, manifestsAtOnce) {
+		reading.Go(func() error { return work(within) })
+	}
+	return reading.Wait()
 }
 
 // latestOutline reads the newest version that is whole. The outline is empty if there is none.
@@ -87,8 +112,11 @@ func latestOutline(ctx context.Context, in folder, withRefs bool) (*outline, err
 			return nil, err
 		}
 		removed := false
-		for _, m := range slices.Backward(list) {
+		for i, m := range slices.Backward(list) {
 			o, err := readOutline(ctx, in, m.entry, withRefs)
+			if o != nil {
+				o.newest = i == len(list)-1
+			}
 			if o != nil || err != nil && CodeOf(err) != ManifestDamaged {
 				return o, err
 			}

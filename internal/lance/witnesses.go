@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
@@ -49,17 +47,13 @@ func (a *account) readCommits(ctx context.Context, keyed bool) ([]commit, error)
 	})
 	a.oldestReader = oldest
 	slices.SortFunc(commits, func(x, y commit) int { return cmp.Compare(y.version, x.version) })
-	var reading errgroup.Group
-	reading.SetLimit(manifestsAtOnce)
-	for i := range commits {
-		reading.Go(func() error {
-			c := &commits[i]
-			a.readTransaction(ctx, c, keyed)
-			c.requiresValues = c.requiresValues && c.writer >= checksNullability
-			return ctx.Err()
-		})
-	}
-	return commits, cmp.Or(err1, err2, err3, reading.Wait())
+	err4 := inTurns(ctx, a.folder, len(commits), func(ctx context.Context, i int) error {
+		c := &commits[i]
+		a.readTransaction(ctx, c, keyed)
+		c.requiresValues = c.requiresValues && c.writer >= checksNullability
+		return nil
+	})
+	return commits, cmp.Or(err1, err2, err3, err4)
 }
 
 // sampleCommits returns the newest versions. Of the others it adds the oldest, which an earlier cleanup may have kept,

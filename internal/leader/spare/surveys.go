@@ -21,6 +21,8 @@ const (
 	reusePerTable = 250 * time.Millisecond
 )
 
+const pausePerTable, longestPause = time.Millisecond, 250 * time.Millisecond
+
 // freshness says how old a survey may be. With less slack than the cleanup's retention, a clone that the survey lacks is
 // safe all the same, if it was made of the version that was the newest then.
 type freshness struct {
@@ -32,7 +34,13 @@ type freshness struct {
 type survey struct {
 	turn  chan struct{} // a lock that can be waited for within a context
 	began time.Time
+	ended time.Time
 	found lance.Survey
+}
+
+// pause is the least time until the next search. All that ask meanwhile share that.
+func (s *survey) pause() time.Duration {
+	return min(time.Duration(s.found.Tables)*pausePerTable, longestPause)
 }
 
 func (s *survey) serves(f freshness) bool {
@@ -90,13 +98,20 @@ func (g *Guard) search(ctx context.Context, c *catalog.Catalog, s *survey, fresh
 	if s.serves(fresh) {
 		return s.found
 	}
+	select {
+	case <-time.After(time.Until(s.ended.Add(s.pause()))):
+	case <-ctx.Done():
+		return lance.Survey{Doubt: ctx.Err()}
+	}
 	began := time.Now()
-	found := g.tables.Clones(ctx, c)
+	found := g.tables.Clones(ctx, c, s.found)
 	if found.Doubt != nil {
 		found.Clones = withKnown(found.Clones, s.found.Clones)
 	}
 	if ctx.Err() == nil {
-		s.began, s.found = began, found
+		s.began = began
+		s.ended = time.Now()
+		s.found = found
 	}
 	return found
 }

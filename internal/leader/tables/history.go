@@ -95,13 +95,13 @@ func (r *Reader) MemWAL(ctx context.Context, table job.Target, d *lance.Dataset)
 	return r.whole.MemWAL(ctx, table.Locator, options, d)
 }
 
-// Clones finds the clones in a catalog; see [lance.Reader.Clones].
-func (r *Reader) Clones(ctx context.Context, c *catalog.Catalog) lance.Survey {
+// Clones finds the clones in a catalog; see [lance.Reader.ClonesAgain].
+func (r *Reader) Clones(ctx context.Context, c *catalog.Catalog, earlier lance.Survey) lance.Survey {
 	_, options, err := r.options(ctx, job.Target{Catalog: c.Name, Locator: c.Root})
 	if err != nil {
 		return lance.Survey{Doubt: err}
 	}
-	found := r.whole.Clones(ctx, c.Root, options)
+	found := r.whole.ClonesAgain(ctx, c.Root, options, earlier)
 	if c.REST() != "" {
 		r.addOutlyingClones(ctx, c, options, &found)
 	}

@@ -187,7 +187,7 @@ func TestManagedVersionsUnderAnyName(t *testing.T) {
 	_, listing := n.List(t.Context(), n.at("/lake"), lance.Thorough())
 	_, finding := n.Find(t.Context(), "lake/a", "")
 	_, trying := n.Try(t.Context(), lake)
-	for i, err := range []error{listing, finding, trying, n.CheckUnmanaged(t.Context(), n.at("/lake/unknown")), n.Clones(t.Context(), lake).Doubt} {
+	for i, err := range []error{listing, finding, trying, n.CheckUnmanaged(t.Context(), n.at("/lake/unknown")), n.Clones(t.Context(), lake, lance.Survey{}).Doubt} {
 		if !strings.Contains(fmt.Sprint(err), "denies access") {
 			t.Errorf("call %d with a wrong key: %v", i, err)
 		}
@@ -242,7 +242,7 @@ func TestAKnownNameCountsUntilItIsGone(t *testing.T) {
 	n.wantChanges(false, "/lake/twice")
 	n.fail("/v1/table/b/describe", 404, `{"code":4}`)
 	n.wantChanges(false, "/lake/twice", "/lake/twice")
-	if n.Clones(t.Context(), n.state.Catalog("lake")).Doubt == nil {
+	if n.Clones(t.Context(), n.state.Catalog("lake"), lance.Survey{}).Doubt == nil {
 		t.Error("the table that is not described may be a clone")
 	}
 	n.locked(func() { delete(n.tables, "b") })
@@ -271,7 +271,7 @@ for path in ("/lake/unregistered", "/far/clone"):
     source.shallow_clone(sys.argv[1] + path, 1)
 `, n.folder)
 	n.register("clone", "/far/clone", false)
-	if found := n.Clones(t.Context(), n.state.Catalog("lake")); len(found.Clones) != 2 || found.Doubt != nil {
+	if found := n.Clones(t.Context(), n.state.Catalog("lake"), lance.Survey{}); len(found.Clones) != 2 || found.Doubt != nil {
 		t.Errorf("found %+v", found)
 	}
 }

@@ -1,8 +1,0 @@
-package lance
-
-import (
-	"syscall"
-	"time"
-)
-
-func changeTime(s *syscall.Stat_t) time.Time { return time.Unix(s.Ctimespec.Unix()) }

@@ -1,0 +1,64 @@
+package lance
+
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Two changes within a tick of the file system's clock can get the same time. Some count whole seconds.
+const fineTick, coarseTick = 100 * time.Millisecond, 2 * time.Second
+
+// stamp tells one state of a file or a folder from all later ones. No program can set the time of the last change.
+type stamp struct {
+	device, inode uint64
+	changed       int64 // nanoseconds since 1970
+}
+
+// stampOf does not follow a link. It is zero for one, and for what cannot be seen.
+func stampOf(path string) stamp {
+	var info unix.Stat_t
+	if unix.Lstat(path, &info) != nil || info.Mode&unix.S_IFMT == unix.S_IFLNK {
+		return stamp{}
+	}
+	return stamp{device: uint64(info.Dev), inode: info.Ino, changed: info.Ctim.Nano()} //nolint:unconvert // the types differ by system
+}
+
+// settledAt reports whether each change since a time would have given another stamp.
+func (s stamp) settledAt(at time.Time) bool {
+	tick := fineTick
+	if s.changed%int64(time.Second) == 0 {
+		tick = coarseTick
+	}
+	return s != stamp{} && time.Unix(0, s.changed).Add(tick).Before(at)
+}
+
+// proof shows that a local table still has the same subfolders and the same newest version, for less than reading it costs.
+type proof struct {
+	manifest string   // the path of the newest one
+	stamps   [3]stamp // of the table's folder, that of its versions, and that manifest
+}
+
+// prove returns the proof for what was read of a table from some time on, if there is one.
+func prove(in folder, manifest string, began time.Time) (p proof, ok bool) {
+	local, onDisk := in.(dir)
+	if !onDisk || manifest == "" || !stampsChanges(string(local)) {
+		return proof{}, false
+	}
+	p = proof{manifest: manifest, stamps: local.stamps(manifest)}
+	for _, s := range p.stamps {
+		if !s.settledAt(began) || s.device != p.stamps[0].device {
+			return proof{}, false
+		}
+	}
+	return p, true
+}
+
+func (p proof) holds(in folder) bool {
+	local, onDisk := in.(dir)
+	return onDisk && local.stamps(p.manifest) == p.stamps
+}
+
+func (d dir) stamps(manifest string) [3]stamp {
+	return [3]stamp{stampOf(string(d)), stampOf(string(d) + "/" + versionsDir), stampOf(string(d) + "/" + manifest)}
+}
