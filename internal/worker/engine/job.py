@@ -5,7 +5,11 @@ from __future__ import annotations
 import copy
 from typing import TYPE_CHECKING, Protocol
 
+from lance import LanceDataset
+
+from engine.lancelib import manifest
 from engine.lancelib.manifest import Flags
+from engine.lancelib.private import serialized_manifest
 from engine.lancelib.table import Table
 from engine.message import Message
 from engine.protocol import Measurement, Request, Supervisor
@@ -40,12 +44,20 @@ class Job:
         self.checkpointed = False  # its index has a checkpoint in the table
         self.resumed = 0.0  # the share of the rows that earlier attempts had indexed
         self.damaged: set[str] = set()  # of a repair: the ids of the index segments that it replaces or drops
+        self._segments: tuple[bytes, dict[str, str]] = (b"", {})
 
     def count(self, **more: int) -> None:
         """Add to the figures. The supervisor hears of it at once, since the process may be killed before its result."""
         for name, value in more.items():
             self.figures[name] = self.figures.get(name, 0) + value
         self.supervisor.figures(self.figures)
+
+    def stored_segments(self, ds: LanceDataset) -> dict[str, str]:
+        """Return the index of each segment that a manifest has. It is cached if Lance's own view of them is."""
+        message = serialized_manifest(ds)  # with its time and its transaction
+        if self._segments[0] != message or not self.table.cached:
+            self._segments = message, manifest.segments(self.table, ds)
+        return self._segments[1]
 
     def on(self, branch: Table) -> Job:
         """Return this job as one on a branch of its table."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import struct
 import uuid
@@ -129,8 +130,14 @@ def entries(table: Table, ds: LanceDataset) -> dict[str, dict[int, Any]]:
     return {str(uuid.UUID(bytes=dict(fields(e[SEGMENT_ID]))[1])): e for e in found}
 
 
-def top(ds: LanceDataset) -> dict[int, Any]:
-    return dict(fields(serialized_manifest(ds)))
+def top(ds: LanceDataset) -> Mapping[int, Any]:
+    return last_values(serialized_manifest(ds))
+
+
+@functools.lru_cache(maxsize=1)
+def last_values(message: bytes) -> Mapping[int, Any]:
+    """Several guards ask about the same manifest, which may have many fragments."""
+    return dict(fields(message))
 
 
 def with_setting(ds: LanceDataset, key: str, value: str) -> bytes:

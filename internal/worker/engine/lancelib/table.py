@@ -97,6 +97,10 @@ class Table:
         """Let the opens of this job share what they read. A job that proves something from the history must not."""
         self._session = SESSIONS.lend(self.uri)
 
+    @property
+    def cached(self) -> bool:
+        return self._session is not None
+
     def open(self, session: lance.Session | None = None) -> LanceDataset:
         """Open the newest version."""
         session = session or self._session or new_session()

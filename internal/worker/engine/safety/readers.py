@@ -9,7 +9,6 @@ import lance
 from lance import LanceDataset
 
 from engine.job import Job
-from engine.lancelib import manifest
 from engine.lancelib.descriptions import Parameters, is_filter, stored_type
 from engine.lancelib.table import Table
 from engine.message import TABLE, Message, Reason, lancemaster, note
@@ -98,7 +97,7 @@ def check_maintenance(job: Job, ds: LanceDataset) -> None:
 def check_segments(job: Job, ds: LanceDataset) -> None:
     """Refuse a table with index segments that this pylance ignores. A commit beside one can make searches fail."""
     seen = {segment.uuid for index in ds.describe_indices() for segment in index.segments} | job.damaged
-    if hidden := sorted({name for uid, name in manifest.segments(job.table, ds).items() if uid not in seen}):
+    if hidden := sorted({name for uid, name in job.stored_segments(ds).items() if uid not in seen}):
         raise Refusal(
             Reason.WORKER_OUTDATED,
             f"pylance {lance.__version__} cannot read all of {', '.join(hidden)}, which a newer Lance may have written",

@@ -12,9 +12,11 @@ import pytest
 
 from engine import commit, operations
 from engine.commit import Guard
+from engine.lancelib import manifest
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
 from engine.safety import autocleanup, flags, memwal, readers, store
+from engine.tests.conftest import rows
 from engine.tests.damages import (
     accepted,
     append,
@@ -102,3 +104,14 @@ def test_each_guard_stops_each_kind_of_job(tmp_path, monkeypatch, kind):
             message = run(request | {"dataset_uri": uri})["message"]
         stopped = (kind, guard) not in EXEMPT
         assert (manifests(uri) == before, "the guard objects" in message) == (stopped, stopped), (guard, message)
+
+
+@pytest.mark.parametrize("kind", ["OPTIMIZE", "COMPACT", "CLEANUP"])
+def test_the_guards_of_all_steps_share_one_reading_of_the_segments(uri, monkeypatch, kind):
+    lance.dataset(uri).create_scalar_index("id", "BTREE", name="idx")
+    lance.write_dataset(rows(10), uri, mode="append")
+    read = []
+    segments = manifest.segments
+    monkeypatch.setattr(manifest, "segments", lambda table, ds: read.append(ds.version) or segments(table, ds))
+    assert run(JOBS[kind](uri))["outcome"] == Outcome.DONE
+    assert read == [3]
