@@ -35,8 +35,13 @@ FILES_PER_THREAD = 50
 WRITE, WRITE_AND_WAIT = 2, 7  # flags of sync_file_range(2)
 UNSUPPORTED = (errno.EINVAL, errno.ENOTSUP, errno.ENOSYS)
 VERSIONS = "/_versions"
+REMEMBERED = 50_000  # files
 
 Stamp = tuple[int, int]  # inode and ctime
+Content = tuple[int, int, int]  # device, inode and ctime of a file; any write gives it another ctime
+
+# What this process has synced, since a table's jobs follow each other. Names would not do: a table can be replaced.
+_synced: set[Content] = set()
 
 
 def syncs_folders(table: Path) -> bool:
@@ -109,9 +114,11 @@ class Syncer:
     def following(self) -> Iterator[None]:
         """Sync in the background after each commit, whoever makes it."""
         done = threading.Event()
+        versions = self._known.get(f"{self._table}{VERSIONS}")
+        idle = versions.stamp if versions and versions.settled else None  # no commit has come near the last sync
 
         def follow() -> None:
-            seen = None  # from before a sync, whose last pass can list a new manifest and miss its data
+            seen = idle  # from before a sync, whose last pass can list a new manifest and miss its data
             while not done.wait(POLL):
                 began = time.monotonic()
                 with contextlib.suppress(OSError):  # the job's own next sync reports it
@@ -134,7 +141,7 @@ class Changes:
     """The files and folders that may not be on disk yet. Paths are text, since a Path costs more than a stat call."""
 
     def __init__(self, known: dict[str, Folder], delay: float) -> None:
-        self.files: list[str] = []
+        self.files: dict[str, Content | None] = {}  # None: it is so new that a write might leave its ctime
         self.folders: dict[str, Folder] = {}  # all of them, as they are once this is synced
         self._known = known
         self._changed: list[str] = []
@@ -179,19 +186,27 @@ class Changes:
             if (name not in before.files or name.endswith(".json")) and not unfinished(name):
                 file = status(f"{path}/{name}")
                 if file and stat.S_ISREG(file.st_mode) and self._recent(file):
-                    self.files.append(f"{path}/{name}")
+                    settled = file.st_ctime < self._now - CLOCK_TICK
+                    self.files[f"{path}/{name}"] = (file.st_dev, *stamp_of(file)) if settled else None
         return after
 
     def sync(self) -> None:
         """Write all contents before the first fsync stores the names, and sync manifests after what they refer to."""
+        files = [path for path, content in self.files.items() if content not in _synced]
+        if not files and not self._changed:
+            return
         if sys.platform == "linux":
-            each(self.files, lambda fd: write_back(fd, WRITE))
-            each(self.files, lambda fd: write_back(fd, WRITE_AND_WAIT))
+            each(files, lambda fd: write_back(fd, WRITE))
+            each(files, lambda fd: write_back(fd, WRITE_AND_WAIT))
+        done = []
         for manifests in (False, True):
-            each([file for file in self.files if file.rpartition("/")[0].endswith(VERSIONS) == manifests], os.fsync)
+            done += each([file for file in files if file.rpartition("/")[0].endswith(VERSIONS) == manifests], os.fsync)
             each([folder for folder in self._changed if folder.endswith(VERSIONS) == manifests], os.fsync)
         if sys.platform == "darwin":  # its fsync leaves the data in the drive's cache
             each(self._changed[:1], lambda fd: fcntl.fcntl(fd, fcntl.F_FULLFSYNC))
+        if len(_synced) > REMEMBERED:
+            _synced.clear()
+        _synced.update(filter(None, map(self.files.get, done[:REMEMBERED])))
 
 
 def unfinished(name: str) -> bool:
@@ -211,7 +226,7 @@ def longest_delay() -> float:
 
 def status(path: Path | str) -> os.stat_result | None:
     try:
-        return os.stat(path)  # noqa: PTH116 - making a Path for each file takes longer than the call
+        return os.stat(path)
     except OSError as error:
         if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.EACCES, errno.ELOOP, errno.ESTALE):
             raise
@@ -231,24 +246,32 @@ def opened(path: Path | str) -> Iterator[int]:
         os.close(fd)
 
 
-def each(paths: list[str], call: Callable[[int], object]) -> None:
-    """Make a system call on files. One that was deleted meanwhile, or that this user may not read, is left out."""
+def each(paths: list[str], call: Callable[[int], object]) -> list[str]:
+    """Make a system call on files, and return those on which it has succeeded.
 
-    def work(part: list[str]) -> None:
+    One that was deleted meanwhile, or that this user may not read, is left out.
+    """
+
+    def work(part: list[str]) -> list[str]:
+        done = []
         for path in part:
             try:
-                with opened(path) as fd:
+                fd = os.open(path, os.O_RDONLY)
+                try:
                     call(fd)
+                finally:
+                    os.close(fd)
+                done.append(path)
             except OSError as error:
                 if error.errno not in (errno.ENOENT, errno.EACCES, errno.ESTALE, *UNSUPPORTED):
                     raise OSError(error.errno, f"cannot sync {path} to disk: {error.strerror}") from error
+        return done
 
     threads = min(len(paths) // FILES_PER_THREAD, THREADS)
     if threads <= 1:
-        work(paths)
-        return
+        return work(paths)
     with ThreadPoolExecutor(threads) as pool:
-        list(pool.map(work, [paths[i::threads] for i in range(threads)]))
+        return [path for done in pool.map(work, [paths[i::threads] for i in range(threads)]) for path in done]
 
 
 LIBC = ctypes.CDLL(None, use_errno=True)

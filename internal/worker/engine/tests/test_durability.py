@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
+import shutil
 import threading
 import time
 from pathlib import Path
@@ -110,6 +112,60 @@ def test_manifests_are_synced_last_and_nothing_twice(uri, disk):
     assert max(at[path] for path in at.keys() - manifests) < min(at[path] for path in manifests)
     syncer.sync()
     assert len(disk.order) == len(set(disk.order))
+
+
+def age(monkeypatch) -> None:
+    """Let the files be older than a tick of the file system's clock."""
+    monkeypatch.setattr(durability, "CLOCK_TICK", 0)
+
+
+def synced_files(uri: str, disk: Disk) -> set[Path]:
+    """Sync as a new job does."""
+    disk.order.clear()
+    durability.Syncer(Path(uri)).sync()
+    return {path for path in Path(uri).rglob("*") if path.is_file() and path.stat().st_ino in disk.order}
+
+
+def test_a_later_job_syncs_only_the_files_that_were_written_since(uri, disk, monkeypatch):
+    age(monkeypatch)
+    assert synced_files(uri, disk)
+    assert not synced_files(uri, disk)
+    assert Path(uri, "data").stat().st_ino in disk.order
+    rewritten, replaced = sorted(Path(uri, "data").iterdir())[:2]
+    before = rewritten.stat().st_ctime_ns
+    while rewritten.stat().st_ctime_ns == before:
+        rewritten.write_bytes(rewritten.read_bytes())
+    Path(shutil.copy2(replaced, Path(uri, "copy"))).replace(replaced)
+    assert synced_files(uri, disk) == {rewritten, replaced}
+
+
+def test_a_file_that_could_change_unnoticed_is_synced_again(uri, disk, monkeypatch):
+    monkeypatch.setattr(durability, "CLOCK_TICK", 3600)
+    assert synced_files(uri, disk) == synced_files(uri, disk) != set()
+
+
+@pytest.mark.parametrize("code", [errno.EIO, errno.EINVAL])
+def test_a_file_whose_sync_has_failed_is_synced_again(uri, disk, monkeypatch, code):
+    age(monkeypatch)
+    with monkeypatch.context() as patch, contextlib.suppress(OSError):
+        patch.setattr(os, "fsync", failing(code))
+        durability.Syncer(Path(uri)).sync()
+    synced_files(uri, disk)
+    assert not [path for path in disk.unsynced() if path.is_relative_to(uri)]
+
+
+def test_a_commit_before_the_background_sync_begins_is_synced(uri, disk, monkeypatch):
+    age(monkeypatch)
+    syncer = durability.Syncer(Path(uri))
+    syncer.sync()
+    before = Path(uri, "_versions").stat().st_ctime_ns
+    while Path(uri, "_versions").stat().st_ctime_ns == before:
+        append(uri)
+    with syncer.following():
+        deadline = time.monotonic() + 120
+        while disk.unsynced():
+            assert time.monotonic() < deadline
+            threading.Event().wait(0.01)
 
 
 def test_files_that_the_kernel_wrote_long_ago_are_skipped(uri, disk, monkeypatch):
