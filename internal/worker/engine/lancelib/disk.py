@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import shutil
 import tempfile
 import threading
@@ -19,6 +20,7 @@ LAST_RESERVE = 500_000  # bytes, for a journal on the same disk
 _reclaiming = threading.Event()  # the thread that watches the disk reads it, too
 
 
+@functools.lru_cache(maxsize=64)
 def local(uri: str) -> Path | None:
     """Return the folder of a table, unless it is in an object store."""
     if uri.startswith("file://"):

@@ -9,6 +9,7 @@ import errno
 import functools
 import itertools
 import os
+import posixpath
 import re
 import shutil
 import stat
@@ -231,11 +232,15 @@ class Store:
 
 
 class LocalStore(Store):
-    """A local folder. Its writes are made atomic and durable here."""
+    """A local folder. Its writes are made atomic and durable here.
+
+    What is done for each file takes its path as text, since a Path costs more than the system call.
+    """
 
     def __init__(self, uri: str, options: dict[str, str] | None, folder: Path) -> None:
         super().__init__(uri, options)
         self.folder = folder
+        self._prefix = f"{folder}/"
 
     def _at(self, path: str) -> tuple[LanceFileSession, str]:
         file = self.folder / path
@@ -251,22 +256,38 @@ class LocalStore(Store):
 
         self._check_links(folder)
         paths = []
-        for parent, _, names in os.walk(self.folder / folder, onerror=unless_missing, followlinks=True):
-            inner = Path(parent).relative_to(self.folder)
-            paths += [str(inner / name) for name in names]
+        for parent, _, names in os.walk(self._prefix + folder, onerror=unless_missing, followlinks=True):
+            inner = parent.removeprefix(self._prefix)
+            paths += [posixpath.join(inner, name) for name in names]
         return paths
 
     def listing(self, ds: LanceDataset, *patterns: str) -> Iterator[Entry]:
         """List the temporary files of older writers, too, which Lance would hide."""
         for pattern in patterns:
-            yield from self._described(path.relative_to(self.folder).as_posix() for path in self.folder.glob(pattern))
+            yield from self._described(self._matching(pattern))
+
+    def _matching(self, pattern: str) -> list[str]:
+        """Expand each * among the parts of a pattern."""
+        found = [""]
+        for part in pattern.split("/"):
+            parents = [f"{path}/" if path else "" for path in found]
+            found = [parent + name for parent in parents for name in (self._names(parent) if part == "*" else [part])]
+        return found
+
+    def _names(self, folder: str) -> list[str]:
+        try:
+            return os.listdir(self._prefix + folder)
+        except OSError as error:
+            if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.EACCES, errno.ELOOP):
+                raise
+        return []
 
     def _entries(self, ds: LanceDataset) -> Iterator[Entry]:
         return self._described(self.under(""))
 
     def _described(self, paths: Iterable[str]) -> Iterator[Entry]:
         for path in paths:
-            found = durability.status(f"{self.folder}/{path}")
+            found = durability.status(self._prefix + path)
             if found and stat.S_ISREG(found.st_mode):
                 yield Entry(path, found.st_size, found.st_mtime, max(found.st_mtime, found.st_ctime))
 
@@ -275,20 +296,21 @@ class LocalStore(Store):
 
     def size(self, path: str) -> int | None:
         try:
-            return (self.folder / path).stat().st_size
+            return os.stat(self._prefix + path).st_size
         except (FileNotFoundError, NotADirectoryError):
             self._check_links(path)
         return None
 
     def _check_links(self, path: str) -> None:
-        for part in (Path(path), *Path(path).parents):
-            link = self.folder / part
-            if link.is_symlink() and not link.exists():
-                why = f"{link} links to {link.readlink()}, which is not there"
+        parts = path.split("/") if path else []
+        for length in range(len(parts), -1, -1):
+            link = "/".join([str(self.folder), *parts[:length]])
+            if os.path.islink(link) and not Path(link).exists():
+                why = f"{link} links to {os.readlink(link)}, which is not there"
                 raise Failure(Outcome.UNREACHABLE, why).then("mount it, or remove the link")
 
     def read(self, path: str, offset: int, length: int) -> bytes:
-        with (self.folder / path).open("rb") as file:
+        with open(self._prefix + path, "rb") as file:
             file.seek(offset)
             return file.read(length)
 
@@ -338,8 +360,11 @@ class LocalStore(Store):
     def _unlink(self, path: str) -> None:
         """Follow no link below a folder of the table: this may be root, at work in the folder of another user."""
         top, *inner, name = path.split("/")
+        if not inner:
+            os.unlink(self._prefix + path)
+            return
         with contextlib.ExitStack() as opened:
-            folders = [os.open(self.folder / top, os.O_RDONLY | os.O_DIRECTORY)]
+            folders = [os.open(self._prefix + top, os.O_RDONLY | os.O_DIRECTORY)]
             opened.callback(os.close, folders[-1])
             for part in inner:
                 folders.append(os.open(part, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=folders[-1]))
