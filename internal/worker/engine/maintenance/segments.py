@@ -46,12 +46,14 @@ class Index:
 
     def read(self) -> None:
         self.description: IndexDescription = next(d for d in self.ds.describe_indices() if d.name == self.name)
-        rows = {f.fragment_id: f.count_rows() for f in self.ds.get_fragments()}
+        fragments = self.ds.get_fragments()
+        rows = {f.fragment_id: f.count_rows() for f in fragments}
         self.segments = [
             tiers.Segment(sum(rows.pop(f, 0) for f in s.fragment_ids), s.size_bytes or 0)
             for s in self.description.segments
         ]
         self.new_rows = sum(rows.values())
+        self.unindexed = [f for f in fragments if f.fragment_id in rows]
 
     def update(self) -> None:
         """Only new rows lead to a split: a partition of equal vectors stays overgrown, and would be tried forever."""
@@ -72,11 +74,13 @@ class Index:
     def worth_merging(self) -> int:
         """Return how many of the newest segments to merge, as far as the job's memory and the space budget allow."""
         floor = self.job.request.get("merge_floor_bytes", tiers.FLOOR)
+        new_bytes = sum(file.file_size_bytes or 0 for f in self.unindexed for file in f.data_files())
         if not self.description.type_url.endswith("VectorIndexDetails"):
-            return tiers.segments_to_merge(self.segments, self.new_rows, floor)
+            return tiers.segments_to_merge(self.segments, self.new_rows, floor, new_bytes)
         partitions = functools.cache(lambda: max(map(len, self.partition_sizes())))
         graph = "HNSW" in self.description.index_type
-        counts = [tiers.segments_to_merge(self.segments, self.new_rows, floor // tiers.GRAPH_COST if graph else floor)]
+        cost = tiers.GRAPH_COST if graph else 1
+        counts = [tiers.segments_to_merge(self.segments, self.new_rows, floor // cost, new_bytes // cost)]
         room = self.job.request.get("merge_room_bytes", math.inf)
         idle = self.job.request.get("merge_only", False) and not self.new_rows  # only then does such a job get room
         if not graph and tiers.pays_as_one(self.segments, self.new_rows, room, idle) and partitions() <= ALWAYS_PROBED:

@@ -23,6 +23,7 @@ FLOOR = 16_000_000  # bytes, unless the master names less
 GRAPH_COST = 16  # times that a byte of HNSW counts against the floor, since each rewrite builds the graph again
 SMALL_RUN = 8  # fragments below the floor, from which they are merged
 EAGERNESS = 32  # a segment below the floor is rewritten for this many times fewer rows than it has
+WRITE_SHARE = 0.1  # of the new rows' bytes, up to which a segment below the floor is rewritten for them
 # With several segments, Lance tests each row that a query probes against its segment's fragments. From so many rows on,
 # that costs a third of a query, which is worth a merge of much less growth.
 MANY_PROBED, GROWTH_IF_PROBED = 75_000, 1.1
@@ -130,12 +131,13 @@ def tier(runs: list[Group], growth: float) -> Iterator[Group]:
         yield from parts if parts == [run] else tier(parts, growth)
 
 
-def segments_to_merge(segments: list[Segment], new_rows: int, floor: int) -> int:
+def segments_to_merge(segments: list[Segment], new_rows: int, floor: int, new_bytes: int = 0) -> int:
     """Return how many of the newest segments to merge with the new rows. With 0 those get a segment of their own.
 
     Without a floor, the space budget is spent, and only the limit on segments forces a merge.
     """
-    count = max(cheap_tail(segments) if new_rows else 0, worthwhile_tail(segments, new_rows, floor) if floor else 0)
+    worthwhile = worthwhile_tail(segments, new_rows, floor, new_bytes) if floor else 0
+    count = max(cheap_tail(segments) if new_rows else 0, worthwhile)
     if len(segments) - count + bool(new_rows) <= MAX_SEGMENTS:
         return count
 
@@ -146,13 +148,14 @@ def segments_to_merge(segments: list[Segment], new_rows: int, floor: int) -> int
     return max(range(len(segments), len(segments) - MAX_SEGMENTS, -1), key=growth)
 
 
-def worthwhile_tail(segments: list[Segment], new_rows: int, floor: int) -> int:
-    """Return the most of the newest segments of which each is small beside the others."""
+def worthwhile_tail(segments: list[Segment], new_rows: int, floor: int, new_bytes: int) -> int:
+    """Return the most of the newest segments of which each is small beside the others, or beside the new data."""
     largest = max(segments, key=lambda s: s.rows)
+    negligible = max(floor / EAGERNESS, min(floor, WRITE_SHARE * new_bytes))
 
     def small(s: Segment, others: int) -> bool:
         size = s.size or math.inf
-        if EAGERNESS * size < floor or (size < floor and s is not largest and s.rows < EAGERNESS * others):
+        if size < negligible or (size < floor and s is not largest and s.rows < EAGERNESS * others):
             return True
         return s.size < FULL_SEGMENT and LEAST_GROWTH * s.rows < s.rows + others
 

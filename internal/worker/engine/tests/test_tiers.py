@@ -110,6 +110,23 @@ def test_an_index_that_is_probed_whole_stays_one_segment(tmp_path, monkeypatch, 
     assert len(segments(ds.uri)["idx"]) == idle
 
 
+@pytest.mark.parametrize(
+    ("width", "floor", "left"),
+    [(8000, 10**6, 1), (80, 10**6, 2), (8000, 50_000, 2), (8000, 0, 2)],
+    ids=["wide rows", "narrow rows", "above the floor", "the budget is spent"],
+)
+def test_an_index_that_is_small_beside_the_new_data_stays_one_segment(tmp_path, width, floor, left):
+    def write(ids: range) -> lance.LanceDataset:
+        data = {"text": [f"word{i}" for i in ids], "value": [random.Random(i).randbytes(width) for i in ids]}
+        return lance.write_dataset(pa.table(data), tmp_path, mode="append")
+
+    ds = write(range(3000))
+    ds.create_scalar_index("text", "INVERTED", name="idx")  # of about 140 kB
+    write(range(3000, 3400))
+    keep(ds.uri, "OPTIMIZE", oldest_reader="15.0.0", merge_floor_bytes=floor)
+    assert len(segments(ds.uri)["idx"]) == left
+
+
 def test_ten_small_segments_become_one_beside_the_first(tmp_path):
     uri = str(tmp_path / "table")
     lance.write_dataset(rows(5000), uri)
