@@ -35,7 +35,7 @@ FILES_PER_THREAD = 50
 WRITE, WRITE_AND_WAIT = 2, 7  # flags of sync_file_range(2)
 UNSUPPORTED = (errno.EINVAL, errno.ENOTSUP, errno.ENOSYS)
 VERSIONS = "/_versions"
-REMEMBERED = 50_000  # files
+REMEMBERED = 100_000  # files
 
 Stamp = tuple[int, int]  # inode and ctime
 Content = tuple[int, int, int]  # device, inode and ctime of a file; any write gives it another ctime

@@ -310,9 +310,14 @@ class LocalStore(Store):
                 raise Failure(Outcome.UNREACHABLE, why).then("mount it, or remove the link")
 
     def read(self, path: str, offset: int, length: int) -> bytes:
-        with open(self._prefix + path, "rb") as file:
-            file.seek(offset)
-            return file.read(length)
+        fd = os.open(self._prefix + path, os.O_RDONLY)
+        try:
+            content = b""
+            while len(content) < length and (more := os.pread(fd, length - len(content), offset + len(content))):
+                content += more
+            return content
+        finally:
+            os.close(fd)
 
     def modified(self, path: str) -> float:
         """Return when a file was last written, or 0 if it is missing."""

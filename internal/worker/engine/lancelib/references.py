@@ -7,6 +7,8 @@ fragment is decoded only where it appears. Lance decodes it too, with the rest o
 from __future__ import annotations
 
 import bisect
+import itertools
+import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
@@ -24,6 +26,9 @@ from engine.message import TABLE, lancemaster
 from engine.outcome import Failure, Outcome
 
 BATCH, BATCH_BYTES = 256, 64 << 20  # of the manifests that are held at once
+MANIFEST = re.compile(r"_versions/\d+\.manifest")
+
+Check = Callable[[str, ManifestFile], None]
 
 
 @dataclass(slots=True)
@@ -36,7 +41,7 @@ class Span:
 
 
 class References:
-    def __init__(self, table: Table, files: Mapping[str, Entry], check: Callable[[str, ManifestFile], None]) -> None:
+    def __init__(self, table: Table, files: Mapping[str, Entry], check: Check = lambda *_: None) -> None:
         """`check` may refuse a manifest. It does not see the fragments that an earlier one had."""
         self.manifests: dict[int, str] = {}  # by version
         self.transactions: dict[int, str] = {}
@@ -55,7 +60,10 @@ class References:
 
     def read(self, ds: LanceDataset) -> None:
         """Take in the versions that have come since the last call."""
-        versions = sorted(ref["version"] for ref in ds.version_refs() if ref["version"] > self._version)
+        self.read_versions(sorted(ref["version"] for ref in ds.version_refs() if ref["version"] > self._version))
+
+    def read_versions(self, versions: list[int]) -> None:
+        """Take in some later versions, given in order."""
         largest = max((file.size for file in map(self._listed, versions) if file), default=0)
         step = min(BATCH_BYTES // (largest + 1) + 1, BATCH)
         for start in range(0, len(versions), step):
@@ -64,7 +72,7 @@ class References:
                 try:
                     self._add(version, path, content)
                 except (AttributeError, LookupError, OSError, RuntimeError, TypeError, ValueError) as error:
-                    why = f"nothing was removed: {self._table.uri}/{path} cannot be read: {brief(error)}"
+                    why = f"{self._table.uri}/{path} cannot be read: {brief(error)}"
                     failure = Failure(Outcome.FAILED, why, retry=True)  # a sync may still be writing it
                     raise failure.then("see what can be done with", lancemaster("repair", TABLE)) from error
 
@@ -152,3 +160,19 @@ class References:
     def _end(self, spans: dict[bytes, Span], but: set[bytes]) -> None:
         for key in spans.keys() - but:
             spans.pop(key).last = self._version
+
+
+def unnamed(table: Table, ds: LanceDataset, paths: set[str]) -> set[str]:
+    """Return those of some files that no version names.
+
+    Most files leave a table when its manifest shrinks, so the few versions before that are read first.
+    """
+    files = {file.path: file for file in table.files.listing(ds, "_versions/*") if MANIFEST.fullmatch(file.path)}
+    sizes = sorted((manifest.version_of(path), file.size) for path, file in files.items())
+    peaks = [version for (version, size), (_, later) in itertools.pairwise(sizes) if size > later]
+    for versions in (peaks, [version for version, _ in sizes]):
+        if paths:
+            references = References(table, files)
+            references.read_versions(versions)
+            paths = paths.difference(references.paths(versions))
+    return paths

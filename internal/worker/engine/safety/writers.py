@@ -14,7 +14,7 @@ from pathlib import Path
 
 from lance import LanceDataset
 
-from engine.lancelib import disk, history
+from engine.lancelib import disk, history, references
 from engine.lancelib.files import DATA, INDEXES, Entry, LocalStore, birth_time
 from engine.lancelib.private import data_path
 from engine.lancelib.table import Table
@@ -69,8 +69,8 @@ class Writers:
         recent = time.time() - SILENCE
         new = [file for file in store.listing(ds, DATA) if file.arrived > recent and file.path not in self._settled]
         copied = {file.path for file in new if birth_time(store.folder / file.path) > file.modified}
-        for batch in ds.tracked_files() if copied else ():
-            copied.difference_update(batch["path"].to_pylist())
+        if copied:
+            copied = references.unnamed(self.table, ds, copied)
         self._settled |= {file.path for file in new} - copied
         return min(copied, default="")
 

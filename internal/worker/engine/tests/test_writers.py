@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -15,6 +16,9 @@ import pytest
 from lance.fragment import write_fragments
 from lance.optimize import CompactionTask
 
+from engine.lancelib import manifest
+from engine.lancelib.files import birth_time
+from engine.lancelib.references import References
 from engine.outcome import Outcome
 from engine.safety import writers
 from engine.tests.conftest import ROWS, rows
@@ -145,3 +149,33 @@ def test_an_ordinary_write_is_waited_for(uri, monkeypatch):
 
     monkeypatch.setattr(time, "sleep", commit_and_begin_the_next)
     assert keep(uri, "COMPACT")["outcome"] == Outcome.DONE
+
+
+def copy_with_times(uri: str, to: Path) -> str:
+    shutil.copytree(uri, to)
+    if not birth_time(to):
+        pytest.skip("the file system keeps no creation times")
+    for file in to.glob("data/*"):
+        os.utime(file, (0, 0))
+    return str(to)
+
+
+def test_a_sync_that_has_brought_a_file_without_its_manifest_postpones_it(uri, tmp_path):
+    append(uri)
+    copy = copy_with_times(uri, tmp_path / "copy")
+    Path(copy, manifest.paths_for(2)[0]).unlink()
+    Path(copy, manifest.HINT).unlink(missing_ok=True)
+    assert postponed(keep(copy, "COMPACT"))
+
+
+@pytest.mark.parametrize("shrinks", [True, False])
+def test_the_copied_files_of_old_versions_do_not(uri, tmp_path, monkeypatch, shrinks):
+    for _ in range(5):
+        append(uri)
+    lance.write_dataset(rows(ROWS), uri, mode="overwrite", max_rows_per_file=ROWS // (2 if shrinks else 20))
+    copy = copy_with_times(uri, tmp_path / "copy")
+    read = []
+    read_versions = References.read_versions
+    monkeypatch.setattr(References, "read_versions", lambda self, some: read.extend(some) or read_versions(self, some))
+    assert keep(copy, "COMPACT")["outcome"] == Outcome.DONE
+    assert (3 in read) != shrinks
