@@ -267,6 +267,11 @@ def each(paths: list[str], call: Callable[[int], object]) -> list[str]:
                     raise OSError(error.errno, f"cannot sync {path} to disk: {error.strerror}") from error
         return done
 
+    return in_threads(paths, work)
+
+
+def in_threads(paths: list[str], work: Callable[[list[str]], list[str]]) -> list[str]:
+    """Divide many files among threads, for calls that wait for the disk. Join what they return."""
     threads = min(len(paths) // FILES_PER_THREAD, THREADS)
     if threads <= 1:
         return work(paths)

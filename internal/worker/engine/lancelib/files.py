@@ -204,18 +204,18 @@ class Store:
 
     def remove_all(self, paths: list[str]) -> set[str]:
         """Remove files, and return those for which that is denied."""
+        return set(itertools.compress(paths, self.each(paths, self._resists_removal)))
 
-        def is_denied(path: str) -> bool:
-            try:
-                self._unlink(path)
-            except (OSError, RuntimeError, ValueError) as error:
-                if errors.says(error, errors.DENIED):
-                    return True
-                if not isinstance(error, FileNotFoundError) and self.contains(path):
-                    raise
-            return False
-
-        return set(itertools.compress(paths, self.each(paths, is_denied)))
+    def _resists_removal(self, path: str) -> bool:
+        """Remove a file, or say that this is denied."""
+        try:
+            self._unlink(path)
+        except (OSError, RuntimeError, ValueError) as error:
+            if errors.says(error, errors.DENIED):
+                return True
+            if not isinstance(error, FileNotFoundError) and self.contains(path):
+                raise
+        return False
 
     def _unlink(self, path: str) -> None:
         self.remove(path)
@@ -361,6 +361,9 @@ class LocalStore(Store):
                 os.link(self.folder / path, temporary)
             except OSError:  # not every file system has hard links
                 shutil.copyfile(self.folder / path, temporary)
+
+    def remove_all(self, paths: list[str]) -> set[str]:
+        return set(durability.in_threads(paths, lambda part: list(filter(self._resists_removal, part))))
 
     def _unlink(self, path: str) -> None:
         """Follow no link below a folder of the table: this may be root, at work in the folder of another user."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -9,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from engine.lancelib.files import open_store
 from engine.lancelib.table import Table
 from engine.maintenance.cleanup import denies_deletes
 from engine.outcome import Outcome
@@ -115,3 +117,21 @@ def test_without_hard_links_a_racing_file_is_kept(tmp_path, monkeypatch):
     with pytest.raises(FileExistsError):
         files.create("taken", b"ours")
     assert {file.name: file.read_bytes() for file in tmp_path.iterdir()} == {"free": b"ours", "taken": b"theirs"}
+
+
+def test_many_local_files_go_with_their_folders(tmp_path, monkeypatch):
+    paths = [f"_indices/{i // 7}/part/{i}" for i in range(400)]
+    for path in [*paths, "data/denied"]:
+        (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / path).touch()
+    unlink = os.unlink
+
+    def unless_denied(path, **more):
+        if path.endswith("denied"):
+            raise PermissionError(errno.EPERM, "Operation not permitted")
+        unlink(path, **more)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "unlink", unless_denied)
+        assert open_store(str(tmp_path), None).remove_all([*paths, "data/denied", "data/gone"]) == {"data/denied"}
+    assert not list((tmp_path / "_indices").iterdir())
