@@ -71,6 +71,7 @@ def measured(keepers: dict[str, Any], model: Model, bucket: probes.Bucket) -> Po
     point: Point = {
         "recall": {"ours": probes.recall(tables["ours"], model)},
         "cold": {name: bucket.cold_reads(keeper.database, asked["vector"]) for name, keeper in keepers.items()},
+        "fragments": {name: table.stats()["fragment_stats"]["num_fragments"] for name, table in tables.items()},
         "size": {name: sum(keeper.files().values()) for name, keeper in keepers.items()},
     }
     for kind, some in asked.items():
@@ -85,7 +86,7 @@ def show(point: Point) -> None:
     figures = [cells("cpu", ".1f"), cells("written", ".1f", 1e6)]
     if "recall" in point:
         figures += [cells("recall", ".3f"), *(cells(kind, ".1f") for kind in ("vector", "text", "key"))]
-        figures += [cells("cold", ".0f"), cells("size", ".0f", 1e6)]
+        figures += [cells("cold", ".0f"), cells("fragments", ".0f"), cells("size", ".0f", 1e6)]
     print(f"{point['round']:4} {point['rows']:8,} rows  {'  '.join(figures)}", flush=True)
     for message in point["jobs"]:
         print(f"{'':20}{message}", flush=True)

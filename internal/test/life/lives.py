@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -82,10 +83,10 @@ def churn(model: Model) -> Iterator[Round]:
         yield [Write("upsert", changed[:1000], sources), Write("delete", changed[1000:])]
 
 
-def growth(_: Model) -> Iterator[Round]:
+def growth(_: Model, batch: int = 30_000) -> Iterator[Round]:
     yield [added(0, 10_000)]
-    for start in range(10_000, 250_000, 30_000):
-        yield [added(start, 30_000)]
+    for first in range(10_000, 250_000, 30_000):
+        yield [added(start, batch) for start in range(first, first + 30_000, batch)]
 
 
 def empty(_: Model) -> Iterator[Round]:
@@ -116,4 +117,5 @@ LIVES = (
     Life("churn", "30,000 x 384, upserts and deletes", sets.glosses, churn, 1),
     Life("empty", "0 to 37,000 x 384", sets.glosses, empty, 3),
     Life("growth", "10,000 to 250,000 x 768", by_topic, growth, 3),
+    Life("batches", "to 250,000 x 768, in batches", by_topic, partial(growth, batch=7500), 3),
 )

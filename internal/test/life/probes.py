@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import socket
-import statistics
 import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -20,6 +19,7 @@ from sets import Vectors
 
 K = 10
 GRADED, TIMED, COLD = 300, 30, 4  # queries
+TURNS = 3  # of each timed query, of which the fastest counts
 KEY, SECRET = "tester", "not-a-secret"
 
 Query = Callable[[Any], Any]  # of a table
@@ -60,14 +60,18 @@ def queries(model: Model) -> dict[str, list[Query]]:
 
 def milliseconds(tables: Sequence[Any], asked: Sequence[Query]) -> list[float]:
     """Return the median CPU time for each table. They take turns, so that all meet the same machine."""
-    times: list[list[float]] = [[] for _ in tables]
+    best = []
     for query in asked:
-        for table, took in zip(tables, times, strict=True):
+        for table in tables:
             query(table)  # fills the caches
-            start = time.process_time()
-            query(table)
-            took.append(1000 * (time.process_time() - start))
-    return list(map(statistics.median, times))
+        best.append(np.min([[timed(query, table) for table in tables] for _ in range(TURNS)], axis=0))
+    return list(map(float, np.median(best, axis=0)))
+
+
+def timed(query: Query, table: Any) -> float:
+    start = time.process_time()
+    query(table)
+    return 1000 * (time.process_time() - start)
 
 
 class Bucket:
