@@ -22,7 +22,7 @@ func ListenPrivately(ctx context.Context, address string) (net.Listener, error) 
 	return privateListener{l}, nil
 }
 
-const descriptors = "/dev/fd"
+const descriptors, usualDescriptors = "/dev/fd", 64
 
 type privateListener struct{ net.Listener }
 
@@ -38,13 +38,18 @@ func (l privateListener) Accept() (net.Conn, error) {
 
 // isOwn reports whether this process has the other end of a connection.
 func isOwn(conn net.Conn) bool {
+	local, remote := conn.LocalAddr().String(), conn.RemoteAddr().String()
+	isOtherEnd := func(fd int) bool {
+		return spelled(syscall.Getsockname(fd)) == remote && spelled(syscall.Getpeername(fd)) == local
+	}
+	for fd := range usualDescriptors { // to try them costs less than a listing
+		if isOtherEnd(fd) {
+			return true
+		}
+	}
 	open, _ := os.ReadDir(descriptors) // what it has read so far counts
 	for _, entry := range open {
-		fd, err := strconv.Atoi(entry.Name())
-		if err != nil || spelled(syscall.Getsockname(fd)) != conn.RemoteAddr().String() {
-			continue
-		}
-		if spelled(syscall.Getpeername(fd)) == conn.LocalAddr().String() {
+		if fd, err := strconv.Atoi(entry.Name()); err == nil && isOtherEnd(fd) {
 			return true
 		}
 	}

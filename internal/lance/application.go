@@ -21,6 +21,9 @@ func (d *Dataset) Application() application.Application {
 		if !slices.ContainsFunc(d.Fields, func(f Field) bool { return f.Name == name }) {
 			return false // most are missing, and Column would word an error for each
 		}
+		if name == path {
+			return slices.ContainsFunc(d.Fields, func(f Field) bool { return f.Name == name && f.ParentID == TopLevel })
+		}
 		column, err := d.Column(path)
 		return err == nil && column.Path == path
 	})

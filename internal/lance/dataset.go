@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/text/cases"
@@ -234,14 +235,14 @@ func (x Index) sameDefinition(o Index) bool {
 }
 
 // newLower returns the lower-casing that names are compared in, the same as for index names at admission. A caser has
-// state, so each caller takes its own.
+// state, so each caller takes its own. Most never need one.
 func newLower() func(string) string {
-	caser := cases.Lower(language.Und)
+	caser := sync.OnceValue(func() cases.Caser { return cases.Lower(language.Und) })
 	return func(s string) string {
 		if isLowerASCII(s) {
 			return s
 		}
-		return caser.String(s)
+		return caser().String(s)
 	}
 }
 

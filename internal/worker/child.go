@@ -162,18 +162,9 @@ func (c *child) live(cmd *exec.Cmd, out io.Reader, started chan<- error) {
 	preferAsVictim(c.pid)
 	started <- nil
 	go c.killOrphans()
-	lines := bufio.NewScanner(out)
-	lines.Buffer(nil, maxEvent)
-	for lines.Scan() {
-		var e event
-		if json.Unmarshal(lines.Bytes(), &e) == nil {
-			c.events <- e
-		}
-	}
-	if lines.Err() != nil { // no engine of ours writes such lines
-		c.kill()
-	}
-	close(c.events)
+	var reading sync.WaitGroup
+	reading.Go(func() { c.read(out) }) // on this thread, each line would cost two switches
+	reading.Wait()
 	awaitEnd(c.pid)
 	c.mu.Lock()
 	c.reaped = true
@@ -186,6 +177,22 @@ func (c *child) live(cmd *exec.Cmd, out io.Reader, started chan<- error) {
 	_ = c.group.remove() // what is left goes with the worker's own group
 	_ = os.RemoveAll(cmd.Dir)
 	close(c.gone)
+}
+
+// read passes the process's events on, until it writes no more.
+func (c *child) read(out io.Reader) {
+	lines := bufio.NewScanner(out)
+	lines.Buffer(nil, maxEvent)
+	for lines.Scan() {
+		var e event
+		if json.Unmarshal(lines.Bytes(), &e) == nil {
+			c.events <- e
+		}
+	}
+	if lines.Err() != nil { // no engine of ours writes such lines
+		c.kill()
+	}
+	close(c.events)
 }
 
 // killOrphans kills what the process leaves behind, which would keep its output open.

@@ -25,6 +25,8 @@ import (
 const (
 	// maxOpenJobs is how many a session has at once. It leaves most of a cluster's quota to others.
 	maxOpenJobs = 16
+	// jobsInAWave are submitted together. They share a search for clones, and writes to the journal.
+	jobsInAWave = 12
 	// pollInterval is the time between two polls of how far a worker is.
 	pollInterval = time.Second
 )
@@ -42,6 +44,7 @@ type queue struct {
 	Waiter
 	master *client.Client
 	limit  int  // of open jobs
+	wave   int  // it waits a moment until it may submit so many
 	detach bool // it waits for no job
 	// submit sends a task. retries decides whether a refused one is sent again later.
 	submit  func(context.Context, *task) error
@@ -51,8 +54,9 @@ type queue struct {
 
 	waiting, open []*task
 	retryAt       time.Time
+	submittedAt   time.Time
 	changedAt     time.Time // when a job last did
-	sweptAt       time.Time // when all open jobs were last asked for
+	sweptAt       time.Time // when all open jobs were last asked for, or one has ended
 	explained     bool      // the observer knows what a job waits for
 	offline       bool
 }
@@ -79,9 +83,13 @@ func (q *queue) run(ctx context.Context, tasks []*task) error {
 
 // fill submits tasks until enough are open, or one has to wait for other jobs.
 func (q *queue) fill(ctx context.Context) error {
+	if q.limit-len(q.open) < q.wave && time.Since(q.submittedAt) < pollInterval {
+		return nil
+	}
 	for len(q.waiting) > 0 && len(q.open) < q.limit && !time.Now().Before(q.retryAt) {
 		t := q.waiting[0]
 		busy, err := q.start(ctx, t)
+		q.submittedAt = time.Now()
 		if err != nil {
 			return err
 		}
@@ -119,7 +127,7 @@ func (q *queue) start(ctx context.Context, t *task) (busy *api.Problem, _ error)
 }
 
 // poll waits a moment for the oldest job, and takes the settled ones out of the queue. Jobs end roughly in their order, and
-// each question costs the master a sync, so it asks for the others only now and then.
+// each question costs the master a sync, so it asks for the others only while none ends.
 func (q *queue) poll(ctx context.Context) error {
 	if len(q.open) == 0 {
 		return sleep(ctx, pollInterval)
@@ -151,10 +159,11 @@ func (q *queue) poll(ctx context.Context) error {
 		wait = 0
 		if settled(next) {
 			q.retryAt = time.Time{}
+			q.sweptAt = time.Now() // the queue moves without it
 			q.Ended(next)
 		}
 	}
-	var open []api.Job
+	open := make([]api.Job, 0, len(watched))
 	for _, t := range watched {
 		if !settled(*t.Job) && !t.Job.State.Terminal() {
 			open = append(open, *t.Job)
@@ -235,7 +244,7 @@ func (q *queue) runFor(ctx context.Context, timeout time.Duration, tasks []*task
 
 // carryOut takes tasks through the session's master. They wait for the jobs that lock their tables.
 func (s *Session) carryOut(ctx context.Context, tasks ...*task) error {
-	q := &queue{Waiter: s.Waiter, master: s.Master, limit: maxOpenJobs, submit: s.submit, startWorker: s.StartWorker}
+	q := &queue{Waiter: s.Waiter, master: s.Master, limit: maxOpenJobs, wave: jobsInAWave, submit: s.submit, startWorker: s.StartWorker}
 	if s.Own != nil {
 		q.Patience = workerPatience // its worker may still be testing itself
 	}

@@ -22,8 +22,8 @@ const (
 	DefaultOrphanAge = times.Duration(24 * time.Hour)
 	// maxRounds bounds the compactions of a table. Each merges one size tier, or what fits on the disk.
 	maxRounds = 50
-	// A table of up to smallTable live bytes is compacted in about the time that it takes to start a job. They are taken
-	// smallAtOnce at a time, so that a reclaim which is cut short leaves few of them larger.
+	// A table of up to smallTable live bytes and few versions is compacted in about the time that it takes to start a job.
+	// They are taken smallAtOnce at a time, so that a reclaim which is cut short leaves few of them larger.
 	smallTable, smallAtOnce = 16 << 20, 256
 )
 
@@ -114,7 +114,7 @@ func (r *reclaimer) freeFirst(ctx context.Context, planned []*ReclaimedTable) er
 	roomy := !r.Copied && r.hasRoomToCompact(planned)
 	small := func(t *ReclaimedTable) bool {
 		// The files of a compaction that fails would keep the orphans from going.
-		return roomy && t.Compacts && t.Before.Live <= smallTable && t.Before.Orphans == 0
+		return roomy && t.Compacts && t.Before.Live <= smallTable && t.Before.ExpiredVersions < longHistory && t.Before.Orphans == 0
 	}
 	if err := r.cleanUp(ctx, only(planned, func(t *ReclaimedTable) bool { return !small(t) && hasRemovable(t) })); err != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// askEvery is the time between two questions for how far a run is.
+	// askEvery is the least time between two questions for how far a run is.
 	askEvery = 200 * time.Millisecond
 	// workerPatience is how long a session waits for a worker to come online.
 	workerPatience = time.Minute
@@ -142,10 +142,16 @@ func (r *runner) catchUp(ctx context.Context) error {
 			moving = r.Now()
 		}
 		r.Open(b.OpenJobs...)
-		if err := sleep(ctx, askEvery+time.Duration(b.Tables)*20*time.Microsecond); err != nil { // each question goes through all tables
+		if err := sleep(ctx, pauseAfter(b)); err != nil {
 			return err
 		}
 	}
+}
+
+// pauseAfter keeps the cost of the questions small: each goes through all tables, and its answer has all open jobs.
+func pauseAfter(b api.Backlog) time.Duration {
+	const perTable, perJob, mostJobs = 20 * time.Microsecond, 25 * time.Millisecond, 32
+	return askEvery + time.Duration(b.Tables)*perTable + time.Duration(min(len(b.OpenJobs), mostJobs))*perJob
 }
 
 // record notes an answer, and reports the jobs that have ended.

@@ -59,7 +59,7 @@ func All() []Application { return slices.Clone(known) }
 func Recognize(columns int, has func(path string) bool) Application {
 	lacks := func(path string) bool { return !has(path) }
 	for _, a := range known {
-		if (!a.Only || a.topLevel() == columns) && !slices.ContainsFunc(a.Columns, lacks) {
+		if !slices.ContainsFunc(a.Columns, lacks) && (!a.Only || a.topLevel() == columns) {
 			return a
 		}
 	}

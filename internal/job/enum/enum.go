@@ -41,6 +41,10 @@ func Unmarshal[E interface {
 	comparable
 	~uint8
 }](into *E, names map[E]string, text []byte) error {
+	if v, exact := Parse(names, string(text)); exact { // as in all that programs send
+		*into = v
+		return nil
+	}
 	all := slices.Sorted(maps.Values(names))
 	name, _ := value.Word(string(text), all...)
 	v, ok := Parse(names, name)

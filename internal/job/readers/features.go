@@ -94,18 +94,22 @@ func worst(applies func(Finding) bool) (n need) {
 
 // need returns what a job needs of a reader on a table with these features and indexes of these types.
 func (have Features) need(reader LanceVersion, m mutation.Kind, types ...indextype.Type) need {
+	job := measuredJobs[m]
 	n := worst(func(f Finding) bool {
+		if f.Job != job || f.Type != "" && !slices.Contains(types, f.Type) {
+			return false
+		}
 		// The index that a rebuild replaces has the same fault with distance ranges.
 		had := m == mutation.Replace && slices.Contains(f.Features, DistanceRanges)
 		if f.sharedBy(reader) && (had || slices.Contains(have, ByName)) {
 			return false
 		}
-		return f.Job == measuredJobs[m] && (f.Type == "" || slices.Contains(types, f.Type)) && have.meet(f, reader)
+		return have.meet(f, reader)
 	})
 	if m.Builds() && slices.Contains(have, Chosen) {
 		n = have.withMaintenance(n, reader, types)
 	}
-	if oldest := measured.Releases[0].Lance.Version(); n.since < oldest && m != mutation.Cleanup && measuredJobs[m] != "" {
+	if oldest := measured.Releases[0].Lance.Version(); n.since < oldest && m != mutation.Cleanup && job != "" {
 		return need{oldest, Finding{Symptoms: []string{"not measured"}}}
 	}
 	return n

@@ -23,16 +23,17 @@ const secretKeyPattern = `(?:secret|passw(?:or)?d|passphrase|token|credential|ac
 var masks = []struct {
 	pattern *regexp.Regexp
 	left    string
+	signs   string // each match has one of these characters; most texts have none, and the patterns are slow
 }{
 	// A PEM block, whole or cut off.
-	{regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|\z)`), mask},
+	{regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|\z)`), mask, "-"},
 	// The userinfo of a URL; a password may hold an @ of its own.
-	{regexp.MustCompile(`([A-Za-z][A-Za-z0-9+.\-]*://)[^/?#\s"'<>]*@`), "${1}" + mask + "@"},
+	{regexp.MustCompile(`([A-Za-z][A-Za-z0-9+.\-]*://)[^/?#\s"'<>]*@`), "${1}" + mask + "@", "@"},
 	// An Authorization header and bearer tokens anywhere.
-	{regexp.MustCompile(`(?i)(authorization["'\\]*\s*[=:]\s*)[^\r\n,;]+`), "${1}" + mask},
-	{regexp.MustCompile(`(?i)\b(bearer\s+)[A-Za-z0-9._~+/=\-]{16,}`), "${1}" + mask},
+	{regexp.MustCompile(`(?i)(authorization["'\\]*\s*[=:]\s*)[^\r\n,;]+`), "${1}" + mask, "=:"},
+	{regexp.MustCompile(`(?i)\b(bearer\s+)[A-Za-z0-9._~+/=\-]{16,}`), "${1}" + mask, "bB"},
 	// key=value, key: value and "key": "value" with a key that names a secret.
-	{regexp.MustCompile(`(?i)(` + secretKeyPattern + `["'\\]*\s*(?:=>|[=:])\s*)(?:\\"[^"]*"?|"(?:[^"\\]|\\.)*"?|'[^']*'?|[^\s,;&]+)`), "${1}" + mask},
+	{regexp.MustCompile(`(?i)(` + secretKeyPattern + `["'\\]*\s*(?:=>|[=:])\s*)(?:\\"[^"]*"?|"(?:[^"\\]|\\.)*"?|'[^']*'?|[^\s,;&]+)`), "${1}" + mask, "=:"},
 }
 
 // wordToken finds parameters of full-text indexes, whose tokens are words.
@@ -47,6 +48,9 @@ var invocationSecret = regexp.MustCompile(`\b[0-9A-Fa-f]{32}\b`)
 func SanitizeMessage(s string) string {
 	s = strings.ToValidUTF8(Cut(s, sanitizeInput), "\uFFFD")
 	for _, m := range masks {
+		if !strings.ContainsAny(s, m.signs) {
+			continue
+		}
 		s = m.pattern.ReplaceAllStringFunc(s, func(found string) string {
 			if wordToken.MatchString(found) {
 				return found

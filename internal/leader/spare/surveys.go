@@ -21,7 +21,7 @@ const (
 	reusePerTable = 250 * time.Millisecond
 )
 
-const pausePerTable, longestPause = time.Millisecond, 250 * time.Millisecond
+const pausePerTable, longestPause = 500 * time.Microsecond, 100 * time.Millisecond
 
 // freshness says how old a survey may be. With less slack than the cleanup's retention, a clone that the survey lacks is
 // safe all the same, if it was made of the version that was the newest then.
@@ -34,11 +34,10 @@ type freshness struct {
 type survey struct {
 	turn  chan struct{} // a lock that can be waited for within a context
 	began time.Time
-	ended time.Time
 	found lance.Survey
 }
 
-// pause is the least time until the next search. All that ask meanwhile share that.
+// pause is how long a search waits before it begins. All that ask meanwhile share it.
 func (s *survey) pause() time.Duration {
 	return min(time.Duration(s.found.Tables)*pausePerTable, longestPause)
 }
@@ -99,7 +98,7 @@ func (g *Guard) search(ctx context.Context, c *catalog.Catalog, s *survey, fresh
 		return s.found
 	}
 	select {
-	case <-time.After(time.Until(s.ended.Add(s.pause()))):
+	case <-time.After(s.pause()):
 	case <-ctx.Done():
 		return lance.Survey{Doubt: ctx.Err()}
 	}
@@ -110,7 +109,6 @@ func (g *Guard) search(ctx context.Context, c *catalog.Catalog, s *survey, fresh
 	}
 	if ctx.Err() == nil {
 		s.began = began
-		s.ended = time.Now()
 		s.found = found
 	}
 	return found
