@@ -11,7 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
-//go:embed engine/*.py engine/damage/*.py engine/indexes/*.py engine/integrity/*.py engine/keys/*.py
+//go:embed engine/*.py engine/damage/*.py engine/erasure/*.py engine/indexes/*.py engine/integrity/*.py engine/keys/*.py
 //go:embed engine/lancelib/*.py engine/maintenance/*.py engine/quality/*.py engine/safety/*.py
 var engine embed.FS
 

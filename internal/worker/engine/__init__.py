@@ -2,6 +2,7 @@
 
 operations.py    the table of job kinds; a new kind is one module and one line there
 maintenance/     the idempotent jobs: optimize, compact, clean up
+erasure/         where a table has values that were deleted or overwritten
 integrity/       verify, repair and undo
 keys/            finds the key of a table, and counts its duplicates
 indexes/         the jobs that create and drop an index

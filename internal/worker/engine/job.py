@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import json
 from typing import TYPE_CHECKING, Protocol
 
 from lance import LanceDataset
@@ -12,7 +13,7 @@ from engine.lancelib.manifest import Flags
 from engine.lancelib.private import serialized_manifest
 from engine.lancelib.table import Table
 from engine.message import Message
-from engine.protocol import Measurement, Request, Supervisor
+from engine.protocol import Erasure, Measurement, Request, Supervisor
 
 if TYPE_CHECKING:
     from engine.indexes.assembly import Assembly
@@ -35,6 +36,7 @@ class Job:
         self.request, self.supervisor, self.cluster = request, supervisor, cluster
         self.table = Table(request["dataset_uri"], request.get("storage_options"), supervisor.create_object)
         self.index, self.admitted = request["index_name"], request["admitted_dataset_version"]
+        self.erasure: Erasure | None = json.loads(request.get("erasure_json") or "null")
         self.figures: dict[str, int] = {}
         self.warnings: list[Message] = []  # for the measurement of the index that is being built
         self.measurements: list[Measurement] = []

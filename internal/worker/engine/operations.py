@@ -18,7 +18,7 @@ from engine.integrity.verify import verify
 from engine.job import Cluster, Job
 from engine.lancelib import disk
 from engine.maintenance.cleanup import cleanup
-from engine.maintenance.compaction import compact
+from engine.maintenance.erase import compact
 from engine.maintenance.optimize import optimize
 from engine.message import Message, Reason, Severity
 from engine.outcome import Failure, LackOfMemory, Outcome, Refusal

@@ -4,7 +4,8 @@ Standard input carries a request, later perhaps a line that allows its commit, a
 When it closes, the worker is gone, and this process ends at once. Each line of standard output has an event: "memory"
 (the least that the build needs), "checkpoint" (the table has one for this build), "progress", "figures" (of what is
 committed so far), "ready" (asks to commit), "again" (nothing was committed, the job restarts), "object_version" (asks
-for a download, and gets a line in answer), "create_object" (the same for an upload), and at last "result".
+for a download, and gets a line in answer), "create_object" (the same for an upload), "noncurrent" (the same for a
+listing of object versions), and at last "result".
 """
 
 from __future__ import annotations
@@ -70,6 +71,7 @@ class Request(TypedDict, total=False):
     queries: str
     integrity_json: str
     undoes_json: str
+    erasure_json: str
     hidden_variables: list[str]  # conflict with the storage options; in upper case
     probed: bool  # the store has passed the probe lately
     abandon: bool  # the build was cancelled, so only remove its checkpoint
@@ -77,6 +79,14 @@ class Request(TypedDict, total=False):
     read_only: bool  # with selftest: the worker will change no table
     only_cleanup: bool  # with selftest: the worker will only delete files
     brief: bool  # with selftest: try no index type
+
+
+class Erasure(TypedDict, total=False):
+    """What the master tells a job that erases; see internal/job/erasure.go."""
+
+    clones: list[str]
+    handles_from: int
+    busy: bool
 
 
 class QueryOptions(TypedDict, total=False):
@@ -215,6 +225,10 @@ class Supervisor:
         """Upload a file with a conditional put. pylance cannot."""
         return {"error": "only a worker has a conditional put"}
 
+    def noncurrent(self, before: float) -> Download:
+        """Say whether the bucket keeps a version of a table's deleted file that was written before a time."""
+        return {"found": False}
+
 
 class Pipes(Supervisor):
     """The worker, at the other end of standard input and output."""
@@ -272,3 +286,7 @@ class Pipes(Supervisor):
     def create_object(self, uri: str, source: str) -> Upload:
         self._tell("create_object", uri=uri, source=source)
         return cast(Upload, json.loads(self._lines.get()))
+
+    def noncurrent(self, before: float) -> Download:
+        self._tell("noncurrent", before_ms=int(1000 * before))
+        return cast(Download, json.loads(self._lines.get()))

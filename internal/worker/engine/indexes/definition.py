@@ -164,10 +164,16 @@ def read_scalar(old: Definition, job: Job, ds: LanceDataset, index: IndexDescrip
     old.parameters |= {key: index.details[key] for key in SCALAR_DETAILS.get(old.type, ())}
     with unless_damaged(job, old.name):
         old.parameters |= stored(job, f"{table}/_indices/{segment.uuid}", old.type)
-        if old.type == "JSON" and "num_pages" not in ds.stats.index_stats(old.name)["indices"][0]:
+        if old.type == "JSON" and not has_pages(job, f"{table}/_indices/{segment.uuid}"):
             old.obstacle = "pylance cannot build a JSON index for a separate commit unless it is a BTREE"
     if old.type == "INVERTED" and "base_tokenizer" not in old.parameters:
         old.obstacle = "its tokenizer cannot be read"
+
+
+def has_pages(job: Job, folder: str) -> bool:
+    """Say whether a segment is a BTREE. One that covers no fragment has no statistics to tell."""
+    names = open_store(folder, job.table.options).under("")
+    return any(name.endswith(SCALAR_FILES["BTREE"][0]) for name in names) or bool(job.damaged and not names)
 
 
 def stored(job: Job, folder: str, index_type: str) -> Parameters:

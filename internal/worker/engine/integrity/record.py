@@ -16,6 +16,7 @@ from engine.lancelib.transactions import derive
 
 FOLDER = "_lancemaster/repairs"
 NAME = "record.json"
+TEXTS = ("steps", "findings", "accepted")
 
 
 class Record:
@@ -29,6 +30,7 @@ class Record:
     foreign      folders of indexes that Lance does not know, whose files are among those set aside
     commits      the branch and the transaction id of each commit, and the index that it rebuilds or drops
     closed       the branch, the version after the placeholders of its newest manifests, and the whole one before
+    erased       an erasure has deleted the files in this folder
 
     Later plans read the rest, since the table no longer shows it:
     lost         damaged files that only older versions need
@@ -54,6 +56,12 @@ class Record:
             self.content[key] = list(known.values())
         self.content.setdefault("time", datetime.now(timezone.utc).isoformat(timespec="seconds"))
         self.table.write(f"{self.folder}/{NAME}", json.dumps(self.content, indent=2, ensure_ascii=False).encode())
+
+    def erase(self) -> None:
+        """Note that the files which were set aside go. The texts go too, since an error may quote a value."""
+        if self.content:
+            self.content = {key: items for key, items in self.content.items() if key not in TEXTS}
+            self.add(erased=[True])
 
     def commit(self, branch: str, after: int, uid: str = "", index: str = "") -> str:
         """Note a commit, and return the id that its transaction must have. The master knows ours by their kind."""

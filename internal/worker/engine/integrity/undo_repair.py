@@ -38,6 +38,8 @@ def take_back(job: Job, repair: str) -> str:
             raise refused(f"its record in {record.folder} is gone")
         if record.get("undone"):
             return ""
+        if record.get("erased"):
+            raise refused("an erasure has deleted the files that it set aside")
         if not record.get("undoing"):
             check_files(roots, record)
             if not record.get("closed"):

@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
+import pyarrow as pa
+from lance import LanceDataset, LanceFragment
+
 BLOB = "lance.blob.v2"  # the name of the extension type
+DESCRIPTOR = {"kind", "position", "size", "blob_uri"}  # fields of the struct that a scan returns for a blob
 
 
 def leaves(field: Any) -> set[int]:  # the stub of LanceField is incomplete
@@ -22,3 +27,25 @@ def is_blob(field: Any) -> bool:
 
 def holds_blobs(field: Any) -> bool:  # the stub of LanceField lacks metadata
     return field.metadata.get("ARROW:extension:name") == BLOB or any(map(holds_blobs, field.children()))
+
+
+def blob_descriptors(ds: LanceDataset, fragments: list[LanceFragment]) -> Iterator[pa.Table]:
+    """Yield where the blobs of some fragments' live rows are."""
+    columns: list[Any] = [field for field in ds.lance_schema.fields() if holds_blobs(field)]
+    if not columns or not fragments:
+        return
+    names = ["`" + field.name().replace("`", "``") + "`" for field in columns]
+    for batch in ds.scanner(columns=names, fragments=fragments).to_batches():
+        for column in batch.columns:
+            yield from descriptors_in(column)
+
+
+def descriptors_in(values: pa.Array) -> Iterator[pa.Table]:
+    if not pa.types.is_struct(values.type):
+        if pa.types.is_nested(values.type) and hasattr(values, "flatten"):
+            yield from descriptors_in(values.flatten())
+    elif DESCRIPTOR.issubset(values.type.names):
+        yield pa.Table.from_struct_array(values.drop_null())
+    else:
+        for child in values.flatten():
+            yield from descriptors_in(child)

@@ -62,6 +62,7 @@ PRIMARY_KEY = 12
 SEGMENT_ID = 1
 SEGMENT_FIELDS = 2
 SEGMENT_NAME = 3
+SEGMENT_READ_VERSION = 4
 SEGMENT_COVERAGE = 5
 SEGMENT_DETAILS = 6
 SEGMENT_VERSION = 7
@@ -192,6 +193,7 @@ class StoredSegment:
     id: str
     name: str
     base: int | None
+    read_version: int
     fields: tuple[int, ...]
     fragments: frozenset[int]
     files: dict[str, int]  # with their sizes; old writers list none
@@ -205,6 +207,7 @@ class StoredSegment:
             id=str(uuid.UUID(bytes=dict(fields(found[SEGMENT_ID]))[1])),
             name=found.get(SEGMENT_NAME, b"").decode(),
             base=found.get(SEGMENT_BASE),
+            read_version=found.get(SEGMENT_READ_VERSION, 0),
             fields=tuple(numbers(found.get(SEGMENT_FIELDS, b""))),
             fragments=frozenset(bitmap(found[SEGMENT_COVERAGE]) if found.get(SEGMENT_COVERAGE) else []),
             files=sizes or external_details(found.get(SEGMENT_DETAILS, b"")),

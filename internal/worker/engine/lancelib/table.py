@@ -166,3 +166,16 @@ def plain(address: str) -> str:
     if address.startswith(DYNAMODB):
         return "s3://" + address.removeprefix(DYNAMODB).partition("?")[0]
     return address
+
+
+def own_bases(table: Table, ds: LanceDataset) -> set[int]:
+    """Return the bases that hold the own files of a table. The others are tables, such as the source of a clone."""
+
+    def is_table(path: str) -> bool:
+        try:
+            Table(path, table.options).open()
+        except (Failure, OSError, ValueError):
+            return False
+        return True
+
+    return {number for number, base in ds.base_paths().items() if not (base.is_dataset_root and is_table(base.path))}

@@ -14,6 +14,8 @@ from lance import LanceDataset
 
 from engine import commit
 from engine.damage import gates
+from engine.erasure.holders import Kept
+from engine.erasure.ledger import Ledger
 from engine.indexes import shelf
 from engine.integrity.record import Past
 from engine.job import Job
@@ -22,7 +24,7 @@ from engine.lancelib.errors import DENIED
 from engine.lancelib.files import Entry
 from engine.lancelib.references import References
 from engine.lancelib.table import Table
-from engine.maintenance import marker
+from engine.maintenance import erased, marker
 from engine.maintenance.report import report
 from engine.maintenance.witnesses import Witnesses
 from engine.message import Message, Reason, Severity, note
@@ -50,10 +52,14 @@ def cleanup(job: Job) -> Result:
         check_deletes(job)
         links.check(job, live, live.dead()[0] if links.linked(job) else [])
         gates.check_cleanup(job, live.ds, live.going)
+    ledger = erased.keep_history(job, live)
     run.remove_leftovers(retention)  # first, since they would pass for those of a writer that a barrier waits for
     if live.going:
         run.remove_versions()
-    return report(job, ds, run.done, run.notices(len(expired)))
+    notices = run.notices(len(expired))
+    if ledger and job.erasure is not None:
+        notices = run.erase(ledger, retention, max(expired, default=0) + 1) or notices
+    return report(job, ds, run.done, notices)
 
 
 class Run:
@@ -128,6 +134,15 @@ class Run:
         linked = tuple(f"{link.name}/" for link in links.linked(job))  # there, they may be those of another table
         if freed := self.remove([file for file in old if not file.path.startswith(linked)]):
             self.done.append(f"removed {size(freed)} in files that no version names")
+
+    def erase(self, ledger: Ledger, retention: timedelta, retained: int) -> list[Message]:
+        """Remove our own copies of removed values, and name what still has some."""
+        before = self.freed
+        checkpoints = erased.remove_kept(self.job, self.live, ledger, retention, self.remove)
+        if checkpoints or self.freed > before:
+            self.done.append("removed what repairs and builds had kept")
+        why = Kept(retained, self.witnesses.for_columns, self.postponed)
+        return erased.settle(self.job, self.live, ledger, self.removed | checkpoints, why)
 
     def remove(self, files: list[Entry]) -> int:
         """Delete files, and return their bytes."""

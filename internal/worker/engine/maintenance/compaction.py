@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import copy
 import itertools
+import json
 import math
 import time
 from collections import defaultdict
@@ -17,7 +18,14 @@ from dataclasses import replace
 
 from lance import LanceDataset
 from lance.fragment import FragmentMetadata
-from lance.optimize import Compaction, CompactionMetrics, CompactionOptions, CompactionTask, RewriteResult
+from lance.optimize import (
+    Compaction,
+    CompactionMetrics,
+    CompactionOptions,
+    CompactionPlan,
+    CompactionTask,
+    RewriteResult,
+)
 
 from engine import budget, commit, figures
 from engine.commit import Change
@@ -26,7 +34,7 @@ from engine.job import Job
 from engine.lancelib import disk, pages, remap, reuse, widths
 from engine.lancelib.errors import is_conflict
 from engine.lancelib.fields import leaves
-from engine.lancelib.table import Table
+from engine.lancelib.table import own_bases
 from engine.maintenance import copying, deferred, tiers, waste
 from engine.maintenance.blobs import Blobs, folder_of
 from engine.maintenance.purge import Purge
@@ -42,7 +50,27 @@ IDLE = note(Reason.NOT_COMPACTABLE, "no neighbouring fragments of similar size a
 CHECKPOINT = 900  # seconds of work after which it is committed, since a job that is stopped loses the rest
 
 
-def compact(job: Job) -> Result:
+Choice = Callable[[Job, LanceDataset, list[tiers.Fragment]], list[tiers.Group]]
+
+
+def what_pays(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment]) -> list[tiers.Group]:
+    """Choose by the size tiers. For a person, add the fragments with many dead bytes."""
+    floor = job.request.get("merge_floor_bytes", tiers.FLOOR)
+    tiered = tiers.below_floor if job.request.get("merge_only") else tiers.compaction
+    groups = [part for group in tiered(fragments, floor) for part in tiers.bounded(group)]
+    if not removes_waste(job):
+        return groups
+    others = {f.id for f in fragments if not f.placed} - tiers.ids(groups)
+    share = waste.LEAST_SHARE if job.request.get("reclaim") else tiers.DELETED_SHARE
+    return groups + waste.groups(fragments, waste.Scale(job.table, ds).worth_rewriting(others, share))
+
+
+def removes_waste(job: Job) -> bool:
+    """A rule's other compactions have to keep to the space budget, from which their floor follows."""
+    return job.erasure is not None or "merge_floor_bytes" not in job.request
+
+
+def compact(job: Job, choice: Choice = what_pays) -> Result:
     """Compact the table. Fragments that others are changing are left out."""
     ds = job.table.open()
     commit.check(job, ds, replace(commit.any_compaction(job, ds), commits=0))
@@ -58,7 +86,8 @@ def compact(job: Job) -> Result:
     bases = own_bases(job.table, ds)
     fragments = describe(ds, blobs, bases)
     spared = readers.spared_fragments(job.request, ds)
-    wanted = set().union(*choose(job, ds, fragments, spared))
+    groups = choose(job, ds, fragments, spared, choice)
+    wanted = set().union(*groups)
     if unsafe and not wanted:
         raise would_rewrite(unsafe)
     purge = Purge(job)
@@ -68,7 +97,9 @@ def compact(job: Job) -> Result:
         fragments = describe(ds, blobs, bases)
     stale = purge.stale(ds)
     held = spared.union(*stale.values())
-    run = Run(job, ds, blobs, choose(job, ds, fragments, held))
+    if caught_up or held != spared:
+        groups = choose(job, ds, fragments, held, choice)
+    run = Run(job, ds, blobs, groups)
     chosen = set().union(*run.groups)
     run.leave_out(changed_since(ds, job.admitted) & chosen)
     gates.check_compaction(job, ds, set().union(*run.groups))
@@ -81,12 +112,7 @@ def compact(job: Job) -> Result:
     if run.busy and not run.removed:
         why = f"others were changing {counted(len(run.busy), 'fragment')}"
         raise Failure(Outcome.CONFLICT, why).then("try again when the table is less busy").after(caught_up)
-    notices = run.notices()
-    waiting = sum(tiers.sparse(f) and f.id not in chosen | held for f in fragments)
-    if run.removed and waiting and not job.request.get("merge_only"):
-        notices.append(
-            note(Reason.OTHER_WORK_FIRST, f"the next compaction rewrites {waiting:,} with many deleted rows")
-        )
+    notices = run.notices(waiting=sum(tiers.sparse(f) and f.id not in chosen | held for f in fragments))
     if run.removed:
         notices += readers.warnings(job.request, ds, {d.name for d in ds.describe_indices()} - unsafe.keys())
     notices += why_some_stay(fragments, sorted(name for name, ids in stale.items() if ids & wanted), sorted(unsafe))
@@ -102,15 +128,12 @@ def would_rewrite(unsafe: dict[str, Message]) -> Failure:
     return Failure(Outcome.REFUSED, unsafe[name]).within(f"a compaction would rewrite {name}")
 
 
-def choose(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment], held: set[int]) -> list[set[int]]:
+def choose(
+    job: Job, ds: LanceDataset, fragments: list[tiers.Fragment], held: set[int], choice: Choice
+) -> list[set[int]]:
     """Return the groups of fragment ids to rewrite, if the held ones must stay as they are."""
     movable = [replace(f, placed=f.placed or f.id in held) for f in fragments]
-    floor = job.request.get("merge_floor_bytes", tiers.FLOOR)
-    groups = tiers.below_floor(movable, floor) if job.request.get("merge_only") else tiers.compaction(movable, floor)
-    groups = [part for group in groups for part in tiers.bounded(group)]
-    if not groups and job.request.get("reclaim"):
-        groups = waste.groups(ds, movable)
-    return [{f.id for f in group} for group in groups]
+    return [{f.id for f in group} for group in choice(job, ds, movable)]
 
 
 def why_some_stay(fragments: list[tiers.Fragment], stale: list[str], unsafe: list[str]) -> list[Message]:
@@ -151,9 +174,14 @@ class Run:
     def summary(self) -> list[str]:
         return [f"rewrote {counted(self.removed, 'fragment')} into {self.added:,}"] if self.removed else []
 
-    def notices(self) -> list[Message]:
+    def notices(self, waiting: int) -> list[Message]:
+        """`waiting` is how many fragments with many deleted rows were not chosen."""
         left_out = f"left out {len(self.busy):,} that others were changing" if self.busy else ""
-        return [note(Reason.TABLE_BUSY, why) for why in (left_out, self.postponed) if why]
+        notices = [note(Reason.TABLE_BUSY, why) for why in (left_out, self.postponed) if why]
+        if self.removed and waiting and not self.job.request.get("merge_only"):
+            later = f"the next compaction rewrites {waiting:,} with many deleted rows"
+            notices.append(note(Reason.OTHER_WORK_FIRST, later))
+        return notices
 
     def take(self, ids: set[int]) -> None:
         self.groups = [rest for group in self.groups if (rest := group - ids)]
@@ -205,11 +233,17 @@ class Run:
     def tasks(self, ds: LanceDataset, reach: set[int]) -> Iterator[CompactionTask]:
         """Plan the groups that have some of these fragments."""
         stored = metadata(ds)
+        wasteful = waste.wasteful(ds).keys() if removes_waste(self.job) else set()
         for group in [group for group in self.groups if group & reach]:
             options = self.options(ds, [stored[number] for number in group & stored.keys()])
-            planned = Compaction.plan(ds, options | {"excluded_fragment_ids": list(stored.keys() - group)}).tasks
-            self.take(group - {f.id for task in planned for f in task.fragments})
-            yield from planned
+            if group & wasteful:  # a copy of pages or a column repack could keep dead values
+                options |= {"compaction_mode": "reencode", "scope": "rewrite_fragments"}
+            plan = Compaction.plan(ds, options | {"excluded_fragment_ids": list(stored.keys() - group)})
+            tasks = plan.tasks
+            unplanned = group - {f.id for task in tasks for f in task.fragments}
+            self.take(unplanned - wasteful)
+            yield from tasks
+            yield from (lone_task(plan, stored[number]) for number in sorted(unplanned & wasteful))
 
     def options(self, ds: LanceDataset, fragments: list[FragmentMetadata]) -> CompactionOptions:
         """Return the options of each plan. They override the table's own lance.compaction settings."""
@@ -263,7 +297,7 @@ class Run:
             self.leave_out({f.id for f in task.fragments})
             return []
         self.writers.own.update(figures.data(result.new_fragments))
-        if self.job.request.get("reclaim") and self.grows(result):
+        if self.job.request.get("reclaim") and self.job.erasure is None and self.grows(result):
             self.bloating += len(task.fragments)
             self.take({f.id for f in task.fragments})
             self.discard([result])
@@ -351,6 +385,15 @@ class Run:
                     self.job.count(bytes_wasted=file.file_size_bytes or 0)
 
 
+def lone_task(plan: CompactionPlan, fragment: FragmentMetadata) -> CompactionTask:
+    """Lance plans to rewrite a fragment by itself only for many deleted rows, but executes any such task."""
+    planned = json.loads(plan.json())
+    task = {"kind": "RewriteFragments", "fragments": [fragment.to_json()]}
+    return CompactionTask.from_json(
+        json.dumps({"task": task, "read_version": planned["read_version"], "options": planned["options"]})
+    )
+
+
 def sources_of(results: list[RewriteResult]) -> list[FragmentMetadata]:
     return [f for result in results for f in result.original_fragments]
 
@@ -379,19 +422,6 @@ def changed_since(ds: LanceDataset, version: int) -> set[int]:
     if version == ds.version or not any(ref["version"] == version for ref in ds.version_refs()):
         return set()
     return changed(list(metadata(ds.checkout_version(version)).values()), metadata(ds))
-
-
-def own_bases(table: Table, ds: LanceDataset) -> set[int]:
-    """Return the bases that hold the own files of a table. The others are tables, such as the source of a clone."""
-
-    def is_table(path: str) -> bool:
-        try:
-            Table(path, table.options).open()
-        except (Failure, OSError, ValueError):
-            return False
-        return True
-
-    return {number for number, base in ds.base_paths().items() if not (base.is_dataset_root and is_table(base.path))}
 
 
 def describe(ds: LanceDataset, blobs: Blobs, bases: set[int]) -> list[tiers.Fragment]:

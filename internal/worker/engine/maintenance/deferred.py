@@ -6,22 +6,20 @@ after each of these commits.
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from lance import Index, LanceDataset, LanceOperation, Transaction
 
 from engine import commit
-from engine.commit import Change
 from engine.damage import diagnosis
-from engine.damage.versions import History, Roots
-from engine.indexes.create import create
-from engine.integrity import rebuild
 from engine.job import Job
 from engine.lancelib import descriptions, errors, reuse
 from engine.lancelib.descriptions import spoiled
 from engine.lancelib.errors import is_conflict
-from engine.lancelib.kinds import KINDS
-from engine.maintenance import segments
+from engine.maintenance import rebuilds, segments
+from engine.maintenance.rebuilds import ObstacleError, OvertakenError
 from engine.message import Reason
 from engine.outcome import Failure, Outcome, Refusal
 from engine.safety import compatibility, readers
@@ -74,7 +72,7 @@ class CatchUp:
         remappable = {index.name for index in indexes if self.remappable(ds, index)}
         for index in indexes:
             if index.name not in remappable:
-                self.builder(ds, index)  # refuses before anything is written
+                self.check_rebuild(ds, index.name)  # refuses before anything is written
         self.check_writers(ds)
         for index in indexes:
             if index.name not in remappable or not self.remap(index.name):
@@ -114,36 +112,19 @@ class CatchUp:
         self.done.append(f"remapped {name}")
         return True
 
-    def builder(self, ds: LanceDataset, index: IndexDescription) -> Job:
-        """Return the job that rebuilds an index as it is, or refuse."""
-        head = History(Roots(self.job.table)).at(ds.version)
-        if not head:
-            raise overtaken()
-        if (kind := descriptions.type_of(index)) not in KINDS:
-            raise refusal(index.name, f"this worker builds no index of type {kind}")
-        if compatibility.reader(self.job.request) < compatibility.version(REBUILDS_SINCE):
-            raise refusal(index.name, "that is safe only once the application has Lance 10 (lancedb 0.37.1) or newer")
-        found = rebuild.assess(self.job, head, index.name)
-        if found.obstacle:
-            raise refusal(index.name, found.obstacle)
-        build = rebuild.builder(self.job, found)
-        build.table = self.job.table
-        build.request["no_worse"] = True
-        return build
+    def check_rebuild(self, ds: LanceDataset, name: str) -> None:
+        with explained(name):
+            rebuilds.describe(self.job, ds, name)
+            if compatibility.reader(self.job.request) < compatibility.version(REBUILDS_SINCE):
+                raise ObstacleError("that is safe only once the application has Lance 10 (lancedb 0.37.1) or newer")
+            rebuilds.builder(self.job, ds, name)
 
     def rebuild(self, name: str) -> None:
         ds = self.job.table.open()
-        commit.check(self.job, ds, Change())
-        build = self.builder(ds, described(ds, name))
-        try:
-            version = create(build)["version"]
-        except Failure as failure:
-            if failure.outcome in (Outcome.STALE, Outcome.UNKNOWN):  # the next compaction sees what is left to do
-                raise overtaken() from failure
-            raise refusal(name, rebuild.obstacle_in(failure)) from failure
-        self.job.supervisor.again()  # the compaction may be stopped again, as at its memory limit
+        self.check_rebuild(ds, name)
+        with explained(name):
+            version = rebuilds.run(self.job, name)
         self.cleared.update(s.uuid for s in described(ds.checkout_version(version), name).segments)
-        self.job.count(indexes_rebuilt=1, **{key: n for key, n in build.figures.items() if key.startswith("bytes_")})
         self.done.append(f"rebuilt {name}")
 
     def remove(self) -> None:
@@ -180,12 +161,19 @@ def described(ds: LanceDataset, name: str) -> IndexDescription:
     raise overtaken()
 
 
-def refusal(index: str, why: str) -> Failure:
-    return Refusal(
-        Reason.DEFERRED_REMAP,
-        f"{CAUSE}, so {index} has to be rebuilt first, but {why}",
-        "drop that index, compact, and create it again",
-    )
+@contextlib.contextmanager
+def explained(index: str) -> Iterator[None]:
+    """Say what the failure of a rebuild means for this job."""
+    try:
+        yield
+    except ObstacleError as error:
+        raise Refusal(
+            Reason.DEFERRED_REMAP,
+            f"{CAUSE}, so {index} has to be rebuilt first, but {error}",
+            "drop that index, compact, and create it again",
+        ) from error
+    except OvertakenError as error:
+        raise overtaken() from error
 
 
 def overtaken() -> Failure:

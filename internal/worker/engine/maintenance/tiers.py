@@ -80,7 +80,12 @@ def below_floor(fragments: list[Fragment], floor: int) -> list[Group]:
 
 
 def bounded(group: Group) -> list[Group]:
-    """Cut a group into parts that are just full. A single fragment is rewritten only for its deleted rows."""
+    """Cut a group. A single fragment is rewritten only for its deleted rows."""
+    return [part for part in cut(group) if len(part) > 1 or sparse(part[0])]
+
+
+def cut(group: Group) -> list[Group]:
+    """Cut a group into parts that are just full."""
     parts: list[Group] = []
     size = math.inf
     for f in group:
@@ -89,7 +94,7 @@ def bounded(group: Group) -> list[Group]:
             size = 0
         parts[-1].append(f)
         size += f.size
-    return [part for part in parts if len(part) > 1 or sparse(part[0])]
+    return parts
 
 
 def ids(groups: list[Group]) -> set[int]:

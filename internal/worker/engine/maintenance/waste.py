@@ -1,24 +1,105 @@
-"""Chooses what a reclaim rewrites beyond the size tiers: large files with dropped columns, or with a few deleted rows.
+"""Finds the dead bytes in data files: deleted rows, and columns that were dropped or written anew.
 
-The master predicts this in internal/lance/health/reclaim.go.
+The master predicts this in internal/lance/waste.go.
 """
 
 from __future__ import annotations
 
 from itertools import groupby
 
+import pyarrow as pa
+import pyarrow.compute as pc
 from lance import LanceDataset
+from lance.fragment import DataFile, FragmentMetadata, LanceFragment
 
 from engine.lancelib import fields
+from engine.lancelib.table import Table
+from engine.maintenance import tiers
+from engine.maintenance.blobs import folder_of
 from engine.maintenance.tiers import Fragment, Group
 
+LEAST_SHARE = 0.02  # of a fragment, for which a reclaim rewrites it
+REPLACED = -2  # the id that a field has in its old file, once it is written anew
+BATCH = 16  # deleted rows that are read at once; they may be large
+SAMPLE = 4096  # of them in a fragment
+OFFSET = (1 << 32) - 1  # the part of a row's address within its fragment
+IN_OWN_FILES = (1, 2)  # the kinds of blobs that lie beside their data file
 
-def groups(ds: LanceDataset, fragments: list[Fragment]) -> list[Group]:
-    """Return the runs of neighbours that Lance can merge, and of which one wastes space."""
-    current = set().union(*map(fields.ids, ds.lance_schema.fields()))
-    wasteful = {f.id for f in fragments if f.deleted}
-    for fragment in ds.get_fragments():
-        if any(not current.issuperset(file.fields) for file in fragment.data_files()):
-            wasteful.add(fragment.fragment_id)
-    runs = [list(run) for (stays, _), run in groupby(fragments, lambda f: (f.placed, f.segments)) if not stays]
-    return [run for run in runs if len(run) > 1 and any(f.id in wasteful for f in run)]
+
+def field_ids(ds: LanceDataset) -> set[int]:
+    return set().union(*map(fields.ids, ds.lance_schema.fields()))
+
+
+def dead_fields(file: DataFile, current: set[int]) -> set[int]:
+    return {field for field in file.fields if field == REPLACED or (field >= 0 and field not in current)}
+
+
+def wasteful(ds: LanceDataset) -> dict[int, FragmentMetadata]:
+    """Return the fragments that have any dead value."""
+    current = field_ids(ds)
+    stored = (fragment.metadata for fragment in ds.get_fragments())
+    return {
+        f.id: f for f in stored if f.deletion_file or f.overlays or any(dead_fields(file, current) for file in f.files)
+    }
+
+
+def groups(fragments: list[Fragment], chosen: set[int]) -> list[Group]:
+    """Return the chosen fragments that may move. Neighbours in the same segments are merged."""
+    runs = groupby(fragments, lambda f: (f.id in chosen and not f.placed, f.segments))
+    return [part for (moves, _), run in runs if moves for part in tiers.cut(list(run))]
+
+
+class Scale:
+    """Weighs the dead bytes of fragments."""
+
+    def __init__(self, table: Table, ds: LanceDataset) -> None:
+        self.table = table
+        self.ds = ds
+        self.current = field_ids(ds)
+
+    def worth_rewriting(self, among: set[int], share: float) -> set[int]:
+        """Return the fragments of which at least a share is dead."""
+        found = wasteful(self.ds).keys() & among
+        return {f.fragment_id for f in self.ds.get_fragments() if f.fragment_id in found and self.exceeds(f, share)}
+
+    def exceeds(self, fragment: LanceFragment, share: float) -> bool:
+        stored = fragment.metadata
+        if stored.num_deletions >= share * stored.physical_rows:
+            return True
+        if any(file.base_id is not None or not file.column_indices for file in stored.files):  # it is not read here
+            return any(dead_fields(file, self.current) for file in stored.files)
+        sizes = [file.file_size_bytes or self.table.files.size(f"data/{file.path}") or 0 for file in stored.files]
+        blobs = sum(self.table.files.folder_size(folder_of(file.path)) for file in stored.files)
+        dead = blobs - self.live_blobs(fragment) if blobs else 0
+        offsets = deleted_offsets(fragment)
+        for file, size in zip(stored.files, sizes, strict=True):
+            dead += min(self.dead_columns(file) + self.deleted_rows(file, offsets), size)
+        return dead >= share * (sum(sizes) + blobs)
+
+    def dead_columns(self, file: DataFile) -> int:
+        dead = dead_fields(file, self.current)
+        places = [at for field, at in zip(file.fields, file.column_indices, strict=True) if field in dead and at >= 0]
+        columns = self.table.files.reader(f"data/{file.path}").metadata().columns if places else []
+        return sum(buffer.size for at in places for page in columns[at].pages for buffer in page.buffers)
+
+    def deleted_rows(self, file: DataFile, offsets: list[int]) -> int:
+        """Return their decoded size. A few rows may be most of a file."""
+        if not offsets:
+            return 0
+        sample = offsets[:: 1 + len(offsets) // SAMPLE]
+        reader = self.table.files.reader(f"data/{file.path}")
+        batches = reader.take_rows(sample, batch_size=BATCH).to_batches()
+        return sum(batch.nbytes for batch in batches) * len(offsets) // len(sample)
+
+    def live_blobs(self, fragment: LanceFragment) -> int:
+        blobs = fields.blob_descriptors(self.ds, [fragment])
+        return sum(pc.sum(b["size"].filter(pc.is_in(b["kind"], pa.array(IN_OWN_FILES)))).as_py() or 0 for b in blobs)
+
+
+def deleted_offsets(fragment: LanceFragment) -> list[int]:
+    if not fragment.num_deletions:
+        return []
+    live = fragment.to_table(columns=[], with_row_address=True)["_rowaddr"]
+    offsets = pa.array(range(fragment.physical_rows), pa.uint64())
+    found = offsets.filter(pc.invert(pc.is_in(offsets, pc.bit_wise_and(live, pa.scalar(OFFSET, pa.uint64())))))
+    return list(found.to_pylist())

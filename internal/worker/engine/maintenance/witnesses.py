@@ -11,6 +11,7 @@ import time
 from dataclasses import dataclass
 
 from engine import commit
+from engine.erasure import holders
 from engine.job import ROUNDS, Job
 from engine.lancelib import conflicts, manifest, transactions
 from engine.lancelib.conflicts import REPLACING, Conflicts
@@ -56,11 +57,11 @@ class Witnesses:
         self.live = live
         self.commits = self._read_commits() if live.going else []
         self.columns_replaced = self._columns_replaced()  # when, or 0 if that was long ago
-        if self.columns_replaced:
-            live.keep([c.version for c in self.commits if c.fails_appends][:1])
+        self.for_columns = next((c.version for c in self.commits if c.fails_appends and self.columns_replaced), 0)
+        live.keep([self.for_columns])
         self._keep_overwrite()
         self.versions = self._find()  # that need a barrier
-        if len(self.versions) <= MOST and all(map(live.holds_nothing, self.versions)):
+        if len(self.versions) <= MOST and all(map(live.holds_nothing, self.versions)) and not self._must_go():
             self.keep()
         elif not self._is_barrier_seen():
             self.versions = []
@@ -68,6 +69,13 @@ class Witnesses:
     def keep(self) -> None:
         self.live.keep(self.versions)
         self.versions = []
+
+    def _must_go(self) -> bool:
+        """An erasure leaves no predicate, and no file that stays only for another version."""
+        if self.job.erasure is None or not self.versions:
+            return False
+        newest = holders.newest_units(self.live)
+        return any(holders.version_has_values(self.live, version, newest) for version in self.versions)
 
     def _keep_overwrite(self) -> None:
         """Only an overwrite or a restore fails an index that a stale handle builds on a version which stays."""

@@ -1,0 +1,80 @@
+"""Tells from two manifests whether a commit has removed values, and of which columns."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from engine.lancelib import manifest, transactions
+from engine.lancelib.files import Store
+from engine.lancelib.manifest import ManifestFile
+from engine.lancelib.protobuf import fields, numbers, repeated
+from engine.lancelib.transactions import Operation
+
+# These may move rows or add some, but remove none. The last is also what a barrier does.
+KEEPING = (Operation.APPEND, Operation.CREATE_INDEX, Operation.REWRITE, Operation.RESERVE_FRAGMENTS)
+# A delete stores its predicate, and an upsert a filter of its keys.
+QUOTING = (Operation.DELETE, Operation.UPDATE)
+FILE_FIELDS = 2  # of DataFile
+FIELD_ID, FIELD_PARENT = 3, 4  # of Field
+
+
+@dataclass(frozen=True)
+class Commit:
+    stored: ManifestFile
+    operation: int  # 0 if its transaction is gone or damaged
+
+    @classmethod
+    def read(cls, files: Store, stored: ManifestFile, prefix: str = "") -> Commit:
+        """`prefix` is the folder of a branch."""
+        transaction = stored.inline_transaction()
+        if not transaction and stored.transaction_file:
+            transaction = files.content(f"{prefix}_transactions/{stored.transaction_file}") or b""
+        try:
+            return cls(stored, transactions.effect_of(transaction)[0])
+        except (LookupError, TypeError, ValueError):
+            return cls(stored, 0)
+
+    @property
+    def quotes_values(self) -> bool:
+        return self.operation in QUOTING or (not self.operation and bool(self.stored.transaction_file))
+
+    def removed_fields(self, before: ManifestFile) -> set[int]:
+        """Return the fields that have lost a value, with the fields around them."""
+        if self.operation in KEEPING:
+            return set()
+        parents = parents_of(before)
+        if self.operation == Operation.RESTORE:  # it brings back old files, whatever they hold
+            return {*parents, *parents_of(self.stored)}
+        removed = parents.keys() - parents_of(self.stored).keys()
+        after = {dict(fields(f)).get(manifest.FRAGMENT_ID, 0): f for f in self.stored.fragments()}
+        for old in set(before.fragments()).difference(after.values()):
+            new = after.get(dict(fields(old)).get(manifest.FRAGMENT_ID, 0))
+            if new is None or masks_of(old) != masks_of(new):
+                return set(parents)
+            removed |= {field for field, _ in files_of(old) - files_of(new)} & parents.keys()
+        while around := {parents[field] for field in removed} & parents.keys() - removed:
+            removed |= around
+        return removed
+
+    def removes(self, before: ManifestFile) -> bool:
+        """A predicate has values even if no row has matched it."""
+        return self.operation == Operation.DELETE or bool(self.removed_fields(before))
+
+
+def parents_of(stored: ManifestFile) -> dict[int, int]:
+    columns = [dict(fields(column)) for column in repeated(stored.message, manifest.SCHEMA)]
+    return {column.get(FIELD_ID, 0): column.get(FIELD_PARENT, 0) for column in columns}
+
+
+def masks_of(fragment: bytes) -> set[str]:
+    """Return the paths of the files that hide values of a fragment: its deletions and its overlays."""
+    return set(manifest.paths_of(fragment)) - {f"data/{path}" for _, path in files_of(fragment)}
+
+
+def files_of(fragment: bytes) -> set[tuple[int, str]]:
+    """Return each field of a fragment with its data file."""
+    found = set()
+    for file in repeated(fragment, manifest.FILES):
+        path = dict(fields(file))[manifest.FILE_PATH].decode()
+        found |= {(field, path) for field in numbers(b"".join(repeated(file, FILE_FIELDS)))}
+    return found

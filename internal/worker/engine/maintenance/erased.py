@@ -1,0 +1,79 @@
+"""The part that a cleanup has in an erasure."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Callable
+from datetime import timedelta
+
+from lance import LanceDataset
+
+from engine.erasure import kept, ledger
+from engine.erasure.holders import Holders, Kept
+from engine.erasure.ledger import Ledger
+from engine.job import Job
+from engine.lancelib.files import Entry
+from engine.maintenance import waste
+from engine.message import Message
+from engine.outcome import Failure
+from engine.safety import owner
+from engine.safety.liveness import Liveness
+
+
+def ledger_of(job: Job, ds: LanceDataset) -> Ledger:
+    """Add what the data files show to the history. A stale handle can append a column that was dropped."""
+    found = Ledger.of(job.table, ds.version)
+    if not found.unwritten and waste.wasteful(ds):
+        found.note(found.committed)
+    return found
+
+
+def keep_history(job: Job, live: Liveness) -> Ledger | None:
+    """Bring the ledger up to date before versions go. Only a table that is erased has one."""
+    if job.erasure is None and ledger.PATH not in live.files:
+        return None
+    found = ledger_of(job, live.ds)
+    save(job, found)
+    return found
+
+
+def save(job: Job, found: Ledger) -> None:
+    """No lack of space or of rights may stop a cleanup. The old ledger stays true."""
+    with contextlib.suppress(Failure, OSError, ValueError):
+        owner.check_creates(job.table.uri)
+        found.save(job.table)
+
+
+def remove_kept(
+    job: Job, live: Liveness, found: Ledger, retention: timedelta, remove: Callable[[list[Entry]], int]
+) -> set[str]:
+    """Remove our own copies of removed values. Return the files of checkpoints, which `remove` does not get."""
+    if not found.rewritten:
+        return set()
+    before = found.rewritten[-1].freed_at
+    copies = kept.set_aside(live.files.values(), min(before, time.time() - retention.total_seconds()))
+    kept.close_repairs(job.table, copies)
+    remove(copies)
+    return set() if (job.erasure or {}).get("busy") else kept.remove_checkpoints(job.table, live, before)
+
+
+def settle(job: Job, live: Liveness, found: Ledger, removed: set[str], why: Kept) -> list[Message]:
+    """Strike the removals that are erased, and name what holds the others. The master gets the time of the oldest."""
+    holders = Holders(job, live, removed, why)
+    notices = holders.of(found.rewritten[-1]) if found.rewritten else []
+    while found.rewritten and not (notices and (len(found.rewritten) == 1 or holders.of(found.rewritten[0]))):
+        found.removals.remove(found.rewritten[0])
+    save(job, found)
+    branches = list(holders.in_branches())
+    notices += [notice for _, notice in branches]
+    job.count(erasure_checked_version=found.version)
+    if times := [removal.at for removal in found.removals] + [at for at, _ in branches]:
+        job.count(unerased_since_ms=milliseconds(min(times)))
+    if found.unwritten:
+        job.count(unwritten_since_ms=milliseconds(found.unwritten.at))
+    return notices
+
+
+def milliseconds(at: float) -> int:
+    return max(int(1000 * at), 1)  # 0 stands for none

@@ -1,0 +1,102 @@
+"""Rebuilds an index as it is, within a compaction."""
+
+from __future__ import annotations
+
+import tempfile
+from dataclasses import replace
+from pathlib import Path
+
+from lance import Index, LanceDataset, LanceOperation, Transaction
+
+from engine import commit
+from engine.commit import Change
+from engine.damage.versions import History, Roots
+from engine.indexes import definition
+from engine.indexes.create import create
+from engine.indexes.parameters import parameters
+from engine.indexes.recipe import Recipe
+from engine.integrity import rebuild
+from engine.job import Job
+from engine.lancelib import descriptions, transactions
+from engine.lancelib.clone import cloned
+from engine.lancelib.kinds import KINDS
+from engine.outcome import Failure, Outcome
+from engine.safety import readers
+
+
+class ObstacleError(Exception):
+    """Says why an index cannot be rebuilt."""
+
+
+class OvertakenError(Exception):
+    """Others have changed the index meanwhile. The next compaction sees what is left to do."""
+
+
+def describe(job: Job, ds: LanceDataset, name: str) -> rebuild.Damaged:
+    head = History(Roots(job.table)).at(ds.version)
+    index = next((d for d in ds.describe_indices() if d.name == name), None)
+    if not head or not index:
+        raise OvertakenError
+    if (kind := descriptions.stored_type(ds, index)) not in KINDS:
+        raise ObstacleError(f"this worker builds no index of type {kind}")
+    return rebuild.Damaged(head, name, kind, index.field_names[0])
+
+
+def builder(job: Job, ds: LanceDataset, name: str) -> Job:
+    """Return the job that rebuilds an index."""
+    found = rebuild.assess(job, describe(job, ds, name).head, name)
+    if found.obstacle:
+        raise ObstacleError(found.obstacle)
+    build = rebuild.builder(job, found)
+    build.table = job.table
+    build.request["no_worse"] = True
+    return build
+
+
+def run(job: Job, name: str) -> int:
+    """Rebuild and verify an index, and return the version that has it."""
+    ds = job.table.open()
+    commit.check(job, ds, Change())
+    build = builder(job, ds, name)
+    try:
+        version = create(build)["version"]
+    except Failure as failure:
+        if failure.outcome in (Outcome.STALE, Outcome.UNKNOWN):
+            raise OvertakenError from failure
+        raise ObstacleError(rebuild.obstacle_in(failure)) from failure
+    job.supervisor.again()  # the compaction may be stopped again, as at its memory limit
+    job.count(indexes_rebuilt=1, **{key: n for key, n in build.figures.items() if key.startswith("bytes_")})
+    return version
+
+
+def empty(job: Job, ds: LanceDataset, name: str) -> int:
+    """Replace an index by one without rows, which the next optimize fills. Return the version that has it."""
+    index = describe(job, ds, name)
+    build = rebuild.builder(job, index)
+    build.table = job.table
+    try:
+        recipe = Recipe(index.type, parameters(build, index.type, ds, 0, definition.replaced(build, ds)))
+        readers.check_build(build, ds, recipe.type, recipe.settings)
+    except Failure as failure:
+        raise ObstacleError(rebuild.obstacle_in(failure)) from failure
+    if descriptions.is_vector(index.type):
+        segment = ds.create_index_uncommitted(
+            index.column, name=name, replace=True, fragment_ids=[], **recipe.arguments()
+        )
+    else:
+        segment = empty_scalar_segment(job, ds, index, recipe)
+    operation = LanceOperation.CreateIndex([segment], [transactions.stub(uid, name) for uid in index.segments])
+    return int(commit.transaction(job, ds, Transaction(ds.version, operation), indexes_of=ds).version)
+
+
+def empty_scalar_segment(job: Job, ds: LanceDataset, index: rebuild.Damaged, recipe: Recipe) -> Index:
+    """Lance builds some types without rows only in the call that commits them, so that is made in a clone."""
+    with tempfile.TemporaryDirectory() as folder, cloned(job.table, ds, 0, folder) as clone:
+        clone.create_scalar_index(index.column, name=index.name, replace=True, **recipe.arguments())
+        made = transactions.read(clone, clone.version)
+        if not made:
+            raise ObstacleError("pylance cannot build it without rows")
+        (segment,) = transactions.added(made)
+        for file in Path(folder, "_indices", segment.uuid).iterdir():
+            job.table.files.put(f"_indices/{segment.uuid}/{file.name}", file)
+    return replace(segment, dataset_version=ds.version)

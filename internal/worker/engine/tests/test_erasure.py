@@ -1,0 +1,294 @@
+"""What an erasure rewrites and what it names. internal/test/erasure plays random histories, and decodes their files."""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+from datetime import timedelta
+from pathlib import Path
+
+import lance
+import pyarrow as pa
+import pytest
+from lance.fragment import write_fragments
+
+from engine import operations
+from engine.erasure import ledger
+from engine.indexes import shelf
+from engine.integrity.record import Record
+from engine.lancelib.table import Table
+from engine.outcome import Outcome
+from engine.protocol import Supervisor
+from engine.tests.conftest import rows
+from engine.tests.test_engine import append, request
+from engine.tests.test_maintenance import keep, versions
+
+SECRET = "word123"
+DAY = 86_400_000
+
+
+def rewrite(uri: str, **more) -> dict:
+    return keep(uri, "COMPACT", erasure_json="{}", **more)
+
+
+def clean(uri: str, said: dict | None = None, **more) -> dict:
+    return keep(uri, "CLEANUP", erasure_json=json.dumps(said or {}), **more)
+
+
+def holders(ended: dict) -> list[str]:
+    found = [notice.detail for notice in ended["notices"] if notice.code == "NOT_ERASED"]
+    assert not found or "unerased_since_ms" in ended["figures"]
+    return found
+
+
+def having(uri: str, text: str = SECRET) -> list[str]:
+    return [str(f.relative_to(uri)) for f in Path(uri).rglob("*") if f.is_file() and text.encode() in f.read_bytes()]
+
+
+def segments(uri: str) -> dict[str, list[str]]:
+    return {d.name: [s.uuid for s in d.segments] for d in lance.dataset(uri).describe_indices()}
+
+
+def forget(uri: str) -> None:
+    lance.dataset(uri).delete(f"text = '{SECRET} lance'")
+
+
+@pytest.fixture
+def indexed(uri):
+    ds = lance.dataset(uri)
+    ds.create_scalar_index("id", "BTREE")
+    ds.create_scalar_index("text", "BITMAP")
+    ds.create_index("vector", "IVF_FLAT", num_partitions=2)
+    return uri
+
+
+def test_only_what_has_a_removed_value_is_rewritten(indexed):
+    untouched = [f.metadata for f in lance.dataset(indexed).get_fragments()[1:]]
+    forget(indexed)
+    assert {path.partition("/")[0] for path in having(indexed)} >= {"_indices", "_transactions", "_versions"}
+    assert rewrite(indexed)["message"] == "rewrote 1 fragment into 1; rebuilt id_idx; rebuilt text_idx"
+    assert (holders(clean(indexed)), having(indexed)) == ([], [])
+    assert [f.metadata for f in lance.dataset(indexed).get_fragments()[:2]] == untouched
+
+
+def test_a_table_that_only_grows_is_never_rewritten(indexed):
+    for erases in (True, False, True):
+        append(indexed)
+        keep(indexed, "OPTIMIZE")
+        keep(indexed, "COMPACT")
+        lance.dataset(indexed).tags.create(f"v{versions(indexed)[-1]}", versions(indexed)[-1])
+        ended = clean(indexed) if erases else keep(indexed, "CLEANUP")
+        assert "unerased_since_ms" not in ended["figures"]
+    assert rewrite(indexed)["outcome"] == Outcome.NOTHING_TO_DO
+
+
+def test_a_column_that_is_written_anew_spares_the_other_indexes(indexed):
+    every = lance.dataset(indexed).to_table(["id"], filter="id IS NOT NULL")
+    changed = every.append_column("text", pa.array(["new"] * len(every)))
+    lance.dataset(indexed).merge_insert("id").when_matched_update_all().execute(changed)
+    assert rewrite(indexed)["message"].endswith("; rebuilt text_idx")
+    assert (holders(clean(indexed)), having(indexed)) == ([], [])
+
+
+def test_a_predicate_goes_that_has_matched_no_row(indexed):
+    before = segments(indexed)
+    lance.dataset(indexed).delete("text = 'nobody@example.org'")
+    assert rewrite(indexed)["message"] == "committed a version without the last predicate"
+    assert (holders(clean(indexed)), having(indexed, "nobody@"), segments(indexed)) == ([], [], before)
+
+
+@pytest.mark.parametrize("doubt", ["gap", "damage", "other table"])
+def test_an_index_is_rebuilt_unless_the_history_proves_it_clean(indexed, doubt):
+    clean(indexed)
+    forget(indexed)
+    lance.dataset(indexed).optimize.compact_files(materialize_deletions_threshold=0)
+    file = Path(indexed, ledger.PATH)
+    if doubt == "gap":
+        lance.dataset(indexed).cleanup_old_versions(timedelta(0))
+    elif doubt == "damage":
+        file.write_text("[")
+    else:
+        file.write_text(json.dumps(json.loads(file.read_text()) | {"version": versions(indexed)[-1]}))
+    assert rewrite(indexed)["message"] == "rebuilt id_idx; rebuilt text_idx"
+    assert (holders(clean(indexed)), having(indexed)) == ([], [])
+
+
+def test_an_index_that_was_built_before_an_erasure_and_committed_after_it(uri):
+    ds = lance.dataset(uri)
+    late = ds.create_index_uncommitted("text", "BITMAP", name="late", fragment_ids=[0, 1, 2])
+    ds.delete("id < 200")  # the whole first fragment but its nulls
+    ds.delete("true")
+    append(uri)
+    rewrite(uri)
+    assert "unerased_since_ms" in clean(uri)["figures"]  # its files are uncommitted
+    lance.LanceDataset.commit(uri, lance.LanceOperation.CreateIndex([late], []), read_version=versions(uri)[-1])
+    assert "unwritten_since_ms" in clean(uri)["figures"]
+    assert rewrite(uri)["message"] == "rebuilt late"
+    assert (holders(clean(uri)), having(uri)) == ([], [])
+
+
+def during_the_rebuilds(uri: str, work) -> dict:
+    class Busy(Supervisor):
+        def again(self) -> None:
+            if pending:
+                pending.pop()()
+
+    pending = [work]
+    return operations.run(request(uri, "COMPACT", index_name="", erasure_json="{}"), Busy())
+
+
+def test_what_is_removed_meanwhile_is_for_the_next_erasure(indexed):
+    forget(indexed)
+    began = time.time()
+    assert during_the_rebuilds(indexed, lambda: lance.dataset(indexed).delete("id = 500"))["outcome"] == Outcome.DONE
+    ended = clean(indexed)
+    assert (holders(ended), having(indexed)) == ([], [])
+    assert ended["figures"]["unerased_since_ms"] == ended["figures"]["unwritten_since_ms"] >= 1000 * began
+
+
+def test_a_restore_meanwhile_voids_the_work(indexed):
+    forget(indexed)
+    old = lance.dataset(indexed)
+    assert during_the_rebuilds(indexed, old.restore)["outcome"] == Outcome.CONFLICT
+    assert "unwritten_since_ms" in clean(indexed)["figures"]
+    rewrite(indexed)
+    assert (holders(clean(indexed)), having(indexed)) == ([], [])
+
+
+def test_each_removal_keeps_its_own_time(uri):
+    forget(uri)
+    first = clean(uri, older_than_ms=DAY)["figures"]["unwritten_since_ms"]
+    rewrite(uri)
+    freed = versions(uri)[-1]
+    lance.dataset(uri).delete("id = 500")
+    rewrite(uri)
+    ended = clean(uri, older_than_ms=DAY)
+    assert holders(ended) == ["the retention keeps versions with removed values"]
+    assert (ended["figures"]["unerased_since_ms"], ended["figures"].get("unwritten_since_ms")) == (first, None)
+    assert clean(uri, keep_from_version=freed)["figures"]["unerased_since_ms"] > first
+    assert having(uri) == []
+    assert "unerased_since_ms" not in clean(uri)["figures"]
+
+
+def test_a_cleanup_of_the_application_does_not_set_the_clock_back(uri):
+    forget(uri)
+    rewrite(uri)
+    began = lance.dataset(uri).versions()[-1]["timestamp"].timestamp()
+    append(uri)
+    lance.dataset(uri).cleanup_old_versions(timedelta(0))
+    assert clean(uri)["figures"]["unerased_since_ms"] >= int(1000 * began) - 1
+
+
+@pytest.mark.parametrize(
+    ("said", "spared", "named"),
+    [
+        ({"handles_from": 2}, {"keep_from_version": 2}, "the protection of open handles keeps version 2"),
+        ({}, {"keep_from_version": 2}, "a job that is unfinished, or has lost its worker, keeps version 2"),
+        ({"clones": ["s3://lake/copy.lance"]}, {"keep_versions": [1]}, "the clone or permutation s3://lake/copy.lance"),
+    ],
+)
+def test_what_the_master_spares_is_named(uri, said, spared, named):
+    forget(uri)
+    rewrite(uri)
+    (found,) = holders(clean(uri, said, **spared))
+    assert found.startswith(named)
+    assert (holders(clean(uri)), having(uri)) == ([], [])
+
+
+def test_an_older_client_keeps_the_version_that_changed_the_columns(uri):
+    lance.write_dataset(rows(200).drop_columns(["meta"]), uri, mode="overwrite")
+    forget(uri)
+    rewrite(uri)
+    (found,) = holders(clean(uri, oldest_reader="14.0.0"))
+    assert found.startswith("the protection of clients before Lance 15 after a change of columns keeps version 2")
+
+
+def test_a_removal_in_a_branch_is_named(uri):
+    branch = lance.dataset(uri).create_branch("trial")
+    branch.insert(rows(5, 1000))
+    assert holders(clean(uri)) == []
+    branch.delete("id = 1000")
+    assert holders(clean(uri)) == ["the branch trial may keep values that were removed in it"]
+
+
+def test_files_without_a_version_are_named(uri):
+    write_fragments(rows(200), lance.dataset(uri))
+    Path(uri, "_mem_wal/shard/wal").mkdir(parents=True)
+    Path(uri, "_mem_wal/shard/wal/1.arrow").write_text(SECRET)
+    forget(uri)
+    rewrite(uri)
+    uncommitted, foreign = holders(clean(uri))
+    assert uncommitted.startswith("1 uncommitted file, such as data/")
+    assert foreign == "no cleanup deletes the path _mem_wal/shard, which may have removed values"
+    assert holders(clean(uri, orphan_age_ms=0)) == [foreign]
+
+
+def test_what_we_keep_ourselves_goes(uri):
+    table = Table(uri, None)
+    Path(uri, "data/old.damaged").write_text(SECRET)
+    record = Record(table.files, "repair")
+    record.add(findings=[f"cannot decode {SECRET}"], lost=["data/old.lance"])
+    record.keep(["data/old.damaged"])
+    Path(uri, "data/old.damaged").unlink()
+    part = lance.dataset(uri).create_index_uncommitted("text", "BITMAP", name="idx", fragment_ids=[0])
+    checkpoint = shelf.Shelf(table, shelf.folder_of("idx"))
+    checkpoint.write(shelf.PLAN, part.uuid, {"column": "text", "index": "idx", "replaces": False})
+    checkpoint.write(shelf.PART, part.uuid, {})
+    forget(uri)
+    rewrite(uri)
+    assert len(holders(clean(uri, {"busy": True}, older_than_ms=DAY))) == 3
+    assert (holders(clean(uri)), having(uri)) == ([], [])
+    assert Record(table.files, "repair").get("lost") == ["data/old.lance"]
+
+
+def test_managed_blobs_that_share_a_file_are_named(tmp_path):
+    uri = str(tmp_path)
+    schema = pa.schema([("id", pa.int64()), lance.blob_field("blob")], metadata={"lance.blob.managed": "true"})
+    blobs = lance.blob_array([SECRET.encode() * 20_000, b"." * 100_000])
+    lance.write_dataset(pa.table([[0, 1], blobs], schema=schema), uri).delete("id = 0")
+    rewrite(uri)
+    (file,) = having(uri)
+    assert holders(clean(uri)) == [f"the file {file} has managed blobs of removed rows beside those of others"]
+    again = pa.table([[1], lance.blob_array([b"." * 100_000])], schema=schema)
+    lance.dataset(uri).merge_insert("id").when_matched_update_all().execute(again)
+    rewrite(uri)
+    assert (holders(clean(uri)), having(uri)) == ([], [])
+
+
+def lone(uri: str, values: pa.Array, field: pa.Field | None = None) -> lance.LanceDataset:
+    schema = pa.schema([("id", pa.int64()), ("other", pa.int64()), field or ("value", values.type)])
+    numbers = list(range(len(values)))
+    return lance.write_dataset(pa.table([numbers, numbers, values], schema=schema), uri)
+
+
+def stored(uri: str) -> int:
+    return sum(file.stat().st_size for file in Path(uri, "data").rglob("*") if file.is_file())
+
+
+@pytest.mark.parametrize("dead", ["column", "rewritten column", "row", "blob", "blob column"])
+@pytest.mark.parametrize("asked", [{"reclaim": True}, {}])
+def test_a_lone_fragment_is_rewritten_for_its_dead_bytes(tmp_path, dead, asked):
+    uri = str(tmp_path)
+    values = [os.urandom(300_000 if i == 7 else 30) for i in range(300)]
+    ds = (
+        lone(uri, lance.blob_array(values), lance.blob_field("value"))
+        if "blob" in dead
+        else lone(uri, pa.array(values))
+    )
+    if dead == "rewritten column":
+        ds.merge_insert("id").when_matched_update_all().execute(pa.table({"id": range(300), "value": [b""] * 300}))
+    elif "column" in dead:
+        ds.drop_columns(["value"])
+    else:
+        ds.delete("id = 7")
+    assert keep(uri, "COMPACT", merge_floor_bytes=0)["outcome"] == Outcome.NOTHING_TO_DO  # that of a rule
+    assert keep(uri, "COMPACT", **asked)["message"] == "rewrote 1 fragment into 1"
+    keep(uri, "CLEANUP")
+    assert stored(uri) < 50_000
+
+
+def test_few_dead_bytes_are_not_worth_a_rewrite(tmp_path):
+    uri = str(tmp_path)
+    lone(uri, pa.array([os.urandom(300_000 if i == 7 else 30) for i in range(300)])).delete("id = 8")
+    assert keep(uri, "COMPACT", reclaim=True)["outcome"] == Outcome.NOTHING_TO_DO
