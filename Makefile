@@ -223,14 +223,16 @@ fuzz: ## Run every fuzz target; FOR=10s
 HISTORY_CLIENTS := $(addprefix $(BIN)/twins/lancedb-,$(LANCEDB_PYTHON) 0.41.0 0.33.0 0.30.0)
 
 # Nothing in them depends on how a vector index was trained.
-.PHONY: smoke smoke-run smoke-twin smoke-histories
-smoke: smoke-run smoke-twin smoke-histories ## One real `lancemaster run`, one twin history and some repairs, as the gate runs them
+.PHONY: smoke smoke-run smoke-twin smoke-histories smoke-erasures
+smoke: smoke-run smoke-twin smoke-histories smoke-erasures ## One real `lancemaster run`, one twin history, some repairs and erasures, as the gate runs them
 smoke-run: build pylance
 	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -timeout 10m -run '^TestRun$$/^files$$' ./internal/test/real/
 smoke-twin: build pylance $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done
 	'$(LANCEMASTER_PYTHON)' internal/test/twins/twins.py '$(BIN)/lancemaster' '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)' --seed 3 --only '^narrow-'
 smoke-histories: hypothesis $(HISTORY_CLIENTS:=/done)
 	$(HISTORIES) $(HISTORY_CLIENTS) --file internal/test/histories/smoke.txt --keep-going
+smoke-erasures: pylance $(HISTORY_CLIENTS:=/done)
+	$(ERASURES) --seed 1 --count 8
 
 .PHONY: e2e
 e2e: build ## One master with scripted backends
@@ -261,6 +263,12 @@ histories: hypothesis $(HISTORY_CLIENTS:=/done) ## Random writes, jobs, damage, 
 		$(if $(KEEP_GOING),--keep-going) $(if $(SHRINK),--shrink) $(if $(VERBOSE),--verbose)
 hypothesis: pytest
 	@'$(LANCEMASTER_PYTHON)' -c 'import hypothesis as h; assert h.__version__ == "$(HYPOTHESIS)"' 2>/dev/null || $(PIP_INSTALL) hypothesis==$(HYPOTHESIS)
+
+ERASURES = PYTHONPATH=internal/test/histories '$(LANCEMASTER_PYTHON)' -B internal/test/erasure/erasures.py $(HISTORY_CLIENTS)
+
+.PHONY: erasures
+erasures: pylance $(HISTORY_CLIENTS:=/done) ## Erase after random histories, and decode every file; N=200, SEED=n
+	$(ERASURES) $(if $(N),--count $(N)) $(if $(SEED),--seed $(SEED))
 
 # One release of LanceDB for each version of Lance.
 MEASURED := 0.15.0 0.21.2 0.24.3 0.25.3 0.26.1 0.29.2 0.30.0 0.30.2 0.32.0 0.33.0 0.34.0 0.36.0 0.37.1 0.38.0 0.39.0 0.40.0 0.41.0

@@ -11,6 +11,7 @@ from typing import Any
 from model import Violation
 
 TIMEOUT = 120  # seconds; a call takes milliseconds, and some releases deadlock
+APPLICATION = Path(__file__).with_name("application.py")
 MEASURED = Path(__file__).parents[1] / "compatibility/measured"
 
 
@@ -19,8 +20,8 @@ class CallFailed(Violation):
 
 
 class Client:
-    def __init__(self, environment: Path) -> None:
-        self.command = [str(environment / "bin/python3"), str(Path(__file__).with_name("application.py"))]
+    def __init__(self, environment: Path, script: Path = APPLICATION) -> None:
+        self.command = [str(environment / "bin/python3"), str(script)]
         self.process: subprocess.Popen[str] | None = None
         self.lance: str = json.loads((MEASURED / f"{environment.name}.json").read_text())["lance"]
 

@@ -1,0 +1,75 @@
+"""Decodes every file of a table, without the engine, and finds what is left of removed values."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import lance
+import pyarrow as pa
+from lance.file import LanceFileReader
+
+
+
+def decoded(file: Path) -> pa.Table | None:
+    if file.suffix not in (".lance", ".idx"):
+        return None
+    reader = LanceFileReader(str(file))
+    return reader.read_all().to_table() if reader.num_rows() and len(reader.metadata().schema) else pa.table({})
+
+
+def content(file: Path) -> bytes:
+    """Return the bytes of a file, and those of its decoded columns. A centroid may equal a vector, and is left out."""
+    table = decoded(file)
+    parts = [] if file.suffix == ".idx" else [file.read_bytes()]
+    for column in table.columns if table is not None else []:
+        parts += [buffer.to_pybytes() for chunk in column.chunks for buffer in chunk.buffers() if buffer]
+    return b"\0".join(parts)
+
+
+def survivors(folder: Path, markers: set[bytes]) -> Iterator[str]:
+    for file in sorted(path for path in folder.rglob("*") if path.is_file()):
+        found = content(file)
+        if count := sum(marker in found for marker in markers):
+            yield f"{file.relative_to(folder)} has {count} markers"
+
+
+def in_indexes(folder: Path) -> Iterator[str]:
+    """Check the indexes that encode their values: each entry must be that of a live row."""
+    ds = lance.dataset(folder)
+    for index in ds.describe_indices():
+        kind = index.index_type.upper()
+        if not kind.startswith(("IVF", "INVERTED", "NGRAM")):
+            continue
+        column = index.field_names[0]
+        rows = ds.to_table([column], with_row_id=True)
+        live = dict(zip(rows["_rowid"].to_pylist(), rows[column].to_pylist(), strict=True))
+        seen: list[int] = []
+        for segment in index.segments:
+            root = folder if segment.base_id is None else Path(ds.base_paths()[segment.base_id].path)
+            for file in (root / "_indices" / segment.uuid).glob("*"):
+                ids = column_of(file, "_rowid") if file.name.endswith(("auxiliary.idx", "docs.lance")) else []
+                seen += ids
+                if surplus := surplus_tokens(file, [live.get(one, "") for one in ids] or list(live.values())):
+                    yield f"{index.name} has {surplus} tokens of no live row"
+        if dead := len(seen) - len(live.keys() & seen):
+            yield f"{index.name} has {dead} entries of no live row"
+
+
+def column_of(file: Path, name: str) -> list[int]:
+    table = decoded(file)
+    return table[name].to_pylist() if table is not None and name in table.column_names else []
+
+
+def surplus_tokens(file: Path, texts: list[str]) -> int:
+    """A full-text index has a posting list for each of its words, and an NGRAM index for each trigram."""
+    if file.name.endswith("docs.lance"):
+        postings = file.with_name(file.name.replace("docs", "invert"))
+        tokens = {word for text in texts for word in text.split()}
+    elif file.name == "ngram_postings.lance":
+        postings = file
+        tokens = {gram for text in texts for gram in re.findall(r"(?=(\w{3}))", text)}
+    else:
+        return 0
+    return max(LanceFileReader(str(postings)).num_rows() - len(tokens), 0)
