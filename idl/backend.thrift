@@ -125,6 +125,11 @@ struct TLanceIndexJobDispatch {
   20029: optional bool metric_is_sent
   /** A person has named the metric, in the request or in a rule. */
   20030: optional bool metric_is_named
+  /**
+   * COMPACT and CLEANUP: take deleted and overwritten values out of the files. The JSON
+   * object says why versions are spared, so that the report can name what holds such values.
+   */
+  20031: optional string erasure_json
 }
 
 /**
@@ -191,6 +196,7 @@ struct TBackendInfo {
   /**
    * 2: it heeds the dispatch's fields up to 20016, and a REPLACE takes from the
    * old index what properties_json leaves out. 3: it heeds filter_columns, too.
+   * 4: and erasure_json.
    */
   20009: optional i32 protocol
   /** How many jobs that build no index it runs beside the builds. */

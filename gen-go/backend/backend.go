@@ -95,6 +95,9 @@ var _ = shared.GoUnusedProtection__
 //   - ExactDistances: With choose: only a type that returns exact distances, since queries have distance ranges.
 //   - MetricIsSent: The application's queries are known to name the index's metric, so none adopts it.
 //   - MetricIsNamed: A person has named the metric, in the request or in a rule.
+//   - ErasureJSON: COMPACT and CLEANUP: take deleted and overwritten values out of the files. The JSON
+//
+// object says why versions are spared, so that the report can name what holds such values.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -146,6 +149,7 @@ type TLanceIndexJobDispatch struct {
 	ExactDistances       *bool             `thrift:"exact_distances,20028" db:"exact_distances" json:"exact_distances,omitempty"`
 	MetricIsSent         *bool             `thrift:"metric_is_sent,20029" db:"metric_is_sent" json:"metric_is_sent,omitempty"`
 	MetricIsNamed        *bool             `thrift:"metric_is_named,20030" db:"metric_is_named" json:"metric_is_named,omitempty"`
+	ErasureJSON          *string           `thrift:"erasure_json,20031" db:"erasure_json" json:"erasure_json,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -517,6 +521,15 @@ func (p *TLanceIndexJobDispatch) GetMetricIsNamed() bool {
 	}
 	return *p.MetricIsNamed
 }
+
+var TLanceIndexJobDispatch_ErasureJSON_DEFAULT string
+
+func (p *TLanceIndexJobDispatch) GetErasureJSON() string {
+	if !p.IsSetErasureJSON() {
+		return TLanceIndexJobDispatch_ErasureJSON_DEFAULT
+	}
+	return *p.ErasureJSON
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -663,6 +676,10 @@ func (p *TLanceIndexJobDispatch) IsSetMetricIsSent() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetMetricIsNamed() bool {
 	return p.MetricIsNamed != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetErasureJSON() bool {
+	return p.ErasureJSON != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1187,6 +1204,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20030:
 			if fieldTypeId == thrift.BOOL {
 				if err := p.ReadField20030(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20031:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20031(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1764,6 +1791,15 @@ func (p *TLanceIndexJobDispatch) ReadField20030(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20031(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20031: ", err)
+	} else {
+		p.ErasureJSON = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -1914,6 +1950,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20030(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20031(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -2683,6 +2722,21 @@ func (p *TLanceIndexJobDispatch) writeField20030(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20031(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetErasureJSON() {
+		if err := oprot.WriteFieldBegin(ctx, "erasure_json", thrift.STRING, 20031); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20031:erasure_json: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.ErasureJSON)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.erasure_json (20031) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20031:erasure_json: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -3023,6 +3077,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.MetricIsNamed) != (*other.MetricIsNamed) {
+			return false
+		}
+	}
+	if p.ErasureJSON != other.ErasureJSON {
+		if p.ErasureJSON == nil || other.ErasureJSON == nil {
+			return false
+		}
+		if (*p.ErasureJSON) != (*other.ErasureJSON) {
 			return false
 		}
 	}
@@ -4203,6 +4265,7 @@ func (p *TLanceIndexJobProgress) String() string {
 //   - Protocol: 2: it heeds the dispatch's fields up to 20016, and a REPLACE takes from the
 //
 // old index what properties_json leaves out. 3: it heeds filter_columns, too.
+// 4: and erasure_json.
 //   - ShortSlots: How many jobs that build no index it runs beside the builds.
 type TBackendInfo struct {
 	BePort      int32   `thrift:"be_port,1,required" db:"be_port" json:"be_port"`

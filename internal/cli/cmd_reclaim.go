@@ -19,7 +19,7 @@ func (a *cli) reclaimCmd() *cobra.Command {
 	var olderThan, orphanAge string
 	cmd := a.leaf(&cobra.Command{
 		Use:        "reclaim TABLES",
-		SuggestFor: []string{"free", "vacuum", "gc", "prune", "shrink", "cleanup", "clean"},
+		SuggestFor: []string{"free", "vacuum", "gc", "prune", "shrink", "purge", "erase", "cleanup", "clean"},
 		Short:      "Free disk space now: delete old versions and orphaned files, and compact",
 		Long: `Free disk space now, once: delete all old versions and the files that no version names, compact, and delete what that
 has replaced. It shows what would go and asks; a script gives --yes. It changes no rule, and works on a full disk.
@@ -31,12 +31,17 @@ that has missed another writer's commit can get "Not found", unless the table's 
 It keeps what tags, branches, clones and unfinished jobs need. It also follows the --never, --hours and --keep-versions
 that a rule was given, but not the default retention. It compacts only where that frees space at once.
 
+With --erase, no deleted or overwritten value and no dropped column stays in any file of the table. It rewrites the
+fragments and indexes that may have some, whatever that frees, and deletes what repairs and unfinished builds have
+left. It names all that still holds such values, as a tag does.
+
 ` + tablesHelp + `
 
 Exit status: 0 done or nothing to free, 1 failed or declined, 2 wrong usage or no terminal to ask at, 3 a table could
-not be cleaned up, or work was left so that it has shrunk clearly less than planned, 5 timed out.`,
+not be cleaned up or erased, or work was left so that it has shrunk clearly less than planned, 5 timed out.`,
 		Example: `  lancemaster reclaim ~/tables --dry-run
   lancemaster reclaim ~/tables/items.lance
+  lancemaster reclaim ~/tables --erase
   lancemaster reclaim s3://lake/db --older-than 1h --keep-handles --yes`,
 	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
 		o.OrphanAge = flow.DefaultOrphanAge
@@ -50,6 +55,9 @@ not be cleaned up, or work was left so that it has shrunk clearly less than plan
 		if time.Duration(o.OrphanAge) < time.Second {
 			return exit.Usagef("--orphan-age must be at least 1s")
 		}
+		if o.Erase && (o.KeepHandles || o.OlderThan > 0) {
+			return exit.Usagef("--keep-handles and --older-than keep the versions that --erase has to delete; leave them out")
+		}
 		result, err := flow.Reclaim(ctx, s, args[0], *o)
 		return cmp.Or(r.Result(result), err)
 	})
@@ -57,6 +65,7 @@ not be cleaned up, or work was left so that it has shrunk clearly less than plan
 	f := cmd.Flags()
 	f.StringVar(&olderThan, "older-than", "", "delete only versions older than this, such as 1h; default: all but the newest")
 	f.StringVar(&orphanAge, "orphan-age", "", "delete uncommitted files once none was written for this long; it must exceed your longest write; default: 1d")
+	f.BoolVar(&o.Erase, "erase", false, "leave no deleted or overwritten value, and no dropped column, in any file")
 	f.BoolVar(&o.KeepHandles, "keep-handles", false, "keep the last version that an application wrote and all later ones, for the handles that have seen that write")
 	f.BoolVar(&o.IgnoreRules, "ignore-rules", false, "this once, override the --never, --hours and --keep-versions of rules")
 	f.BoolVar(&o.DryRun, "dry-run", false, "show what would be deleted, but change nothing")

@@ -47,9 +47,9 @@ func (a *cli) compactCmd() *cobra.Command {
 	return a.upkeepCmd(mutation.Compact, &cobra.Command{
 		Use:   "compact TABLE",
 		Short: "Rewrite small fragments into large ones, and drop deleted rows for good",
-		Long: `Rewrite small fragments into large ones, and those with more than 10 % deleted rows. It runs alone: no index of the
-table is changed meanwhile. Fragments that others keep changing are left out. One job merges one size tier, and may
-reorder rows.`,
+		Long: `Rewrite small fragments into large ones, and those of which deleted rows or dropped columns take over 10 %.
+It runs alone: no index of the table is changed meanwhile. Fragments that others keep changing are left out. One job
+merges one size tier, and may reorder rows.`,
 		Example: `  lancemaster table compact lake/items --wait
   lancemaster table compact 'lake/**' --wait`,
 	})

@@ -231,6 +231,8 @@ func checkReclaim(spec Spec) *refuse.Refusal {
 	switch cleans := spec.Mutation == mutation.Cleanup; {
 	case spec.Reclaim && !cleans && spec.Mutation != mutation.Compact:
 		return refuse.Invalid("reclaim goes with CLEANUP and COMPACT only")
+	case spec.Erase && !cleans && spec.Mutation != mutation.Compact:
+		return refuse.Invalid("erase goes with CLEANUP and COMPACT only")
 	case spec.OrphanAge != 0 && !cleans:
 		return refuse.Invalid("orphan_age goes with CLEANUP only")
 	case spec.OrphanAge != 0 && time.Duration(spec.OrphanAge) < time.Second:

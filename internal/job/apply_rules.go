@@ -60,6 +60,9 @@ func changeRules(v ruleView, c ChangeRules) (Change, *refuse.Refusal) {
 		if refusal != nil {
 			return Change{}, refusal
 		}
+		if refusal := r.CheckDeadline(); refusal != nil {
+			return Change{}, refusal
+		}
 		for _, word := range r.Never { // an older master would refuse a kind that it does not know
 			kind, _ := mutation.Parse(word)
 			if refusal := mutation.CheckLevel(v.Cluster().Level, kind); refusal != nil {

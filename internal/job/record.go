@@ -110,6 +110,8 @@ type Spec struct {
 	Routine Routine `cbor:"24,keyasint,omitzero" json:"routine,omitzero" level:"4" doc:"of a rule's OPTIMIZE, COMPACT or CHECK"`
 
 	MetricSource indextype.MetricSource `cbor:"25,keyasint,omitzero" json:"metric_source,omitzero" level:"5" enum:"request,rule,queries,index,application,unknown" doc:"of the build of a vector index: the evidence for its metric"`
+
+	Erase bool `cbor:"26,keyasint,omitzero" json:"erase,omitzero" level:"5" doc:"COMPACT and CLEANUP: it takes deleted and overwritten values out of the files"`
 }
 
 // Routine is what a rule's plan tells a job, so that it does no more than pays.

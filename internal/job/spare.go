@@ -13,6 +13,10 @@ type Spared struct {
 	From     int64   // this one and all later ones, for jobs and open handles
 	Versions []int64 // for clones and branches, ascending
 	Busy     bool    // another job may have files that no version names yet
+
+	// An erasure names these.
+	Clones      []string
+	HandlesFrom int64
 }
 
 // lateCommit is how long after its worker's deadline a commit may still be on its way to the store.

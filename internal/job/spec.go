@@ -50,8 +50,10 @@ const (
 	GoalProtocol = 2
 	// FilterProtocol adds the filter columns of a goal.
 	FilterProtocol = 3
+	// ErasureProtocol adds the jobs that erase.
+	ErasureProtocol = 4
 	// WorkerProtocol is that of this build.
-	WorkerProtocol = FilterProtocol
+	WorkerProtocol = ErasureProtocol
 )
 
 // NeedsProtocol reports whether a worker that announces no protocol could harm the table with this job, or miss its goal.
@@ -119,9 +121,10 @@ func (s *Spec) UnreadableTypes(snapshot Snapshot) map[string]string {
 	return s.Judged(snapshot).UnreadableTypes(s.OldestReader, s.Mutation)
 }
 
-// ByName reports whether a person has asked for a build, an optimize or a compaction, and no rule.
+// ByName reports whether a person has asked for a build, an optimize or a compaction, and no rule. A deadline for
+// erasure counts as that: the application would have to do the same work itself.
 func (s *Spec) ByName() bool {
-	return s.Origin.Rule == "" && (s.Mutation.Builds() || s.Mutation == mutation.Optimize || s.Mutation == mutation.Compact)
+	return s.Erase || s.Origin.Rule == "" && (s.Mutation.Builds() || s.Mutation == mutation.Optimize || s.Mutation == mutation.Compact)
 }
 
 // Judged returns the features by which the job is refused for an old reader.

@@ -49,6 +49,7 @@ type Submission struct {
 
 	Reclaim   bool           `json:"reclaim,omitempty" doc:"free space at once. CLEANUP: older_than defaults to 0, and a dry run says what holds the table's space; COMPACT: it may use the disk's reserve"`
 	OrphanAge times.Duration `json:"orphan_age,omitzero" doc:"CLEANUP: remove the files that no version names, once none of them was written for so long; default: each after 7 days"`
+	Erase     bool           `json:"erase,omitempty" doc:"COMPACT: rewrite just the fragments and indexes that may have deleted or overwritten values; CLEANUP: remove predicates and our own copies of such values, and name what still has some"`
 
 	Integrity integrity.Options `json:"integrity,omitzero" doc:"of VERIFY and REPAIR"`
 	Undo      ID                `json:"undo,omitempty" doc:"UNDO: the build, drop or repair to take back"`

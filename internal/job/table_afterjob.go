@@ -61,6 +61,7 @@ func (s *PlannerStatus) After(r *Record, interval time.Duration) *PlannerStatus 
 	s.charge(r)
 	s.noteIntegrity(r)
 	s.release(r)
+	s.Erasure.after(r)
 	switch {
 	case r.WentWell() && !r.lacksReport(): // without one, the same task is due again at once
 		s.clearBackoff(r.Spec.Mutation, r.Target.IndexName)
@@ -81,7 +82,7 @@ func (s *PlannerStatus) succeeded(r *Record) {
 		s.optimized(r)
 	case m == mutation.Check:
 		s.checked(r)
-	case m == mutation.Compact && !r.Spec.Routine.MergeOnly: // that says nothing of the fragments which it has left
+	case m == mutation.Compact && !r.Spec.Routine.MergeOnly && !r.Spec.Erase: // that says nothing of the fragments which it has left
 		s.Compaction.Ended = r.State
 	case m == mutation.Cleanup:
 		s.CleanedBefore = times.MillisOf(r.CreatedAt.Time().Add(-time.Duration(r.Spec.OlderThan)))

@@ -27,7 +27,7 @@ func (s *PlannerStatus) noteRefusals(r *Record, level int32, interval time.Durat
 	case r.Result == nil:
 	case !r.WentWell():
 		s.noteFailure(r, level)
-	case r.Spec.Mutation == mutation.Compact && r.State != StateCommitted && !r.Spec.Routine.MergeOnly:
+	case r.Spec.Mutation == mutation.Compact && r.State != StateCommitted && !r.Spec.Routine.MergeOnly && !r.Spec.Erase:
 		s.noteIdle(r.Result)
 	case r.Spec.Mutation == mutation.Optimize && level < reason.Level:
 		s.noteSkipped(r, s.skippedAtLevel3(r.Result.Message), interval)

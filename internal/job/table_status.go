@@ -48,6 +48,8 @@ type PlannerStatus struct {
 	Holds []Hold `cbor:"11,keyasint,omitzero" json:"-" level:"3"`
 
 	Seen LastSeen `cbor:"12,keyasint,omitzero" json:"-" level:"4"`
+
+	Erasure ErasureStatus `cbor:"13,keyasint,omitzero" json:"-" level:"5"`
 }
 
 // LastSeen is what a new leader reports of a table until it has read it. Its lists are replaced, never changed.

@@ -23,6 +23,7 @@ type Found struct {
 	Table
 	Dataset *Dataset // nil if Err is not, or if the table is set aside
 	Stored  int64    // bytes of all files in its folder, if asked for
+	Waste   Waste    // if that was asked for, or the reader audits
 	Loss    Loss     // if the reader audits
 	MemWAL  *MemWAL  // likewise
 	History History  // likewise; only its last writer, and only if feature flags may lock that out
@@ -72,6 +73,11 @@ func (r *Reader) Find(ctx context.Context, locator string, options map[string]st
 			f.Loss = r.audit(ctx, p, options, sizes)
 			f.MemWAL = r.MemWAL(ctx, p.locator, options, f.Dataset)
 			f.History = lastWriter(ctx, p, f.Dataset)
+		}
+		if f.Dataset != nil && (r.Audit || sizes) && f.Dataset.MayWaste() {
+			f.Waste, _ = inTime(ctx, historyTime, p.locator, func(ctx context.Context) (Waste, error) { // it is only advice
+				return weigh(ctx, p, f.Dataset, max(f.Stored, f.Loss.Unsized)/int64(len(f.Dataset.Fragments))), nil
+			})
 		}
 		if ctx.Err() == nil {
 			found(f)

@@ -53,6 +53,29 @@ func (r *Reader) Pinned(ctx context.Context, locator string, options map[string]
 	})
 }
 
+// mostBorrowers bounds the list of them.
+const mostBorrowers = 100
+
+// Borrowers returns the locators of the clones that need versions of a dataset.
+func (r *Reader) Borrowers(ctx context.Context, locator string, options map[string]string, clones []Clone) ([]string, error) {
+	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) (found []string, _ error) {
+		s, err := takeInventory(ctx, in)
+		if err != nil {
+			return nil, err
+		}
+		for i, c := range clones {
+			lent, err := s.lent(ctx, locator, clones[i:i+1], nil)
+			if err != nil {
+				return nil, err
+			}
+			if len(lent) > 0 && len(found) < mostBorrowers {
+				found = append(found, c.Locator)
+			}
+		}
+		return found, nil
+	})
+}
+
 // Untagged returns the versions of a dataset that would need a tag, so that Lance itself keeps what clones use.
 // newestStays says that the files of the newest version will be in the next one, too.
 func (r *Reader) Untagged(ctx context.Context, locator string, options map[string]string, clones []Clone, newestStays bool) ([]int64, error) {

@@ -69,21 +69,22 @@ func readManifest(ctx context.Context, object Object, name manifestName, whole b
 // decoder builds a Dataset out of one file. Its errors are damage unless they
 // say otherwise.
 type decoder struct {
-	dataset   *Dataset
-	whole     bool  // keep the fragments, and what the indexes cover
-	index     int64 // offset of the index section
-	hasIndex  bool
-	seconds   int64 // of the timestamp
-	nanos     int32
-	hasTime   bool
-	version   int64
-	texts     int           // bytes of text kept so far
-	hasBlobs  bool          // a field has; Lance writes the fields before the fragments
-	uncounted bool          // a fragment does not say how many rows it has
-	miscount  error         // a fragment has more deleted rows than rows
-	hasWriter bool          // the manifest names its writer
-	byID      map[int32]int // field id to its place in dataset.Fields
-	depth     []int         // of each field
+	dataset    *Dataset
+	whole      bool  // keep the fragments, and what the indexes cover
+	index      int64 // offset of the index section
+	hasIndex   bool
+	seconds    int64 // of the timestamp
+	nanos      int32
+	hasTime    bool
+	version    int64
+	texts      int           // bytes of text kept so far
+	hasBlobs   bool          // a field has; Lance writes the fields before the fragments
+	lastFields string        // of a data file, as packed varints
+	uncounted  bool          // a fragment does not say how many rows it has
+	miscount   error         // a fragment has more deleted rows than rows
+	hasWriter  bool          // the manifest names its writer
+	byID       map[int32]int // field id to its place in dataset.Fields
+	depth      []int         // of each field
 }
 
 // openManifest finds the manifest's message in its file.
@@ -258,6 +259,7 @@ func (d *decoder) fragment(v value) error {
 			if d.hasBlobs {
 				d.dataset.noteBlobFolder(v)
 			}
+			d.noteFields(v)
 			return inPart("data file", addFile(&f.Bytes, v, 6))
 		case 3:
 			hasDeletions = true

@@ -6,7 +6,9 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -50,6 +52,61 @@ func (r *Reader) Download(ctx context.Context, want ObjectVersion, options map[s
 	return err == nil, needing("s3:GetObjectVersion", err)
 }
 
+// removedFile matches the files of a table that can have values, and that are never overwritten.
+var removedFile = regexp.MustCompile(`^(tree/.+/)?((data|_indices|_blobs|_transactions)/|_versions/\d+\.manifest$|_lancemaster/repairs/)`)
+
+// KeepsNoncurrent reports whether the bucket has a version of a table's deleted file that was written before a time. Only S3
+// is asked.
+func (r *Reader) KeepsNoncurrent(ctx context.Context, table string, options map[string]string, before time.Time) (bool, error) {
+	at, _ := storage.Parse(table)
+	if at.Provider != storage.S3 {
+		return false, nil
+	}
+	connected, err := inTime(ctx, storeTime, "", func(ctx context.Context) (objectStore, error) { return r.connect(ctx, at, options) })
+	store, isS3 := connected.(*s3Store)
+	if err != nil || !isS3 {
+		return false, err
+	}
+	prefix := keyOf(at, "")
+	in := &s3.ListObjectVersionsInput{Bucket: &store.name, Prefix: &prefix, RequestPayer: store.payer}
+	for {
+		page, err := inTime(ctx, storeTime, "", func(ctx context.Context) (*s3.ListObjectVersionsOutput, error) { return store.versions(ctx, in) })
+		if err != nil {
+			return false, needing("s3:ListBucketVersions", err)
+		}
+		if slices.ContainsFunc(page.Versions, func(v types.ObjectVersion) bool {
+			file := strings.TrimPrefix(aws.ToString(v.Key), prefix)
+			return isNoncurrent(v) && removedFile.MatchString(file) && aws.ToTime(v.LastModified).Before(before)
+		}) {
+			return true, nil
+		}
+		if !aws.ToBool(page.IsTruncated) {
+			return false, nil
+		}
+		if aws.ToString(page.NextKeyMarker) == aws.ToString(in.KeyMarker) && aws.ToString(page.NextVersionIdMarker) == aws.ToString(in.VersionIdMarker) {
+			return false, errors.New("the store's listing of versions does not advance")
+		}
+		in.KeyMarker = page.NextKeyMarker
+		in.VersionIdMarker = page.NextVersionIdMarker
+	}
+}
+
+func isNoncurrent(v types.ObjectVersion) bool {
+	return !aws.ToBool(v.IsLatest) && aws.ToString(v.VersionId) != ""
+}
+
+// versions returns a page of a listing, which is empty if the store has no versioning.
+func (b *s3Store) versions(ctx context.Context, in *s3.ListObjectVersionsInput) (*s3.ListObjectVersionsOutput, error) {
+	page, err := inRegion(ctx, b.region, b.client.ListObjectVersions, in)
+	if status := statusOf(err); status == http.StatusNotImplemented || status == http.StatusMethodNotAllowed {
+		return &s3.ListObjectVersionsOutput{}, nil
+	}
+	if err != nil {
+		return nil, b.failure(ctx, err)
+	}
+	return page, nil
+}
+
 // needing adds the permission to the error of a request that was denied.
 func needing(permission string, err error) error {
 	if denied(err) {
@@ -62,16 +119,12 @@ func needing(permission string, err error) error {
 func (b *s3Store) noncurrent(ctx context.Context, key string) (found []types.ObjectVersion, _ error) {
 	in := &s3.ListObjectVersionsInput{Bucket: &b.name, Prefix: &key, RequestPayer: b.payer}
 	for range maxVersionPages {
-		page, err := inRegion(ctx, b.region, b.client.ListObjectVersions, in)
-		status := statusOf(err)
-		if status == http.StatusNotImplemented || status == http.StatusMethodNotAllowed { // the store has no versioning
-			return nil, nil
-		}
+		page, err := b.versions(ctx, in)
 		if err != nil {
-			return nil, b.failure(ctx, err)
+			return nil, err
 		}
 		for _, v := range page.Versions {
-			if aws.ToString(v.Key) == key && !aws.ToBool(v.IsLatest) && aws.ToString(v.VersionId) != "" {
+			if aws.ToString(v.Key) == key && isNoncurrent(v) {
 				found = append(found, v)
 			}
 		}

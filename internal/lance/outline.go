@@ -50,8 +50,7 @@ type ref struct {
 	index    string // the name of the index that it is of
 	borrowed bool   // it is in a base
 	base     uint64
-	size     int64  // of a data file; 0: not noted
-	fieldIDs string // of a data file, as packed varints
+	size     int64 // of a data file; 0: not noted
 }
 
 // Operations of a transaction.
@@ -247,8 +246,6 @@ func (o *outliner) dataFile(file value) {
 		switch field {
 		case 1:
 			name = v.bytes
-		case 2:
-			r.fieldIDs = string(v.bytes)
 		case 6:
 			r.size, _ = v.int64() // 0 if it is no number
 		case 7:

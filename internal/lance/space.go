@@ -3,8 +3,6 @@ package lance
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
-	"slices"
 	"time"
 )
 
@@ -30,9 +28,11 @@ type Space struct {
 
 	ExpiredVersions int64 `json:"expired_versions,omitzero"`
 	DeletedRows     int64 `json:"deleted_row_bytes,omitzero" doc:"the part of live_bytes that deleted rows take, estimated"`
+	DeadColumns     int64 `json:"dead_column_bytes,omitzero" doc:"the part of live_bytes in columns that were dropped or written anew"`
 	Overhead        int64 `json:"fragment_overhead_bytes,omitzero" doc:"the part of live_bytes that merging its fragments would save, estimated"`
 	Pinned          int64 `json:"pinned_bytes,omitzero" doc:"of rows and indexes that would stay after a compaction: in the source of a clone, or for a tag, a lost tag, a branch, a clone, a job or a column change"`
-	DroppedColumns  bool  `json:"dropped_columns,omitzero" doc:"data files hold columns that were dropped; they count as live"`
+	DroppedColumns  bool  `json:"dropped_columns,omitzero" doc:"data files hold columns that were dropped or written anew"`
+	Wasteful        bool  `json:"-"` // some fragment is worth a rewrite for these columns, or for its deleted rows
 	CompactionSaves bool  `json:"compaction_saves,omitzero" doc:"a compaction and a cleanup would make it smaller"`
 
 	LostTagNames        []string `json:"lost_tags,omitzero" doc:"that a repair has set aside, and that were not created again"`
@@ -41,7 +41,10 @@ type Space struct {
 }
 
 // Dead is all that the rows and indexes of the newest version do not need.
-func (s Space) Dead() int64 { return s.Stored - s.Live + s.DeletedRows }
+func (s Space) Dead() int64 { return s.Stored - s.Live + s.DeletedRows + s.DeadColumns }
+
+// Rewritable is what a compaction of all fragments would save.
+func (s Space) Rewritable() int64 { return s.DeletedRows + s.DeadColumns + s.Overhead }
 
 // Removable is what a cleanup removes.
 func (s Space) Removable() int64 { return s.Expired + s.Orphans }
@@ -51,7 +54,7 @@ func (s Space) Compactable() int64 {
 	if !s.CompactionSaves {
 		return 0
 	}
-	return max(s.DeletedRows+s.Overhead-s.Pinned, 0)
+	return max(s.Rewritable()-s.Pinned, 0)
 }
 
 // Holds are what keeps the old files of a table, beside its tags and branches.
@@ -79,13 +82,12 @@ func (r *Reader) Space(ctx context.Context, locator string, options map[string]s
 		if err != nil {
 			return Space{}, err
 		}
-		a.addFragments(d)
+		a.addFragments(ctx, d)
 		newest, err := latestOutline(ctx, in, true)
 		if err != nil {
 			return Space{}, err
 		}
 		a.addBorrowed(newest)
-		a.space.DroppedColumns = slices.ContainsFunc(newest.refs, func(r ref) bool { return holdsDropped(r, d) })
 		return a.space, nil
 	})
 }
@@ -108,35 +110,15 @@ func (a *account) addBorrowed(newest *outline) {
 	}
 }
 
-func holdsDropped(r ref, d *Dataset) bool {
-	for rest := []byte(r.fieldIDs); len(rest) > 0; {
-		id, n := binary.Uvarint(rest)
-		if n <= 0 {
-			return false
-		}
-		if !slices.ContainsFunc(d.Fields, func(f Field) bool { return int64(f.ID) == signed(id) }) {
-			return true
-		}
-		rest = rest[n:]
-	}
-	return false
-}
-
 // columnOverhead is the least that a column adds to each data file, in metadata and padding.
 const columnOverhead = 150
 
-func (a *account) addFragments(d *Dataset) {
-	own := a.space.Live
-	for _, f := range d.Fragments {
-		if f.Deleted <= 0 || f.Rows <= 0 {
-			continue
-		}
-		size := float64(f.Bytes)
-		if f.Bytes == BytesUnknown {
-			size = float64(own) / float64(len(d.Fragments))
-		}
-		a.space.DeletedRows += int64(size * float64(f.Deleted) / float64(f.Rows))
-	}
-	a.space.DeletedRows = min(a.space.DeletedRows, own)
-	a.space.Overhead = min(int64(max(len(d.Fragments)-1, 0)*len(d.Fields)*columnOverhead), own-a.space.DeletedRows)
+func (a *account) addFragments(ctx context.Context, d *Dataset) {
+	s := &a.space
+	waste := weigh(ctx, a.folder, d, s.Live/int64(max(len(d.Fragments), 1)))
+	s.DeadColumns = min(waste.DeadColumns, s.Live)
+	s.DeletedRows = min(waste.DeletedRows, s.Live-s.DeadColumns)
+	s.Overhead = min(int64(max(len(d.Fragments)-1, 0)*len(d.Fields)*columnOverhead), s.Live-s.DeadColumns-s.DeletedRows)
+	s.DroppedColumns = d.deadColumns
+	s.Wasteful = waste.Pays
 }

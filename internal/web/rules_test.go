@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -85,6 +86,7 @@ func TestTheFormHasEveryField(t *testing.T) {
 	notTyped := []string{"UpdatedAt", "UpdatedBy", "Learned"} // TestEditingARule sees that the form keeps them
 	withShare := fullRule()
 	withShare.Rows, withShare.RowsShare = 0, 0.025
+	withShare.Never, withShare.EraseWithin = []string{"CHECK"}, 90*day
 	for _, pair := range [][2]any{{fullRule(), withShare}, {fullRule().Indexes[0], rule.Index{}}} {
 		one, other := reflect.ValueOf(pair[0]), reflect.ValueOf(pair[1])
 		for i := range one.NumField() {
@@ -96,7 +98,7 @@ func TestTheFormHasEveryField(t *testing.T) {
 	for _, r := range []rule.Rule{fullRule(), withShare} {
 		b := open(t, job.RoleAdmin)
 		b.put(r)
-		b.see("/rules", 200, "lake/t*", "30 days", "Europe/Berlin", "never compact, check", "recall 0.925", "filters on id and title", "named by &lt;vec&gt;")
+		b.see("/rules", 200, "lake/t*", "30 days", "Europe/Berlin", "never "+strings.ToLower(strings.Join(r.Never, ", ")), "recall 0.925", "filters on id and title", "named by &lt;vec&gt;")
 		b.see("/rules/edit?tables=lake/t*", 200)
 		b.press("preview", 200, nil, "<dd>unchanged</dd>")
 		r.Tables = "lake/i*"

@@ -42,10 +42,11 @@ type event struct {
 
 	Need int64 // of "memory": bytes, about; 0 is not known
 
-	URI    string // of "object_version" and "create_object"
-	Skip   int
-	To     string
-	Source string
+	URI      string // of "object_version" and "create_object"
+	Skip     int
+	To       string
+	Source   string
+	BeforeMs int64 `json:"before_ms"` // of "noncurrent"
 
 	Figures map[string]int64 // of "figures" and "result"
 

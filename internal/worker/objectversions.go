@@ -8,12 +8,13 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// versionReply answers the event "object_version". The engine asks because pylance cannot read object versions.
+// versionReply answers the events "object_version" and "noncurrent". The engine asks because pylance cannot read object versions.
 type versionReply struct {
 	Found bool   `json:"found"`
 	Error string `json:"error,omitempty"`
@@ -24,6 +25,18 @@ func (t *task) objectVersion(c *child, e event) versionReply {
 	ctx, cancel := t.whileAlive(c)
 	defer cancel()
 	found, err := t.download(ctx, c.temp, e)
+	if err != nil {
+		return versionReply{Error: safetext.SanitizeMessage(err.Error())}
+	}
+	return versionReply{Found: found}
+}
+
+// noncurrent tells a child whether the bucket keeps deleted files of its table.
+func (t *task) noncurrent(c *child, e event) versionReply {
+	ctx, cancel := t.whileAlive(c)
+	defer cancel()
+	table, _, _ := strings.Cut(t.access.uri, "?") // the query names a DynamoDB table
+	found, err := t.objects.KeepsNoncurrent(ctx, table, t.access.options, time.UnixMilli(e.BeforeMs))
 	if err != nil {
 		return versionReply{Error: safetext.SanitizeMessage(err.Error())}
 	}

@@ -207,6 +207,8 @@ func (t *task) follow(c *child) event {
 			}
 		case "object_version":
 			c.send(t.objectVersion(c, e))
+		case "noncurrent":
+			c.send(t.noncurrent(c, e))
 		case "create_object":
 			c.send(t.createObject(c, e))
 		case "again":

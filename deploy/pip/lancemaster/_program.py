@@ -43,6 +43,7 @@ class Rule(TypedDict, total=False):
     never: str | Sequence[str]
     oldest_reader: str
     fresh_handles: bool
+    erase_within: Duration
     verify: Duration
     verify_bytes: str | int
     repair: bool

@@ -44,7 +44,7 @@ groups:
         expr: |
           lancemaster:table_trouble:max2m{
             condition="attention",
-            reason!~"TABLE_DAMAGED|STORE_UNREACHABLE|ACCESS_DENIED|UNREADABLE|RECALL_LOW|INDEX_WRONG|RECALL_POOR"
+            reason!~"TABLE_DAMAGED|STORE_UNREACHABLE|ACCESS_DENIED|UNREADABLE|RECALL_LOW|INDEX_WRONG|RECALL_POOR|ERASURE_OVERDUE"
           }
         for: 30m
         labels: {severity: warning}
@@ -52,6 +52,15 @@ groups:
           summary: Table {{ $labels.table }} needs attention ({{ $labels.reason }}).
           description: It cannot be maintained as its rule says until somebody changes something.
           runbook_url: docs/runbooks/alerts.md#lancemastertablesneedattention
+
+      - alert: LancemasterErasureOverdue
+        expr: lancemaster:table_trouble:max2m{reason="ERASURE_OVERDUE"}
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: Table {{ $labels.table }} has missed its deadline for erasure.
+          description: Deleted or overwritten values may still be in its files.
+          runbook_url: docs/runbooks/alerts.md#lancemastererasureoverdue
 
       - alert: LancemasterIndexesLag
         expr: max by (job, cluster, table) (max_over_time(lancemaster_upkeep_table_overdue_seconds[2m])) > 600

@@ -1486,6 +1486,29 @@ tests:
       - eval_time: 11m
         alertname: LancemasterTableDamaged
         exp_alerts: []
+  - name: "LancemasterErasureOverdue: until it is cured, and with no second alert"
+    interval: 1m
+    input_series:
+      - series: 'lancemaster_upkeep_table_trouble{job="lancemaster",cluster="c",instance="m1:8030",catalog="lake",table="lake/items",reason="ERASURE_OVERDUE",condition="attention"}'
+        values: '1x40 stale'
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: LancemasterErasureOverdue
+        exp_alerts: []
+      - eval_time: 4m
+        alertname: LancemasterErasureOverdue
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", catalog: "lake", table: "lake/items", reason: "ERASURE_OVERDUE", condition: "attention"}
+            exp_annotations:
+              summary: "Table lake/items has missed its deadline for erasure."
+              description: "Deleted or overwritten values may still be in its files."
+              runbook_url: "docs/runbooks/alerts.md#lancemastererasureoverdue"
+      - eval_time: 39m
+        alertname: LancemasterTablesNeedAttention
+        exp_alerts: []
+      - eval_time: 45m
+        alertname: LancemasterErasureOverdue
+        exp_alerts: []
   - name: "LancemasterCatalogUnreadable: across a failover, until it is cured"
     interval: 1m
     input_series:

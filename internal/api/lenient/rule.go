@@ -23,7 +23,7 @@ var shares = map[string]bool{"recall": true, "rows_share": true}
 // insteadOfZero has what people may mean by a zero that would be stored as the default. Programs, which write JSON, mean the default.
 var insteadOfZero = map[string]string{
 	"lag": "10s", "rows": "1", "rows_share": "rows: 1", "recall": "a target, as 0.9", "max_size": "a size, as 2GB",
-	"keep_versions": "a short time, as 1h", "verify": "never: [verify]", "verify_bytes": "never: [verify]",
+	"keep_versions": "a short time, as 1h", "verify": "never: [verify]", "verify_bytes": "never: [verify]", "erase_within": "a time, as 30d",
 }
 
 var zero = regexp.MustCompile(`^0[^1-9]*$`)

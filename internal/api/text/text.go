@@ -27,6 +27,9 @@ func Change(j api.Job) string {
 	} else if j.Spec.Reclaim {
 		text += ": to free space now"
 	}
+	if j.Spec.Erase {
+		text += ", erasing removed values"
+	}
 	if j.Spec.Goal.Choose && !guessWasBuilt(j) {
 		text += ": " + chosen(j)
 	} else {

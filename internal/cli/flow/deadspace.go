@@ -80,7 +80,7 @@ func guessDead(found lance.Found) (dead, stored int64) {
 	h := health.Of(found.Dataset)
 	live := max(h.LiveBytes, 0)
 	stored = cmp.Or(found.Stored, live+found.Loss.Unused)
-	return stored - live + h.DeletedBytes, stored
+	return stored - live + max(h.DeletedBytes, found.Waste.DeletedRows+found.Waste.DeadColumns), stored
 }
 
 // freeable is what reclaim frees, if no rule protects the table.
@@ -270,6 +270,7 @@ func (t DeadTable) parts() []deadPart {
 		{t.Orphans, "in orphaned files"},
 		{t.RecentOrphans, "in uncommitted files of a write that may be in flight"},
 		{t.DeletedRows, "in deleted rows"},
+		{t.DeadColumns, "in dropped or rewritten columns"},
 	}
 	slices.SortStableFunc(all, func(a, b deadPart) int { return cmp.Compare(b.bytes, a.bytes) })
 	return all

@@ -31,6 +31,7 @@ const (
 type ReclaimOptions struct {
 	OlderThan, OrphanAge             times.Duration
 	KeepHandles, IgnoreRules, DryRun bool
+	Erase                            bool
 	// Confirm is called with the plan, before anything is deleted.
 	Confirm func(context.Context, *ReclaimResult) error
 }
@@ -73,6 +74,9 @@ func Reclaim(ctx context.Context, s *Session, tables string, o ReclaimOptions) (
 		result.Freed += t.Freed
 		if result.Confirmed && err == nil && (t.State == ReclaimDone || t.State == ReclaimPlanned) {
 			t.compareWithPlan()
+		}
+		if result.Confirmed && err == nil || t.State == ReclaimSkipped && t.Protected {
+			t.failUnlessErased()
 		}
 		if t.State == ReclaimFailed {
 			failed.add(t.Table, t.Remark)
@@ -214,7 +218,7 @@ func (r *reclaimer) cleanUp(ctx context.Context, tables []*ReclaimedTable) error
 		if failure := r.failure(tasks[i]); failure != nil {
 			t.fail(failure)
 		} else if j := tasks[i].Job; j != nil && j.Result != nil {
-			t.cleaned = j.Result.Message
+			t.lastCleanup = j
 		}
 	})
 	return ctx.Err()
@@ -232,18 +236,27 @@ func (r *reclaimer) compactable() []*ReclaimedTable {
 // compact compacts and cleans up, for as long as that shrinks a table. On a tight disk it takes one at a time.
 func (r *reclaimer) compact(ctx context.Context) (err error) {
 	tables := r.compactable()
-	atOnce := maxOpenJobs
-	if !r.hasRoomToCompact(tables) {
-		atOnce = 1
-	}
-	for some := range slices.Chunk(tables, atOnce) {
+	for some := range slices.Chunk(tables, r.roomFor(tables)) {
 		for round := 0; round < maxRounds && len(some) > 0; round++ {
 			if some, err = r.compactOnce(ctx, some); err != nil {
 				return err
 			}
 		}
 	}
+	if r.Erase {
+		if err := r.erase(ctx); err != nil {
+			return err
+		}
+	}
 	return r.cleanUp(ctx, only(r.result.InState(ReclaimDone), hasRemovable)) // such as the version before a cleanup's own commit
+}
+
+// roomFor returns how many of the tables to rewrite at once.
+func (r *reclaimer) roomFor(tables []*ReclaimedTable) int {
+	if !r.hasRoomToCompact(tables) {
+		return 1
+	}
+	return maxOpenJobs
 }
 
 // compactOnce returns the tables that have shrunk, and may again.
@@ -289,8 +302,8 @@ func (t *ReclaimedTable) recordCompaction(j *api.Job, failure *exit.Error) {
 // the estimate was too high or the application has written meanwhile.
 func (t *ReclaimedTable) compareWithPlan() {
 	now := t.Space()
-	if now.Expired > 0 {
-		t.Message = Joined(t.Message, t.cleaned)
+	if now.Expired > 0 && t.lastCleanup != nil && t.Erasure == nil {
+		t.Message = Joined(t.Message, t.lastCleanup.Result.Message)
 	}
 	if Matters(now.Orphans, now.Stored) {
 		t.Message = Joined(t.Message, "orphaned files stay while one is open for writing, or a version is missing")

@@ -4,7 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -29,7 +31,8 @@ func TestAShortfallFailsOnlyIfWorkWasLeft(t *testing.T) {
 	for name, c := range cases {
 		table := &ReclaimedTable{
 			State: ReclaimDone, Before: &c.before, After: &c.after, Freed: c.before.Stored - c.after.Stored,
-			Compacts: c.before.CompactionSaves, Remark: Remark{Message: c.message}, futile: c.futile, cleaned: "the worker's reason",
+			Compacts: c.before.CompactionSaves, Remark: Remark{Message: c.message}, futile: c.futile,
+			lastCleanup: &api.Job{Record: job.Record{Result: &job.Result{Message: "the worker's reason"}}},
 		}
 		result := ReclaimResult{Tables: []*ReclaimedTable{table}, Planned: table.planned(), Freed: table.Freed}
 

@@ -41,13 +41,14 @@ type ReclaimedTable struct {
 	Keeps    times.Duration `json:"keep_versions,omitzero"`
 	Compacts bool           `json:"compacts"`
 	Jobs     []job.ID       `json:"job_ids,omitzero"` // unless the journal was temporary
+	Erasure  *Erasure       `json:"erasure,omitzero"` // with --erase
 	Remark
 	Protected bool `json:"-"` // its rule has held something back
 
-	cleanup   job.Submission
-	cleaned   string // what its last cleanup has said
-	compacted bool   // at least once
-	futile    bool   // the worker has found nothing more to compact
+	cleanup     job.Submission
+	lastCleanup *api.Job // that went well
+	compacted   bool     // at least once
+	futile      bool     // the worker has found nothing more to compact
 }
 
 // ReclaimResult is the plan of a reclaim, and what became of it.
@@ -171,7 +172,13 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 	if protecting == nil || r.IgnoreRules {
 		protecting = &rule.Rule{}
 	}
+	if r.Erase {
+		t.Erasure = &Erasure{}
+	}
 	if forbidden := forbids(protecting, mutation.Cleanup, r.Now()); forbidden != "" {
+		if r.Erase {
+			t.Erasure.forbid(forbidden)
+		}
 		t.Remark = Remark{Code: reason.RuleForbids, Message: forbidden}
 		t.Protected = true
 		return nil
@@ -187,8 +194,11 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 	t.Before = &space
 	t.Protected = t.Keeps > r.OlderThan && space.Retention > 0
 	r.planCompaction(ctx, t, protecting)
+	if r.Erase {
+		r.planErasure(t, protecting)
+	}
 	t.State = ReclaimNothing
-	if space.Removable() > 0 || t.Compacts {
+	if space.Removable() > 0 || t.Compacts || r.Erase {
 		t.State = ReclaimPlanned
 	}
 	return nil
@@ -202,7 +212,7 @@ func (r *reclaimer) planCompaction(ctx context.Context, t *ReclaimedTable, prote
 	}
 	switch space := t.Before; {
 	case r.KeepHandles, r.OlderThan > 0:
-	case space.ForeignIndex != "" && (space.DeletedRows+space.Overhead > 0 || space.DroppedColumns):
+	case space.ForeignIndex != "" && space.Rewritable() > 0:
 		t.notCompacted(reason.ForeignFiles.With(space.ForeignIndex + " is not an index of Lance, and would point to wrong rows afterwards").
 			Then(remedy.Do("if it is one of Tantivy, create it with use_tantivy=False and remove that folder")))
 	case !space.CompactionSaves:

@@ -10,15 +10,25 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 const handlesBreak = `A program that has one of these tables open can get "Not found" or a commit conflict, until it reopens the table or calls
-checkout_latest(); before lancedb 0.24, its writes can undo those of others. Stop or restart it, or give --keep-handles,
+checkout_latest(); before lancedb 0.24, its writes can undo those of others. Stop or restart it`
+
+const orKeepHandles = `, or give --keep-handles,
 which frees less and spares the handles that have seen the last write.`
+
+const erasesRepairs = `.
+What repairs have set aside is deleted too, so none of them can be undone.`
 
 const staleHandlesBreak = `A handle that has missed another writer's commit can still get "Not found" or a commit conflict, until the program reopens
 the table or calls checkout_latest(); before lancedb 0.24, its writes can undo those of others.`
+
+// unseen is what no erasure can reach.
+const unseen = `Not looked at: backups, snapshots and copies, freed disk blocks, and deleted objects that Google or Azure keep.
+The centroids and codebooks of a vector index stay, which removed vectors have helped to shape.`
 
 // cost says what the plan deletes.
 func cost(res *flow.ReclaimResult) string {
@@ -36,11 +46,16 @@ func stays(t *flow.ReclaimedTable) string {
 	if t.State == flow.ReclaimPlanned {
 		left.Expired = 0
 		left.Orphans = 0
-		if t.Compacts {
+		if t.Compacts || t.Erasure.Rewrites() {
 			left.DeletedRows = 0
+			left.DeadColumns = 0
 		}
 	} else {
 		left.Waits = "the cleanup has left them"
+	}
+	if t.Erasure != nil && t.State == flow.ReclaimPlanned { // however small, it may have removed values
+		left.Conflicts = 0
+		return left.Holders(0)
 	}
 	return left.Holders(left.Stored)
 }
@@ -52,12 +67,23 @@ func releases(t *flow.ReclaimedTable) (lines []string) {
 		lines = append(lines, fmt.Sprintf("the versions up to a repair stay with their files, since a tag that it set aside (%s) named one of them; "+
 			"create the tag again, or remove the repair's record from %s", strings.Join(s.LostTagNames, ", "), lance.RepairsFolder))
 	}
-	pinsWaste := s.Pinned > 0 && !s.CompactionSaves && (s.DroppedColumns || flow.Matters(s.DeletedRows+s.Overhead, s.Stored))
+	pinsWaste := s.Pinned > 0 && !s.CompactionSaves && flow.Matters(s.Rewritable(), s.Stored)
 	if s.ColumnChangeVersion > 0 && (flow.Matters(s.ColumnChange, s.Stored) || pinsWaste) {
 		lines = append(lines, fmt.Sprintf("version %d stays with its files for 31 days after the columns changed, since an append with the old ones would break "+
 			"the table; to release it, restart the writers, remove the table's _lancemaster/columns-replaced after a reclaim, and reclaim again", s.ColumnChangeVersion))
 	}
 	return lines
+}
+
+// holders returns what stands against an erasure, beside that which the table's failure names.
+func holders(t *flow.ReclaimedTable) []reason.Reason {
+	switch {
+	case t.Erasure == nil || len(t.Erasure.Holders) == 0:
+		return nil
+	case t.Code == reason.NotErased:
+		return t.Erasure.Holders[1:]
+	}
+	return t.Erasure.Holders
 }
 
 func goes(t *flow.ReclaimedTable) string {
@@ -68,10 +94,11 @@ func goes(t *flow.ReclaimedTable) string {
 	if t.Before.Orphans > 0 {
 		list = append(list, fmt.Sprintf("delete orphaned files (%s)", text.Bytes(t.Before.Orphans)))
 	}
-	if t.Compacts && t.Before.DroppedColumns {
-		list = append(list, "compact (dropped columns)")
-	} else if t.Compacts {
+	if t.Compacts {
 		list = append(list, fmt.Sprintf("compact (about %s)", text.Bytes(t.Before.Compactable())))
+	}
+	if t.Erasure.Rewrites() {
+		list = append(list, "rewrite the fragments and indexes that may have removed values")
 	}
 	return strings.Join(list, ", ")
 }
@@ -100,7 +127,7 @@ func (r *Reclaim) Result(res *flow.ReclaimResult) error {
 	case res == nil, r.shown && !res.Confirmed && !r.JSON():
 		return nil
 	case res.Confirmed:
-		return r.Print(res, func(out *output.Page) { freed(out, res) })
+		return r.Print(res, func(out *output.Page) { r.freed(out, res) })
 	}
 	return r.Print(res, func(out *output.Page) { r.plan(out, res) })
 }
@@ -108,7 +135,7 @@ func (r *Reclaim) Result(res *flow.ReclaimResult) error {
 // reclaimedTables shows each table of which there is something to say, with a first line that is given.
 func reclaimedTables(out *output.Page, res *flow.ReclaimResult, line func(*flow.ReclaimedTable) string) {
 	notable := slices.DeleteFunc(slices.Clone(res.Tables), func(t *flow.ReclaimedTable) bool {
-		return t.State == flow.ReclaimFailed && t.Freed == 0 || t.State == flow.ReclaimNothing && t.Message+stays(t) == "" && len(releases(t)) == 0
+		return t.State == flow.ReclaimFailed && t.Freed == 0 && len(holders(t)) == 0 || t.State == flow.ReclaimNothing && t.Message+stays(t) == "" && len(releases(t)) == 0
 	})
 	shown := output.First(out, output.Many, notable)
 	for _, t := range shown {
@@ -122,6 +149,10 @@ func reclaimedTables(out *output.Page, res *flow.ReclaimResult, line func(*flow.
 		}
 		for _, release := range releases(t) {
 			out.Item("%s", release)
+		}
+		for _, holder := range holders(t) {
+			out.Item("%s", holder.Text())
+			out.Step(holder.Step)
 		}
 		if t.State != flow.ReclaimFailed && t.Message != "" {
 			out.Item("%s", t.Message)
@@ -150,11 +181,15 @@ func (r *Reclaim) plan(out *output.Page, res *flow.ReclaimResult) {
 		out.Printf("It would delete %s. Nothing was changed.\n", cost(res))
 	}
 	switch {
-	case !slices.ContainsFunc(planned, func(t *flow.ReclaimedTable) bool { return t.Compacts || t.Before.ExpiredVersions > 0 }):
+	case !slices.ContainsFunc(planned, func(t *flow.ReclaimedTable) bool {
+		return t.Compacts || t.Erasure != nil || t.Before.ExpiredVersions > 0
+	}):
 	case r.Options.KeepHandles:
 		out.Printf(staleHandlesBreak + "\n")
+	case r.Options.Erase:
+		out.Printf(handlesBreak + erasesRepairs + "\n")
 	default:
-		out.Printf(handlesBreak + "\n")
+		out.Printf(handlesBreak + orKeepHandles + "\n")
 	}
 	if slices.ContainsFunc(res.Tables, func(t *flow.ReclaimedTable) bool { return t.Protected }) {
 		out.Line("To override the rules this once, add --ignore-rules.")
@@ -164,7 +199,7 @@ func (r *Reclaim) plan(out *output.Page, res *flow.ReclaimResult) {
 	}
 }
 
-func freed(out *output.Page, res *flow.ReclaimResult) {
+func (r *Reclaim) freed(out *output.Page, res *flow.ReclaimResult) {
 	out.Blank()
 	reclaimedTables(out, res, func(t *flow.ReclaimedTable) string {
 		if t.State == flow.ReclaimPlanned {
@@ -177,6 +212,11 @@ func freed(out *output.Page, res *flow.ReclaimResult) {
 		bytes += " of the planned " + text.Bytes(res.Planned)
 	}
 	out.Printf("Freed %s in %s.\n", bytes, seconds(res.Seconds))
+	if !r.Options.Erase {
+		return
+	}
+	erased := slices.DeleteFunc(slices.Clone(res.Tables), func(t *flow.ReclaimedTable) bool { return t.Erasure == nil || !t.Erasure.Erased })
+	out.Printf("No removed value is left in the files of %d of %s.\n"+unseen+"\n", len(erased), text.Counted(len(res.Tables), "table"))
 }
 
 func seconds(s float64) string { return text.Duration(time.Duration(s * float64(time.Second))) }

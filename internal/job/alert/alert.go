@@ -17,6 +17,7 @@ const (
 	TableDamaged        Condition = "LancemasterTableDamaged"
 	CatalogUnreadable   Condition = "LancemasterCatalogUnreadable" // one that has tables under a rule
 	TablesNeedAttention Condition = "LancemasterTablesNeedAttention"
+	ErasureOverdue      Condition = "LancemasterErasureOverdue"
 	ClusterDown         Condition = "LancemasterClusterDown"
 	TargetDown          Condition = "LancemasterTargetDown" // one of several addresses does not answer
 	NoLeader            Condition = "LancemasterNoLeader"
@@ -56,8 +57,12 @@ const (
 
 // OfTable returns the condition of a table that needs attention for a reason.
 func OfTable(code reason.Code) Condition {
-	if code == reason.TableDamaged {
+	switch code {
+	case reason.TableDamaged:
 		return TableDamaged
+	case reason.ErasureOverdue:
+		return ErasureOverdue
+	default:
+		return TablesNeedAttention
 	}
-	return TablesNeedAttention
 }

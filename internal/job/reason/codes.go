@@ -26,6 +26,8 @@ var (
 		"see why it is not rebuilt with", "table", "show", remedy.Table)
 	RecallPoor = define("RECALL_POOR", "an index without a target has a recall below 0.9",
 		"name its column in the rule with --index, and add --recall 0.95")
+	ErasureOverdue = define("ERASURE_OVERDUE", "removed values may have stayed in the files for longer than the rule allows",
+		"see what the work waits for with", "table", "show", remedy.Table)
 	IndexLag = define("INDEX_LAG", "rows have been unindexed for longer than the rule allows",
 		"see what the work waits for with", "table", "show", remedy.Table)
 )
@@ -74,6 +76,8 @@ var (
 		"maintain the table through that catalog")
 	PreviewFailed = define("PREVIEW_FAILED", "the change failed its test in a clone",
 		"", "verify", remedy.Table, "--read-data")
+	NotErased = define("NOT_ERASED", "something may still hold deleted or overwritten values",
+		"remove what the message names, and erase again")
 	NotUndoable = define("NOT_UNDOABLE", "the job can no longer be taken back safely",
 		"make the opposite change with a new job")
 	Refused = define("REFUSED", "the job was refused",

@@ -148,6 +148,29 @@ var fields = []Field{
 		},
 	},
 	{
+		Name:     "erase_within",
+		Label:    "Erase within",
+		Help:     "how soon deleted and overwritten values are gone from all files of a table",
+		Default:  "no deadline",
+		Example:  "30d",
+		stored:   single(func(r *Rule) *times.Duration { return &r.EraseWithin }),
+		parse:    func(r *Rule, text string) error { return parseDuration(&r.EraseWithin, text) },
+		format:   func(r *Rule) string { return r.EraseWithin.InDays() },
+		describe: func(r *Rule) []string { return []string{"erasure within " + r.EraseWithin.InDays()} },
+		lacks: func(r, other *Rule) []string {
+			if r.erasesLaterThan(other) {
+				return []string{"erasure within " + other.EraseWithin.InDays()}
+			}
+			return nil
+		},
+		inherit: func(r, other *Rule) {
+			if r.erasesLaterThan(other) {
+				r.EraseWithin = other.EraseWithin
+			}
+		},
+		ownValueStays: true,
+	},
+	{
 		Name:     "verify",
 		Label:    "Verify every",
 		Help:     "how often each table is checked for damaged files",
@@ -200,7 +223,7 @@ var fields = []Field{
 		Label:   "Never do automatically",
 		Help:    "the kinds of maintenance that must not run",
 		Choices: forbiddable,
-		Example: "[compact, cleanup]",
+		Example: "[check]",
 		stored:  list(func(r *Rule) *[]string { return &r.Never }, func(a, b string) bool { return a == b }),
 		parse: func(r *Rule, text string) error {
 			r.Never = value.List(text)

@@ -3,7 +3,8 @@ package rule
 import "slices"
 
 // The protections of a rule are the fields that hold maintenance back: the work that it forbids, how long it keeps
-// versions, its hours, its oldest reader, and the versions that it keeps for open handles.
+// versions, its hours, its oldest reader, and the versions that it keeps for open handles. Its deadline for
+// erasure is one too: no table may lose that unnoticed.
 
 // protect adds the protections of another rule, which this one overrides for some tables.
 func (r *Rule) protect(other *Rule) {

@@ -42,6 +42,8 @@ type Rule struct {
 
 	Learned []Use `cbor:"16,keyasint,omitzero" json:"learned,omitzero" level:"5" doc:"how the application uses its columns, as lancemaster learn has seen it; each gets the index that serves it, unless indexes says otherwise"`
 
+	EraseWithin times.Duration `cbor:"17,keyasint,omitzero" json:"erase_within,omitzero" level:"5" doc:"how soon deleted and overwritten values are gone from all files of a table; it needs fresh_handles; default: no deadline"`
+
 	UpdatedAt times.Millis `cbor:"8,keyasint,omitzero" json:"updated_at,omitzero"`
 	UpdatedBy string       `cbor:"9,keyasint,omitzero" json:"updated_by,omitzero"`
 }

@@ -33,6 +33,8 @@ func checkAccess(p *plan) error {
 	case !sub.Access.Maintains:
 	case job.RoleFor(sub.Mutation) != job.RoleMaintain:
 		return p.needsSubmit("%s can change a table's rows", sub.Mutation)
+	case sub.Erase:
+		return p.needsSubmit("an erasure deletes what repairs have set aside")
 	case sub.Reclaim || sub.OrphanAge != 0:
 		return p.needsSubmit("freeing space at once overrides the retention and the disk's reserve")
 	}

@@ -66,6 +66,7 @@ func checkRequest(p *plan) error {
 		}
 	}
 	p.spec.Reclaim, p.spec.OrphanAge = p.sub.Reclaim, p.sub.OrphanAge
+	p.spec.Erase = p.sub.Erase
 	if refusal := job.CheckOlderThan(p.level, p.settings, p.spec); refusal != nil {
 		return refusal
 	}

@@ -39,7 +39,7 @@ func requestOf(old *job.Record) job.Submission {
 		Mutation: spec.Mutation, IfNotExists: spec.IfNotExists, IfExists: spec.IfExists, Column: spec.Column,
 		Engine: spec.Engine, ExecuteDeadline: spec.ExecuteDeadline, OlderThan: spec.OlderThan, FreshHandles: spec.FreshHandles,
 		IndexType: string(spec.IndexType), Properties: spec.Properties(), Integrity: spec.Integrity, Undo: spec.Undoes.Job,
-		Reclaim: spec.Reclaim, OrphanAge: spec.OrphanAge,
+		Reclaim: spec.Reclaim, OrphanAge: spec.OrphanAge, Erase: spec.Erase,
 	}
 	if spec.Goal.Choose || !spec.Goal.Inherited {
 		sub.Recall, sub.MaxSize = spec.Goal.Recall, spec.Goal.MaxSize

@@ -20,6 +20,7 @@ type needs struct {
 	protocol bool // job.GoalProtocol
 	goal     bool // somebody has set a recall target or a size bound
 	filters  bool // job.FilterProtocol
+	erases   bool // job.ErasureProtocol
 	writes   bool
 	nullable bool
 	memory   int64          // that was too little
@@ -43,6 +44,7 @@ func needsOf(rec *job.Record) needs {
 	n.memory, n.protocol = rec.Memory, spec.NeedsProtocol()
 	n.goal = spec.Goal.Binding()
 	n.filters = len(spec.Goal.Filters) > 0
+	n.erases = spec.Erase
 	n.worker = n.worker || n.goal || spec.Extended
 	if spec.Mutation.Builds() {
 		n.index, n.engine = spec.IndexType, spec.Engine
@@ -81,6 +83,8 @@ func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
 		return "only cleans up"
 	case n.mutation != "" && !slices.Contains(w.Mutations, n.mutation):
 		return "is too old to do " + n.mutation
+	case n.erases && w.Protocol < job.ErasureProtocol:
+		return "is too old to erase; upgrade it"
 	case n.filters && w.Protocol < job.FilterProtocol:
 		return "is too old to measure recall under filters; upgrade it"
 	case n.goal && w.Protocol < job.GoalProtocol:

@@ -7,16 +7,18 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// cleanupTurns are the cleanups within a retention of up to a week. Expired files hold the space budget until the next one.
-const cleanupTurns = 7
+func (p *planner) retention() times.Duration {
+	return max(p.Rule.Keeps(), job.LeastRetention(p.Level, p.Settings))
+}
 
 // cleanup removes old versions at least once a day, if there can be some. It is overdue when it has missed a turn.
 func (p *planner) cleanup() (list []Chore, overdue bool) {
-	keep := max(p.Rule.Keeps(), job.LeastRetention(p.Level, p.Settings))
+	keep := p.retention()
 	last := p.last(mutation.Cleanup)
 	cleaned := cmp.Or(p.status.CleanedBefore.Time(), last.Add(-time.Duration(keep)))
 	// The last cleanup may have kept versions for open handles, which the rule has released since.
@@ -28,8 +30,7 @@ func (p *planner) cleanup() (list []Chore, overdue bool) {
 	if p.Manifest.Version <= 1 || p.OnlyVersion || cleanedUp {
 		return p.orphans(keep), false
 	}
-	turn := min(24*time.Hour, time.Duration(keep)/cleanupTurns)
-	every := max(turn, min(time.Hour, time.Duration(keep))) // each one lists all of the table's files
+	turn, every := rule.CleanupTurn(keep), rule.CleanupEvery(keep)
 	c := Chore{
 		Mutation: mutation.Cleanup, Text: "remove versions older than " + keep.InDays(), Reason: "the rule keeps versions for " + keep.InDays(),
 		OlderThan: keep,

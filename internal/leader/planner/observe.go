@@ -37,6 +37,7 @@ func (p *planner) observe() {
 	p.observeCompaction(&s.Compaction)
 	p.observeSymptom(p.Loss.String())
 	p.observeHolds()
+	p.observeErasure()
 	s.Backoffs = p.currentBackoffs()
 	p.observeRejections()
 	if !p.SparedSince.IsZero() { // so that cleanup is repeated, also if the job ends without a commit

@@ -76,6 +76,7 @@ type Plan struct {
 	OldestReader readers.LanceVersion
 	// VerifyAt is when the next routine verification is due, or zero. It is among the tasks only from then on.
 	VerifyAt time.Time
+	Erasure  Deadline
 	// Indexable means that a new vector index would not be refused: the table is whole, and some type is safe for its application.
 	Indexable bool
 	// Application is the one that the table's columns show, or the zero value.
@@ -150,6 +151,7 @@ func For(in Input) Plan {
 		out.Quality[i].MetricSource = p.metricOf(p.index(q.Index).Column, q.Index).Source
 	}
 	out.Damage = p.damage()
+	out.Erasure = p.deadline()
 	out.VerifyAt = p.nextVerification()
 	out.Status, out.Transition = p.nextStatus()
 	return out
@@ -165,8 +167,10 @@ func (p *planner) nextStatus() (_ *job.PlannerStatus, changed bool) {
 
 func (p *planner) tasks() []Chore {
 	builds := p.build()
-	list := slices.Concat(p.compact(builds), builds, p.optimize(builds))
+	list := slices.Concat(p.withErasure(p.compact(builds)), builds, p.optimize(builds))
 	cleanup, overdue := p.cleanup()
+	cleanup = p.erasing(cleanup)
+	overdue = overdue || p.Rule.EraseWithin != 0 && cleanup[0].Due(p.Now)
 	cleanup = append(p.verify(cleanup), cleanup...)
 	if overdue {
 		list = slices.Concat(cleanup, list, p.measure(builds)) // or it would never have its turn while workers are busy

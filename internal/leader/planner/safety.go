@@ -74,6 +74,9 @@ func (p *planner) check(c *Chore) {
 	if c.Mutation == mutation.Optimize {
 		have = append(have, p.index(c.Index).Set...)
 	}
+	if c.erase {
+		have = append(have, readers.ByName)
+	}
 	if c.choosesNew() {
 		have = append(have, readers.Chosen)
 	}

@@ -48,6 +48,9 @@ type Chore struct {
 	kind    indextype.Type    // that a new index gets
 	spared  []string          // the indexes whose fragments a compaction leaves out
 	scope   scope
+
+	erase     bool           // of a compaction or a cleanup
+	orphanAge times.Duration // of a cleanup
 }
 
 // scope says whether an optimize may be done by a job on all indexes.
@@ -128,6 +131,7 @@ func (c *Chore) Submission(table job.Target, rule *rule.Rule) job.Submission {
 	s := job.Submission{
 		Actor: job.ActorSystem, Table: table.Locator, Catalog: table.Catalog, Mutation: c.Mutation, IndexName: c.Index, OlderThan: c.OlderThan,
 		Origin: job.Origin{Rule: rule.Tables, Reason: safetext.SanitizeMessage(c.Reason)}, Integrity: c.options, Routine: c.routine,
+		Erase: c.erase, OrphanAge: c.orphanAge,
 	}
 	if c.scope == joinedOnly {
 		s.IndexName = ""

@@ -78,7 +78,7 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 	poor := t.poorRecall()
 	undone := -1 // the task that Attention tells of
 	switch {
-	case t.attention() > 0, t.lowRecall() && !t.due(now):
+	case t.attention(now) > 0, t.lowRecall() && !t.due(now):
 		h := t.Health(d, now)
 		m.Attention = append(m.Attention, Unread(t.Name, t.Locator, h.Why()))
 		if t.Failed.Code != "" {

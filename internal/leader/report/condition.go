@@ -45,7 +45,7 @@ func (t *Table) Condition(now time.Time) Condition {
 	switch {
 	case t.Rule == nil:
 		return NoRule
-	case t.attention() > 0, (t.lowRecall() || t.poorRecall() != "") && !t.due(now):
+	case t.attention(now) > 0, (t.lowRecall() || t.poorRecall() != "") && !t.due(now):
 		return Attention
 	case t.Overdue(now) > 0:
 		return Late
@@ -112,11 +112,12 @@ const (
 	unreadable = 2
 )
 
-func (t *Table) attention() int {
+func (t *Table) attention(now time.Time) int {
 	switch {
 	case t.Failed.Code != "":
 		return unreadable
 	case t.Outlook.Blocked.Code != "" || slices.ContainsFunc(t.Outlook.Tasks, isWrong), health.NeedsRepair(t.Outlook.Problems),
+		t.Outlook.Erasure.Missed(now).Code != "",
 		slices.ContainsFunc(t.Outlook.Quality, func(q planner.IndexQuality) bool { return q.Wrong != "" }),
 		slices.ContainsFunc(t.Remembered, func(c reason.Code) bool { return c != reason.RecallLow && c != reason.RecallPoor }):
 		return wrong

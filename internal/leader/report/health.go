@@ -114,6 +114,7 @@ func (v TableHealth) Blocker() reason.Reason {
 func (v TableHealth) Why() reason.Reason {
 	failures := v.Failures()
 	lockOut := slices.IndexFunc(failures, func(n reason.Notice) bool { return n.Code == reason.LockedOut })
+	overdue := slices.IndexFunc(failures, func(n reason.Notice) bool { return n.Code == reason.ErasureOverdue })
 	undone := slices.IndexFunc(v.Next, isWrong)
 	refusals := v.Refusals()
 	switch {
@@ -123,6 +124,8 @@ func (v TableHealth) Why() reason.Reason {
 		return v.Blocker()
 	case lockOut >= 0:
 		return failures[lockOut].Reason
+	case overdue >= 0:
+		return failures[overdue].Reason
 	case undone >= 0:
 		return v.Next[undone].Refusal()
 	case v.Condition == Degraded && len(refusals) > 0: // a worse condition has another cause
@@ -181,6 +184,9 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 	}
 	if d.Loss.Code != "" {
 		v = v.withProblem(d.Loss)
+	}
+	if missed := o.Erasure.Missed(now); missed.Code != "" {
+		v = v.withProblem(missed.For(t.Name))
 	}
 	for _, p := range o.Problems {
 		v = v.withProblem(p.Then(t.advice(p)))

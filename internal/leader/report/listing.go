@@ -68,7 +68,7 @@ func (t *Table) Rank(q Query, now time.Time) (first, second float64) {
 			first = -1
 		}
 	default:
-		first = float64(min(slices.Index(Conditions, t.Condition(now)), 2) - t.attention())
+		first = float64(min(slices.Index(Conditions, t.Condition(now)), 2) - t.attention(now))
 		if first == 2 && !t.refused() {
 			first++
 		}

@@ -92,7 +92,7 @@ func (s *Summary) Add(t *Table, now time.Time) {
 	if late > 0 {
 		s.Late++
 	}
-	switch t.attention() {
+	switch t.attention(now) {
 	case unreadable:
 		s.Unreadable++
 	case wrong:

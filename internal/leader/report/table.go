@@ -39,6 +39,7 @@ type Outlook struct {
 	Damage       reason.Reason
 	Indexable    bool
 	VerifyAt     time.Time
+	Erasure      planner.Deadline
 	OldestReader readers.LanceVersion
 	Application  application.Application
 	Warnings     reason.Notices
@@ -51,7 +52,7 @@ func OutlookOf(p planner.Plan) Outlook {
 	return Outlook{
 		Report: p.Report, Problems: p.Problems, Quality: p.Quality, Tasks: p.Tasks, Blocked: p.Blocked, OldestReader: p.OldestReader, Revision: p.Status.Rev(),
 		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Warnings: p.Warnings,
-		StaleSince: StaleSince(p.Status, p.AppManaged), Indexable: p.Indexable,
+		StaleSince: StaleSince(p.Status, p.AppManaged), Indexable: p.Indexable, Erasure: p.Erasure,
 	}
 }
 

@@ -83,6 +83,7 @@ func (t *Table) Troubles(now time.Time) []Trouble {
 	o := &t.Outlook
 	ts.add(Attention, t.Failed, 0)
 	ts.add(Attention, o.Blocked, 0)
+	ts.add(Attention, o.Erasure.Missed(now), now.Sub(o.Erasure.At).Seconds())
 	for _, p := range o.Problems {
 		if p.Cure == health.Repair {
 			ts.add(Attention, p.Reason, 0)

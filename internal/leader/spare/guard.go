@@ -49,6 +49,10 @@ func (g *Guard) Spare(ctx context.Context, rec *job.Record) (job.Spared, error) 
 	g.state.Read(func(l *job.Live) { freshHandles = job.FreshHandles(l, rec) })
 	spared, err := g.spare(ctx, rec.Target, rec.ID, g.now(), fresh, freshHandles)
 	spared.From = min(spared.From, rec.Snapshot.DatasetVersion)
+	if err == nil && rec.Spec.Erase && len(spared.Versions) > 0 {
+		clones, _ := g.clones(ctx, rec.Target, fresh) // it has just succeeded
+		spared.Clones, err = g.tables.Borrowers(ctx, rec.Target, clones)
+	}
 	return spared, err
 }
 
@@ -104,7 +108,8 @@ func (g *Guard) spare(ctx context.Context, table job.Target, id job.ID, at time.
 		if err != nil {
 			return spared, err
 		}
-		spared.From = min(spared.From, max(handles.Version, 1))
+		spared.HandlesFrom = max(handles.Version, 1)
+		spared.From = min(spared.From, spared.HandlesFrom)
 	}
 	clones, err := g.clones(ctx, table, fresh)
 	if err != nil {

@@ -117,6 +117,15 @@ func (r *Reader) Pinned(ctx context.Context, table job.Target, clones []lance.Cl
 	return r.whole.Pinned(ctx, table.Locator, options, clones)
 }
 
+// Borrowers returns the clones and permutations that need versions of a table.
+func (r *Reader) Borrowers(ctx context.Context, table job.Target, clones []lance.Clone) ([]string, error) {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return nil, err
+	}
+	return r.whole.Borrowers(ctx, table.Locator, options, clones)
+}
+
 // Referenced returns the versions that clones and permutations refer to; see [lance.Reader.Referenced].
 func (r *Reader) Referenced(ctx context.Context, table job.Target, clones []lance.Clone) ([]int64, error) {
 	_, options, err := r.options(ctx, table)

@@ -52,6 +52,7 @@ type world struct {
 	hollow      string                 // an index that never covers anything
 	engine      *engine                // measures indexes; nil: the worker is one that does not
 	verifier    *verifier              // verifies and repairs; likewise
+	eraser      *eraser
 
 	mu         sync.Mutex
 	state      *jobtest.State

@@ -65,6 +65,9 @@ func (w *world) work(id job.ID) {
 	if !verified {
 		w.carryOut(rec, before, &end)
 	}
+	if w.eraser != nil {
+		w.locked(func() { w.eraser.do(w, rec, &end) })
+	}
 	w.report(end)
 }
 

@@ -112,6 +112,38 @@ def untagged(path: str) -> None:
     Path(path, "_refs/tags/prod.json").write_bytes(b"")
 
 
+def wasteful(folder: str) -> None:
+    """Write tables of one fragment that is mostly dead."""
+    for version in ("2.0", "2.1", "2.2"):
+        values = [None if i == 3 else os.urandom(1_000_000 if i == 7 else 300) for i in range(300)]
+        table = pa.table({"id": range(300), "value": values})
+        lance.write_dataset(table, f"{folder}/row{version}.lance", data_storage_version=version).delete("id = 7")
+    lance.write_dataset(rows(ROWS), f"{folder}/dropped.lance").drop_columns(["vec"])
+    table = table.append_column("other", table["id"])
+    anew = lance.write_dataset(table, f"{folder}/anew.lance").merge_insert("id").when_matched_update_all()
+    anew.execute(pa.table({"id": range(300), "value": [b""] * 300}))
+    table = pa.table({"id": range(5), "blob": lance.blob_array([os.urandom(200_000) for _ in range(5)])})
+    lance.write_dataset(table, f"{folder}/blobs.lance").drop_columns(["blob"])
+
+
+def with_secret(path: str) -> lance.LanceDataset:
+    table = rows(300).append_column("mail", pa.array(["ada@example.org", *map(str, range(299))]))
+    ds = lance.write_dataset(table, path)
+    ds.create_scalar_index("mail", "BTREE")
+    return ds
+
+
+def forgotten(path: str) -> None:
+    with_secret(path).delete("mail = 'ada@example.org'")
+
+
+def remembered(path: str) -> None:
+    ds = with_secret(path)
+    ds.tags.create("before", 1)
+    ds.shallow_clone(str(Path(path).with_name("clone.lance")), 2)
+    ds.delete("mail = 'ada@example.org'")
+
+
 def optimized(path: str) -> None:
     ds = lance.dataset(path)
     ds.optimize.compact_files()

@@ -242,6 +242,9 @@ func addCleanup(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
 	if spec.Reclaim {
 		d.Reclaim = new(true)
 	}
+	if spared := inv.Spared; spec.Erase {
+		d.ErasureJSON = encoded(job.Erasure{Clones: spared.Clones, HandlesFrom: spared.HandlesFrom, Busy: spared.Busy})
+	}
 	if spec.OrphanAge > 0 && !inv.Spared.Busy {
 		d.OrphanAgeMs = new(time.Duration(spec.OrphanAge).Milliseconds())
 	}
@@ -286,10 +289,6 @@ func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 
 // addIntegrity tells a worker what to verify, repair or undo.
 func addIntegrity(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
-	encoded := func(v any) *string {
-		text, _ := json.Marshal(v) //nolint:errchkjson // admission has checked its numbers
-		return new(string(text))
-	}
 	switch spec.Mutation {
 	case mutation.Verify, mutation.Repair:
 		d.IntegrityJSON = encoded(spec.Integrity)
@@ -297,6 +296,11 @@ func addIntegrity(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 		d.UndoesJSON = encoded(spec.Undoes)
 	default:
 	}
+}
+
+func encoded(v any) *string {
+	text, _ := json.Marshal(v) //nolint:errchkjson // admission has checked its numbers
+	return new(string(text))
 }
 
 func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {

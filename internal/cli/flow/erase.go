@@ -1,0 +1,99 @@
+package flow
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+)
+
+// Erasure is what reclaim --erase has achieved in a table.
+type Erasure struct {
+	Erased  bool            `json:"erased"`           // no file of the table has a value that was removed before the command
+	Holders []reason.Reason `json:"holders,omitzero"` // what may still have some, each with its cure
+
+	forbidden bool // by the rule
+}
+
+// Rewrites reports whether the table may be rewritten for it.
+func (e *Erasure) Rewrites() bool { return e != nil && !e.forbidden }
+
+// planErasure has the table's cleanups erase, and notes what its rule stands against.
+func (r *reclaimer) planErasure(t *ReclaimedTable, protecting *rule.Rule) {
+	t.cleanup.Erase = true
+	for _, kind := range []mutation.Kind{mutation.Compact, mutation.Optimize, mutation.Replace} {
+		if forbidden := forbids(protecting, kind, r.Now()); forbidden != "" && !t.Erasure.forbidden {
+			t.Erasure.forbid(forbidden)
+			t.Protected = true
+		}
+	}
+}
+
+func (e *Erasure) forbid(why string) {
+	e.forbidden = true
+	e.Holders = []reason.Reason{reason.RuleForbids.With(why).Then(remedy.Do("to override it this once, add --ignore-rules"))}
+}
+
+// erase rewrites what has removed values and deletes the old files. That cleanup names what still has some.
+func (r *reclaimer) erase(ctx context.Context) error {
+	tables := only(r.result.Tables, func(t *ReclaimedTable) bool { return t.State == ReclaimPlanned || t.State == ReclaimDone })
+	for some := range slices.Chunk(tables, r.roomFor(tables)) {
+		rewritten := only(some, func(t *ReclaimedTable) bool { return t.Erasure.Rewrites() })
+		tasks, err := r.runJobs(ctx, rewritten, func(t *ReclaimedTable) job.Submission {
+			request := t.compaction()
+			request.Erase = true
+			return request
+		})
+		if err != nil {
+			return err
+		}
+		for i, t := range rewritten {
+			if failure := r.failure(tasks[i]); failure != nil {
+				t.Erasure.Holders = append(t.Erasure.Holders, failure.Why)
+			}
+		}
+		if err := r.cleanUp(ctx, some); err != nil {
+			return err
+		}
+		for _, t := range only(some, func(t *ReclaimedTable) bool { return t.State == ReclaimDone }) {
+			r.judgeErasure(t)
+		}
+	}
+	return nil
+}
+
+// judgeErasure goes by the last cleanup. What was removed after the compaction had begun is for the next command.
+func (r *reclaimer) judgeErasure(t *ReclaimedTable) {
+	e, last := t.Erasure, t.lastCleanup
+	unerased, unwritten := last.Result.Figures.Get(job.FigureUnerasedSince), last.Result.Figures.Get(job.FigureUnwrittenSince)
+	if unwritten == 0 {
+		e.Holders = nil // the rewrite that failed or was forbidden was not needed
+	}
+	for _, notice := range last.Result.Notices() {
+		if notice.Code == reason.NotErased {
+			e.Holders = append(e.Holders, r.Locate(notice.Reason, text.TableName(last.Target), last.Target.Locator))
+		}
+	}
+	checked := last.Result.Figures.Get(job.FigureErasureChecked) > 0
+	e.Erased = checked && len(e.Holders) == 0 && unerased == unwritten
+}
+
+// failUnlessErased gives a table that may still have removed values the exit status for that.
+func (t *ReclaimedTable) failUnlessErased() {
+	if t.Erasure == nil || t.Erasure.Erased || t.State == ReclaimFailed {
+		return
+	}
+	why := reason.NotErased.With(cmp.Or(t.Message, "the worker has not said what is left"))
+	if holders := t.Erasure.Holders; len(holders) > 0 {
+		why = reason.NotErased.With(holders[0].Text()).Then(holders[0].Step)
+	}
+	why.Detail = "not erased: " + why.Detail
+	t.fail(&exit.Error{Status: exit.NotCommitted, Why: why})
+}

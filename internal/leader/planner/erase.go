@@ -1,0 +1,113 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// Under a deadline, each cleanup reports the oldest removal that is still in the table's files. Nothing is rewritten before
+// the deadline needs it, and ordinary compactions may have done most of the work by then.
+
+// Deadline is when a table misses its rule's erase_within, unless its jobs report otherwise before.
+type Deadline struct {
+	At  time.Time // zero: nothing waits to be erased
+	Why reason.Reason
+}
+
+// Missed returns why the table needs attention, or nothing.
+func (d Deadline) Missed(now time.Time) reason.Reason {
+	if d.At.IsZero() || !now.After(d.At) {
+		return reason.Reason{}
+	}
+	return d.Why
+}
+
+// observeErasure starts the clock for commits that no cleanup has read. They may have removed values.
+func (p *planner) observeErasure() {
+	e := &p.status.Erasure
+	if p.Rule.EraseWithin == 0 {
+		*e = job.ErasureStatus{}
+		return
+	}
+	e.Since = cmp.Or(e.Since, times.MillisOf(p.Now))
+	if e.Unchecked == 0 && (p.Manifest.Version != e.CheckedVersion || times.MillisOf(p.Written) > e.CheckedAt) {
+		e.Unchecked = max(times.MillisOf(times.Earlier(p.changedAt(), p.Written)), e.CheckedAt, 1)
+	}
+}
+
+func (p *planner) deadline() Deadline {
+	e := p.status.Erasure
+	oldest := cmp.Or(e.Unerased, e.Unchecked)
+	if oldest == 0 || p.Rule.EraseWithin == 0 {
+		return Deadline{}
+	}
+	why := reason.ErasureOverdue.With("no cleanup has looked for removed values for over " + p.Rule.EraseWithin.InDays())
+	if e.Unerased != 0 {
+		why.Detail = "values that were removed over " + p.Rule.EraseWithin.InDays() + " ago may still be in its files"
+	}
+	if e.Holder != nil {
+		holder := e.Holder.Notice().Reason
+		why.Detail += ": " + holder.Detail
+		why.Step = holder.Step.Or(why.Step)
+	}
+	return Deadline{At: max(oldest, e.Since).Time().Add(time.Duration(p.Rule.EraseWithin)), Why: why}
+}
+
+// withErasure adds the compaction that erases to the ordinary one. They share a backoff, so they take turns while it lasts.
+func (p *planner) withErasure(compactions []Chore) []Chore {
+	e := p.status.Erasure
+	if e.Unwritten == 0 {
+		return compactions
+	}
+	c := Chore{
+		Mutation: mutation.Compact, Text: "rewrite the fragments and indexes that have removed values",
+		Reason: "the rule erases them within " + p.Rule.EraseWithin.InDays(),
+		At:     times.MillisOf(max(e.Unwritten, e.Since).Time().Add(p.Rule.RewriteAfter())), erase: true,
+	}
+	c.spared = p.sparedIndexes(nil)
+	if backoff := p.status.Backoff(mutation.Compact, ""); !c.Due(p.Now) || backoff.TriedAt != 0 && backoff.TriedAt == e.TriedAt {
+		return append(compactions, c)
+	}
+	return slices.Insert(compactions, 0, c)
+}
+
+// erasing has the cleanup of a plan erase, and adds one or brings it forward where the deadline needs that.
+func (p *planner) erasing(cleanups []Chore) []Chore {
+	if p.Rule.EraseWithin == 0 {
+		return cleanups
+	}
+	keep := p.retention()
+	c := Chore{
+		Mutation: mutation.Cleanup, Text: "remove versions older than " + keep.InDays(), OlderThan: keep,
+		Reason: "the rule erases removed values within " + p.Rule.EraseWithin.InDays(), At: times.MillisOf(p.nextErasingCleanup(keep)),
+	}
+	if p.delayFirst(&c); len(cleanups) > 0 && cleanups[0].At <= c.At {
+		c = cleanups[0]
+	}
+	c.erase = true
+	if time.Duration(keep) < lance.OrphanAge { // the files of a lost compaction must not outlast the versions
+		c.orphanAge = max(keep, times.Duration(times.Day))
+	}
+	return []Chore{c}
+}
+
+func (p *planner) nextErasingCleanup(keep times.Duration) time.Time {
+	e := p.status.Erasure
+	checked := e.CheckedAt.Time()
+	if e.Unerased == 0 && e.Unchecked == 0 { // a branch can change while its table does not
+		return checked.Add(p.Rule.RewriteAfter())
+	}
+	next := p.paced(checked, rule.CleanupEvery(keep))
+	if released := e.RewrittenAt.Time().Add(time.Duration(keep) + time.Second); e.RewrittenAt != 0 && checked.Before(released) {
+		return times.Earlier(next, released)
+	}
+	return next
+}
