@@ -17,12 +17,13 @@ pip() { "$1/bin/pip" install --quiet --disable-pip-version-check "${@:2}"; }
 user() { PATH=$work/$1:/usr/bin:/bin XDG_CACHE_HOME=$work/cache "${@:2}"; }
 
 # indexes FOLDER checks the version of the program in that folder, and has it build an index on a new table.
+# It is a full-text index, since a rule builds no scalar one for so old a Lance.
 indexes() {
   local tables
   user "$1" lancemaster version | grep -F "lancemaster $version ("
   tables=$(mktemp -d -p .)
-  old/bin/python3 -c 'import lance, pyarrow, sys; lance.write_dataset(pyarrow.table({"id": range(1000)}), sys.argv[1])' "$tables/t.lance"
-  user "$1" lancemaster run "$tables" --index id 2>&1 | tee said
+  old/bin/python3 -c 'import lance, pyarrow, sys; lance.write_dataset(pyarrow.table({"text": [f"word{i}" for i in range(1000)]}), sys.argv[1])' "$tables/t.lance"
+  user "$1" lancemaster run "$tables" --index text:fts 2>&1 | tee said
   old/bin/python3 -c 'import lance, sys; assert lance.dataset(sys.argv[1]).list_indices()' "$tables/t.lance"
 }
 
