@@ -11,7 +11,6 @@ import pyarrow as pa
 from lance.file import LanceFileReader
 
 
-
 def decoded(file: Path) -> pa.Table | None:
     if file.suffix not in (".lance", ".idx"):
         return None

@@ -13,10 +13,10 @@ from pathlib import Path
 
 os.environ.update(LANCE_LOG="error", LANCEDB_LOG="off", OPENBLAS_NUM_THREADS="1", RAYON_NUM_THREADS="1")
 
-import worker  # noqa: E402
-from client import Client  # noqa: E402
-from current import Current  # noqa: E402
-from play import History, Unplayable  # noqa: E402
+import worker
+from client import Client
+from current import Current
+from play import History, Unplayable
 
 OLDER = 4  # one of so many histories has an older client
 

@@ -46,6 +46,7 @@ HASHED = ("BLOOMFILTER", "MINHASHLSH", "FM")
 STEPS = {"append": 4, "delete": 5, "upsert": 3, "upsert_columns": 3, "update": 2, "index": 1, "optimize": 2, "job": 3}
 STEPS |= {"drop": 1, "restore": 1, "erase": 2, "overwrite": 0.2, "delete_all": 0.3, "delete_nobody": 1}
 OWN_STEPS = {"defer": 1, "tag": 0.6, "branch": 0.4, "clone": 0.4, "orphan": 0.5}
+OLDER_CLIENT = "clients before Lance 15 after a change of columns"
 SEES_STABLE_IDS = 3  # the first Lance with which a history may have them
 
 
@@ -274,7 +275,8 @@ class History:
         left += [d.name for d in self.indexes() if d.index_type.upper() in HASHED and d.field_names[0] in self.doubtful]
         assert not left, f"the newest version has removed values: {left}"
         for detail in named:
-            assert any(name in detail for name in self.holders), f"it names a holder that does not exist: {detail}"
+            possible = self.holders if self.is_current else [OLDER_CLIENT]
+            assert any(name in detail for name in possible), f"it names a holder that does not exist: {detail}"
         if named:
             self.seen["holders named"] += 1
             self.check_holders(removed, " ".join(named))
@@ -294,6 +296,8 @@ class History:
         for refs in (twin.ds.tags, twin.ds.branches):
             for name in (name for name in refs.list() if name in named):
                 refs.delete(name)
+        if OLDER_CLIENT in named:
+            shutil.rmtree(twin.path / "_lancemaster/columns-replaced")
         twin.run("CLEANUP", erasure_json="{}", orphan_age_ms=0)
         left = list(decoding.survivors(twin.path, removed))
         assert not left, f"a holder is not named: {left}"

@@ -115,7 +115,9 @@ def untagged(path: str) -> None:
 def wasteful(folder: str) -> None:
     """Write tables of one fragment that is mostly dead."""
     for version in ("2.0", "2.1", "2.2"):
-        values = [None if i == 3 else os.urandom(1_000_000 if i == 7 else 300) for i in range(300)]
+        values: list[bytes | None] = [os.urandom(300) for _ in range(300)]
+        values[3] = None
+        values[7] = os.urandom(1_000_000)
         table = pa.table({"id": range(300), "value": values})
         lance.write_dataset(table, f"{folder}/row{version}.lance", data_storage_version=version).delete("id = 7")
     lance.write_dataset(rows(ROWS), f"{folder}/dropped.lance").drop_columns(["vec"])

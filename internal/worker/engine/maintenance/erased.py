@@ -61,9 +61,12 @@ def remove_kept(
 def settle(job: Job, live: Liveness, found: Ledger, removed: set[str], why: Kept) -> list[Message]:
     """Strike the removals that are erased, and name what holds the others. The master gets the time of the oldest."""
     holders = Holders(job, live, removed, why)
-    notices = holders.of(found.rewritten[-1]) if found.rewritten else []
-    while found.rewritten and not (notices and (len(found.rewritten) == 1 or holders.of(found.rewritten[0]))):
-        found.removals.remove(found.rewritten[0])
+    notices: list[Message] = []
+    waiting = found.rewritten
+    while waiting and (named := holders.of(waiting[-1])):  # what holds a removal also holds the later ones
+        notices = notices or named
+        waiting.pop()
+    found.removals = [removal for removal in found.removals if removal not in waiting]
     save(job, found)
     branches = list(holders.in_branches())
     notices += [notice for _, notice in branches]
