@@ -116,7 +116,10 @@ func (s *search) work(ctx context.Context) {
 		s.left = s.left[:len(s.left)-1]
 		s.busy++
 		s.mu.Unlock()
-		more := s.visit(ctx, next)
+		var more []place
+		if s.skip == nil || !s.skip(next) {
+			more = s.visit(ctx, next)
+		}
 		s.mu.Lock()
 		s.busy--
 		s.left = append(s.left, more...)
@@ -126,9 +129,6 @@ func (s *search) work(ctx context.Context) {
 
 // visit reports a table, and returns where to look next.
 func (s *search) visit(ctx context.Context, p place) (more []place) {
-	if s.skip != nil && s.skip(p) {
-		return nil
-	}
 	t := p.around.describe(p.locator)
 	t.Link = p.link
 	likely := strings.HasSuffix(p.locator, Suffix) || t.Alias != ""
