@@ -67,16 +67,17 @@ func (r *Reader) Held(ctx context.Context, locator string, options map[string]st
 		if err != nil || h.Version == 0 || h.Version == list[len(list)-1].version {
 			return h, err
 		}
-		h.Bytes, err = heldFrom(ctx, in, h.Version)
+		h.Bytes, err = heldFrom(ctx, in, list, h.Version)
 		return h, err
 	})
 }
 
-func heldFrom(ctx context.Context, in folder, version int64) (bytes int64, _ error) {
-	s, err := takeInventory(ctx, in)
+func heldFrom(ctx context.Context, in folder, manifests []manifest, version int64) (bytes int64, _ error) {
+	files, there, err := contents(ctx, in)
 	if err != nil {
 		return 0, err
 	}
+	s := &inventory{in, files, there, manifests}
 	tagged, err1 := referenced(ctx, in, "tags/")
 	forks, err2 := referenced(ctx, in, "branches/")
 	var held, staying []manifest
