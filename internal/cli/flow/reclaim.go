@@ -115,6 +115,9 @@ func (r *reclaimer) free(ctx context.Context) (err error) {
 
 // freeFirst cleans up all tables. Where the disk has room, it compacts the small ones before that, which saves each a cleanup.
 func (r *reclaimer) freeFirst(ctx context.Context, planned []*ReclaimedTable) error {
+	if r.Erase { // this cleanup notes what the fragments show of overwritten values, before any compaction
+		return r.cleanUp(ctx, planned)
+	}
 	roomy := !r.Copied && r.hasRoomToCompact(planned)
 	small := func(t *ReclaimedTable) bool {
 		// The files of a compaction that fails would keep the orphans from going.

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from engine.lancelib import manifest, transactions
+from engine.lancelib.conflicts import fragment_id
 from engine.lancelib.files import Store
 from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.protobuf import fields, numbers, repeated
@@ -14,6 +16,7 @@ from engine.lancelib.transactions import Operation
 KEEPING = (Operation.APPEND, Operation.CREATE_INDEX, Operation.REWRITE, Operation.RESERVE_FRAGMENTS)
 # A delete stores its predicate, and an upsert a filter of its keys.
 QUOTING = (Operation.DELETE, Operation.UPDATE)
+REPLACED = 2**64 - 2  # the id -2, which a field has in its old file once it is written anew
 FILE_FIELDS = 2  # of DataFile
 FIELD_ID, FIELD_PARENT = 3, 4  # of Field
 
@@ -46,15 +49,24 @@ class Commit:
         if self.operation == Operation.RESTORE:  # it brings back old files, whatever they hold
             return {*parents, *parents_of(self.stored)}
         removed = parents.keys() - parents_of(self.stored).keys()
-        after = {dict(fields(f)).get(manifest.FRAGMENT_ID, 0): f for f in self.stored.fragments()}
-        for old in set(before.fragments()).difference(after.values()):
-            new = after.get(dict(fields(old)).get(manifest.FRAGMENT_ID, 0))
+        for _, old, new in self._changed(before):
             if new is None or masks_of(old) != masks_of(new):
                 return set(parents)
-            removed |= {field for field, _ in files_of(old) - files_of(new)} & parents.keys()
-        while around := {parents[field] for field in removed} & parents.keys() - removed:
-            removed |= around
-        return removed
+            removed |= {field for field, _ in files_of(old) - files_of(new)}
+        return with_parents(removed, parents)
+
+    def overwritten(self, before: ManifestFile) -> dict[int, set[int]]:
+        """Return for each fragment the fields that it has in another file now."""
+        if self.operation in (*KEEPING, Operation.OVERWRITE):
+            return {}
+        changed = ((number, files_of(old) - files_of(new)) for number, old, new in self._changed(before) if new)
+        return {number: with_parents({f for f, _ in gone}, parents_of(before)) for number, gone in changed if gone}
+
+    def _changed(self, before: ManifestFile) -> Iterator[tuple[int, bytes, bytes | None]]:
+        """Yield the id of each changed fragment, what it was, and what it is."""
+        after = {fragment_id(fragment): fragment for fragment in self.stored.fragments()}
+        for old in set(before.fragments()).difference(after.values()):
+            yield fragment_id(old), old, after.get(fragment_id(old))
 
     def removes(self, before: ManifestFile) -> bool:
         """A predicate has values even if no row has matched it."""
@@ -64,6 +76,24 @@ class Commit:
 def parents_of(stored: ManifestFile) -> dict[int, int]:
     columns = [dict(fields(column)) for column in repeated(stored.message, manifest.SCHEMA)]
     return {column.get(FIELD_ID, 0): column.get(FIELD_PARENT, 0) for column in columns}
+
+
+def with_parents(some: set[int], parents: dict[int, int]) -> set[int]:
+    found = some & parents.keys()
+    while around := {parents[field] for field in found} & parents.keys() - found:
+        found |= around
+    return found
+
+
+def maybe_overwritten(stored: ManifestFile) -> dict[int, set[int]]:
+    """Return what Commit.overwritten would for an unknown past, as far as the fragments still show it."""
+    found = {}
+    for fragment in stored.fragments():
+        files = files_of(fragment)
+        if first := {path for field, path in files if field == REPLACED}:
+            later = {field for field, path in files if path not in first}
+            found[fragment_id(fragment)] = with_parents(later, parents_of(stored))
+    return found
 
 
 def masks_of(fragment: bytes) -> set[str]:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import functools
 import glob
+import time
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -17,16 +19,18 @@ from engine.erasure.ledger import Removal
 from engine.integrity.record import FOLDER, Past
 from engine.job import Job
 from engine.lancelib import disk, fields, manifest
-from engine.lancelib.files import Entry, open_store
+from engine.lancelib.files import open_store
 from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.table import Table, own_bases
 from engine.lancelib.transactions import Operation
 from engine.message import TABLE, Message, Reason, lancemaster, note
 from engine.report import counted
-from engine.safety import liveness
+from engine.safety import liveness, writers
 from engine.safety.liveness import Liveness, unit
 
 SKEW = 60  # seconds by which the clock of a store may be ahead
+IN_FLIGHT = 60  # seconds for which an uncommitted file is likely to be that of a running write
+MOST_LEFTOVERS = 1000  # that a removal notes; while there are more, each such file counts
 NAMED = 3  # of a kind of holders, in one message
 MANAGED = 4  # the kind of a blob that no compaction moves
 WITH_VALUES = ("data/", "_indices/", "_blobs/")
@@ -79,14 +83,34 @@ class Holders:
         self.branches = self._read_branches()
 
     def of(self, removal: Removal) -> list[Message]:
-        """Return those of a removal that the newest version is free of, the most lasting first."""
+        """Return those of a removal that the newest version is free of, the most lasting first.
+
+        Once no version has its values, the removal notes the files that are left.
+        """
+        versions = list(self.of_versions(removal))
+        if not versions and not removal.released_at and len(self.unversioned) <= MOST_LEFTOVERS:
+            removal.released_at = time.time()
+            removal.leftovers = sorted(self.unversioned)
         return [
-            *self.of_versions(removal),
+            *versions,
             *self.in_managed_blobs(),
             *self.in_other_bases(),
             *self.in_files(removal),
             *self.in_bucket(removal),
         ]
+
+    @functools.cached_property
+    def unversioned(self) -> dict[str, bool]:
+        """Return the files with values that belong to no version, and for each whether it is an uncommitted one."""
+        live = self.live
+        unnamed = [file for file in live.dead()[1] if file.path in self.files]
+        if any(file.modified > time.time() - IN_FLIGHT for file in unnamed):
+            time.sleep(writers.PATIENCE)  # an ordinary write commits within that
+            live.catch_up()
+        released, uncommitted = ({file.path for file in files} for files in live.dead())
+        paths = (path for path in self.files if not path.startswith("_deletions/"))
+        others = released | set(filter(kept.is_set_aside, self.files)) | set(filter(self.is_foreign, self.files))
+        return {path: path in uncommitted for path in paths if path in uncommitted or path in others}
 
     def of_versions(self, removal: Removal) -> Iterator[Message]:
         ds, request = self.live.ds, self.job.request
@@ -199,25 +223,23 @@ class Holders:
 
     def in_files(self, removal: Removal) -> Iterator[Message]:
         """Name the files that belong to no version."""
-        older = [file for file in self.files.values() if file.arrived <= removal.freed_at]
-        if kept.set_aside(older, removal.freed_at):
+        left = {path: uncommitted for path, uncommitted in self.unversioned.items() if removal.may_be_in(path)}
+        if any(map(kept.is_set_aside, left)):
             what = "the retention keeps what a repair has set aside"
             yield holder(
                 what, "it goes when that has passed, or now with", "reclaim", TABLE, "--erase", "--ignore-rules"
             )
-        released, unnamed = ({file.path for file in files} for files in self.live.dead())
-        if paths := [file.path for file in older if file.path in unnamed and not file.path.startswith("_deletions/")]:
+        if paths := [path for path, uncommitted in left.items() if uncommitted]:
             what = f"{counted(len(paths), 'uncommitted file')}, such as {min(paths)}, may have removed values"
             cure = "if no write or build is in flight, delete them with"
             yield holder(what, cure, "reclaim", TABLE, "--erase", "--orphan-age", "1s")
-        others = {file.path for file in older if file.path in released or self.is_foreign(file)} - unnamed
+        others = (path for path, uncommitted in left.items() if not uncommitted and not kept.is_set_aside(path))
         if names := sorted({"/".join(path.split("/")[:2]) for path in others} | self.set_aside_tables()):
             what = f"no cleanup deletes {listed('the path', names)}, which may have removed values"
             yield holder(what, "delete it once the program that wrote it does not need it")
 
-    def is_foreign(self, file: Entry) -> bool:
+    def is_foreign(self, path: str) -> bool:
         """Such as the files of a Tantivy index, or of a MemWAL."""
-        path = file.path
         if "/" not in path or path.startswith(WITHOUT_VALUES) or path.rpartition("/")[2].startswith("."):
             return False
         return not self.live.is_alive(path) and not path.endswith(".blob")
@@ -230,7 +252,7 @@ class Holders:
     def in_bucket(self, removal: Removal) -> Iterator[Message]:
         if disk.local(self.job.table.uri):
             return
-        answer = self.job.supervisor.noncurrent(removal.freed_at + SKEW)
+        answer = self.job.supervisor.noncurrent((removal.released_at or time.time()) + SKEW)
         if error := answer.get("error"):
             yield holder(f"the bucket may keep versions of deleted files: {error}", "")
         elif answer.get("found"):

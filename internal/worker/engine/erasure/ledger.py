@@ -13,7 +13,7 @@ import json
 from collections import defaultdict
 from dataclasses import asdict, dataclass, field
 
-from engine.erasure.commits import Commit
+from engine.erasure.commits import Commit, maybe_overwritten
 from engine.lancelib import manifest
 from engine.lancelib.manifest import ManifestFile, StoredSegment
 from engine.lancelib.table import Table
@@ -32,7 +32,12 @@ class Removal:
     at: float  # when the first was made
     until: int = 0  # the version at which the compaction began; 0 before that
     free_from: int = 0  # the first version without these values; 0 while the newest one has them
-    freed_at: float = 0  # when that was made
+    released_at: float = 0  # when the last version with these values was gone
+    leftovers: list[str] = field(default_factory=list)  # the files that no version named then
+
+    def may_be_in(self, path: str) -> bool:
+        """While an old version can be read, a stale handle may copy its values into any new file."""
+        return not self.released_at or path in self.leftovers
 
 
 @dataclass
@@ -42,6 +47,7 @@ class Ledger:
     committed: float = 0  # when that version was
     floor: int = 0  # an index that has read an earlier version may have removed values
     clean: dict[str, int] = field(default_factory=dict)  # indexes that have none, with the version that they have read
+    overwritten: list[str] = field(default_factory=list)  # indexes with old values under the ids of live rows
     removals: list[Removal] = field(default_factory=list)  # whose values may be in a file, the oldest first
 
     @classmethod
@@ -100,6 +106,7 @@ class Ledger:
         _, stored = manifest.stored(table, version)
         erased = [removal for removal in self.rewritten if removal.free_from <= version]
         self._start_over(self.committed or stored.committed, version, erased)
+        self._note_overwritten(stored, maybe_overwritten(stored))
         self._reach(stored)
 
     def _start_over(self, at: float, version: int, staying: list[Removal]) -> None:
@@ -113,14 +120,23 @@ class Ledger:
         stored = commit.stored
         if commit.operation == Operation.RESTORE:
             self._start_over(stored.committed, stored.version, [])
+            self._note_overwritten(stored, maybe_overwritten(stored))
         elif commit.operation != Operation.APPEND:
             removed = commit.removed_fields(before)
             if removed or commit.operation == Operation.DELETE:
                 self.note(stored.committed)
             if removed:
                 self.floor = stored.version
+                self._note_overwritten(stored, commit.overwritten(before))
             self._take_indexes(indexes_of(before), stored, removed)
         self._reach(stored)
+
+    def _note_overwritten(self, stored: ManifestFile, fields: dict[int, set[int]]) -> None:
+        """A careful writer takes a fragment out of the indexes of the fields that it overwrites."""
+        for name, segments in indexes_of(stored).items() if fields else ():
+            stale = any(fields[n].intersection(s.fields) for s in segments for n in s.fragments & fields.keys())
+            if stale and name not in self.overwritten:
+                self.overwritten.append(name)
 
     def _take_indexes(self, before: dict[str, list[StoredSegment]], stored: ManifestFile, removed: set[int]) -> None:
         """A new segment is made of live rows, and of the old segments of its index."""
@@ -154,17 +170,17 @@ class Ledger:
 
     def prove(self, table: Table, index: str, live_in: int, version: int) -> None:
         """Note that in one version an index has only values that were live in another."""
+        self.overwritten = [name for name in self.overwritten if name != index]
         self.advance(table, version)
         if self.version == version and self.floor <= live_in:
             segments = indexes_of(manifest.stored(table, version)[1])[index]
             self.clean[index] = min((segment.read_version for segment in segments), default=version)
 
-    def close(self, due: Removal, now: float) -> bool:
+    def close(self, due: Removal) -> bool:
         """Note that the ledger's version is free of a removal. Say no if a restore or a gap has come between."""
         if not any(removal is due for removal in self.removals):
             return False
         due.free_from = self.version
-        due.freed_at = now
         if len(self.rewritten) > MOST:
             self.removals[1].at = self.removals[0].at
             del self.removals[0]

@@ -15,11 +15,15 @@ def quoted(path: str) -> str:
     return ".".join(name if name.startswith("`") else f"`{name}`" for name in re.findall(NAME, path))
 
 
+def quoted_name(name: str) -> str:
+    return "`" + name.replace("`", "``") + "`"
+
+
 def path(ds: LanceDataset, name: str) -> str:
     """Spell a requested column for SQL. The request may have it in another case than the table."""
     names = re.findall(NAME, name)
     fields: list[Any] = [ds.lance_schema.field_case_insensitive(".".join(names[: i + 1])) for i in range(len(names))]
-    return ".".join("`" + field.name().replace("`", "``") + "`" for field in fields)
+    return ".".join(quoted_name(field.name()) for field in fields)
 
 
 def spelled(ds: LanceDataset, name: str) -> str:

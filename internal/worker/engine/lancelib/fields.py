@@ -8,6 +8,8 @@ from typing import Any
 import pyarrow as pa
 from lance import LanceDataset, LanceFragment
 
+from engine.lancelib.fieldpaths import quoted_name
+
 BLOB = "lance.blob.v2"  # the name of the extension type
 DESCRIPTOR = {"kind", "position", "size", "blob_uri"}  # fields of the struct that a scan returns for a blob
 
@@ -34,7 +36,7 @@ def blob_descriptors(ds: LanceDataset, fragments: list[LanceFragment]) -> Iterat
     columns: list[Any] = [field for field in ds.lance_schema.fields() if holds_blobs(field)]
     if not columns or not fragments:
         return
-    names = ["`" + field.name().replace("`", "``") + "`" for field in columns]
+    names = [quoted_name(field.name()) for field in columns]
     for batch in ds.scanner(columns=names, fragments=fragments).to_batches():
         for column in batch.columns:
             yield from descriptors_in(column)

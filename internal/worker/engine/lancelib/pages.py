@@ -11,7 +11,7 @@ import itertools
 import json
 import tempfile
 import uuid
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import pyarrow as pa
@@ -23,6 +23,8 @@ from engine import budget
 from engine.lancelib import disk, manifest
 from engine.lancelib.fields import ids, is_blob
 from engine.lancelib.table import Table, new_session
+
+Change = Callable[[pa.Array], pa.Array]
 
 LARGEST_RANGE = 128 * budget.MB
 # Options of a scan that reads little ahead.
@@ -63,14 +65,18 @@ def large(table: Table, ds: LanceDataset, fragments: Iterable[int], column: Any 
     return [file for n in fragments if (found := ds.get_fragment(n)) for file in found.metadata.files if exceeds(file)]
 
 
-def copy(table: Table, file: DataFile, to: Table, path: str) -> bool:
+def copy(table: Table, file: DataFile, to: Table, path: str, change: Change | None = None) -> bool:
     """Write a file again in small pages, and say whether its columns have kept their places."""
     source = table.files.reader(f"data/{file.path}")
     stored = source.metadata()
     batch = budget.current().rows((file.file_size_bytes or 0) / stored.num_rows)
     with to.files.writer(path, stored.schema, f"{file.file_major_version}.{file.file_minor_version}") as writer:
         for first in range(0, stored.num_rows, batch):
-            writer.write_batch(source.read_range(first, min(batch, stored.num_rows - first)).to_table())
+            rows = source.read_range(first, min(batch, stored.num_rows - first)).to_table()
+            if change:
+                columns = [pa.chunked_array(map(change, column.chunks), column.type) for column in rows.columns]
+                rows = pa.table(columns, schema=rows.schema)
+            writer.write_batch(rows)
     return len(to.files.reader(path).metadata().columns) == len(stored.columns)
 
 

@@ -27,6 +27,7 @@ from engine.outcome import Failure, Outcome
 
 BATCH, BATCH_BYTES = 256, 64 << 20  # of the manifests that are held at once
 MANIFEST = re.compile(r"_versions/\d+\.manifest")
+FIELD_TYPE, FIELD_DICTIONARY = 5, 8  # of the message Field
 
 Check = Callable[[str, ManifestFile], None]
 
@@ -151,6 +152,8 @@ class References:
 
     def _decode(self, message: bytes) -> LanceDataset:
         """Raise unless Lance takes this for a manifest. It reads no file for that."""
+        if b"dict:" in message:  # in the legacy format, it would read such a column's dictionary
+            message = protobuf.mapped(message, manifest.SCHEMA, without_dictionary)
         return LanceDataset("memory://manifest", serialized_manifest=message, session=self._session)
 
     def _begin(self, paths: list[str], version: int) -> Span:
@@ -160,6 +163,12 @@ class References:
     def _end(self, spans: dict[bytes, Span], but: set[bytes]) -> None:
         for key in spans.keys() - but:
             spans.pop(key).last = self._version
+
+
+def without_dictionary(column: bytes) -> bytes:
+    if FIELD_DICTIONARY not in dict(protobuf.fields(column)):
+        return column
+    return protobuf.replaced(column, {FIELD_DICTIONARY: None, FIELD_TYPE: b"int32"})
 
 
 def unnamed(table: Table, ds: LanceDataset, paths: set[str]) -> set[str]:

@@ -51,6 +51,7 @@ CHECKPOINT = 900  # seconds of work after which it is committed, since a job tha
 
 
 Choice = Callable[[Job, LanceDataset, list[tiers.Fragment]], list[tiers.Group]]
+Finish = Callable[[RewriteResult], RewriteResult]  # may change the new files before their commit
 
 
 def what_pays(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment]) -> list[tiers.Group]:
@@ -70,7 +71,7 @@ def removes_waste(job: Job) -> bool:
     return job.erasure is not None or "merge_floor_bytes" not in job.request
 
 
-def compact(job: Job, choice: Choice = what_pays) -> Result:
+def compact(job: Job, choice: Choice = what_pays, finish: Finish | None = None) -> Result:
     """Compact the table. Fragments that others are changing are left out."""
     ds = job.table.open()
     commit.check(job, ds, replace(commit.any_compaction(job, ds), commits=0))
@@ -99,7 +100,7 @@ def compact(job: Job, choice: Choice = what_pays) -> Result:
     held = spared.union(*stale.values())
     if caught_up or held != spared:
         groups = choose(job, ds, fragments, held, choice)
-    run = Run(job, ds, blobs, groups)
+    run = Run(job, ds, blobs, groups, finish)
     chosen = set().union(*run.groups)
     run.leave_out(changed_since(ds, job.admitted) & chosen)
     gates.check_compaction(job, ds, set().union(*run.groups))
@@ -160,8 +161,9 @@ def stay(fragments: int) -> str:
 class Run:
     """The groups of fragment ids that a job has yet to rewrite, and what became of the others."""
 
-    def __init__(self, job: Job, ds: LanceDataset, blobs: Blobs, groups: list[set[int]]) -> None:
+    def __init__(self, job: Job, ds: LanceDataset, blobs: Blobs, groups: list[set[int]], finish: Finish | None) -> None:
         self.job, self.groups = job, groups
+        self.finish = finish
         self.blobs = blobs
         self.writers = Writers(job.table)
         self.postponed = ""  # why the rest is
@@ -233,7 +235,7 @@ class Run:
     def tasks(self, ds: LanceDataset, reach: set[int]) -> Iterator[CompactionTask]:
         """Plan the groups that have some of these fragments."""
         stored = metadata(ds)
-        wasteful = waste.wasteful(ds).keys() if removes_waste(self.job) else set()
+        wasteful = self.wasteful(ds)
         for group in [group for group in self.groups if group & reach]:
             options = self.options(ds, [stored[number] for number in group & stored.keys()])
             if group & wasteful:  # a copy of pages or a column repack could keep dead values
@@ -244,6 +246,12 @@ class Run:
             self.take(unplanned - wasteful)
             yield from tasks
             yield from (lone_task(plan, stored[number]) for number in sorted(unplanned & wasteful))
+
+    def wasteful(self, ds: LanceDataset) -> set[int]:
+        """Return the fragments that are rewritten even without a neighbour. An erasure has chosen no others."""
+        if self.job.erasure is not None:
+            return set().union(*self.groups) & metadata(ds).keys()
+        return set(waste.wasteful(ds)) if removes_waste(self.job) else set()
 
     def options(self, ds: LanceDataset, fragments: list[FragmentMetadata]) -> CompactionOptions:
         """Return the options of each plan. They override the table's own lance.compaction settings."""
@@ -296,6 +304,8 @@ class Run:
                 raise
             self.leave_out({f.id for f in task.fragments})
             return []
+        if self.finish:
+            result = self.finish(result)
         self.writers.own.update(figures.data(result.new_fragments))
         if self.job.request.get("reclaim") and self.job.erasure is None and self.grows(result):
             self.bloating += len(task.fragments)

@@ -51,11 +51,13 @@ def remove_kept(
     """Remove our own copies of removed values. Return the files of checkpoints, which `remove` does not get."""
     if not found.rewritten:
         return set()
-    before = found.rewritten[-1].freed_at
-    copies = kept.set_aside(live.files.values(), min(before, time.time() - retention.total_seconds()))
+    last = found.rewritten[-1]
+    expired = time.time() - retention.total_seconds()
+    copies = [f for f in live.files.values() if kept.is_set_aside(f.path) and last.may_be_in(f.path)]
+    copies = [f for f in copies if f.arrived <= expired]
     kept.close_repairs(job.table, copies)
     remove(copies)
-    return set() if (job.erasure or {}).get("busy") else kept.remove_checkpoints(job.table, live, before)
+    return set() if (job.erasure or {}).get("busy") else kept.remove_checkpoints(job.table, live, last)
 
 
 def settle(job: Job, live: Liveness, found: Ledger, removed: set[str], why: Kept) -> list[Message]:

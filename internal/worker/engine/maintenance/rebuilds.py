@@ -70,7 +70,7 @@ def run(job: Job, name: str) -> int:
 
 
 def empty(job: Job, ds: LanceDataset, name: str) -> int:
-    """Replace an index by one without rows, which the next optimize fills. Return the version that has it."""
+    """Replace an index by one without rows, which a later optimize fills. Return the version that has it."""
     index = describe(job, ds, name)
     build = rebuild.builder(job, index)
     build.table = job.table

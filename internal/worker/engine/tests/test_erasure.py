@@ -4,22 +4,27 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import time
 from datetime import timedelta
 from pathlib import Path
 
 import lance
 import pyarrow as pa
+import pyarrow.compute as pc
 import pytest
+from lance.file import LanceFileReader
 from lance.fragment import write_fragments
 
 from engine import operations
 from engine.erasure import ledger
+from engine.erasure.arrays import dictionaries
 from engine.indexes import shelf
 from engine.integrity.record import Record
 from engine.lancelib.table import Table
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
+from engine.safety import writers
 from engine.tests.conftest import rows
 from engine.tests.test_engine import append, request
 from engine.tests.test_maintenance import keep, versions
@@ -52,6 +57,20 @@ def segments(uri: str) -> dict[str, list[str]]:
 
 def forget(uri: str) -> None:
     lance.dataset(uri).delete(f"text = '{SECRET} lance'")
+
+
+def erase(uri: str, **more) -> str:
+    """Erase a table that has no holder, and return what the compaction has done."""
+    rows_before = lance.dataset(uri).to_table().sort_by("id").to_pylist()
+    ended = rewrite(uri, **more)
+    assert (ended["outcome"], holders(clean(uri))) == (Outcome.DONE, []), ended
+    assert lance.dataset(uri).to_table().sort_by("id").to_pylist() == rows_before
+    return ended["message"]
+
+
+@pytest.fixture(autouse=True)
+def no_waiting(monkeypatch):
+    monkeypatch.setattr(writers, "PATIENCE", 0)
 
 
 @pytest.fixture
@@ -256,6 +275,151 @@ def test_managed_blobs_that_share_a_file_are_named(tmp_path):
     assert (holders(clean(uri)), having(uri)) == ([], [])
 
 
+WORDS = pa.array([f"word{i} " for i in range(300)])
+AT_123 = pa.array([i == 123 for i in range(300)])
+
+
+def masked(values: pa.Array) -> pa.Array:
+    """Make row 123 null, and leave its bytes, as NULLIF does."""
+    children = [values.values] if pa.types.is_nested(values.type) else None
+    buffers = [pc.invert(AT_123).buffers()[1], *values.buffers()[1 : values.type.num_buffers]]
+    return pa.Array.from_buffers(values.type, len(values), buffers, children=children)
+
+
+def lists(items: pa.Array) -> pa.Array:
+    return pa.ListArray.from_arrays(list(range(len(items) + 1)), items)
+
+
+EIGHT_BYTES = pa.array([f"word{i}".ljust(8).encode() for i in range(300)], pa.binary(8))
+HIDING = {
+    "text": masked(WORDS),
+    "number": masked(EIGHT_BYTES.view(pa.int64())),
+    "vector": masked(
+        pa.FixedSizeListArray.from_arrays(pa.Array.from_buffers(pa.float32(), 600, EIGHT_BYTES.buffers()), 2)
+    ),
+    "list": masked(lists(WORDS)),
+    "item": lists(masked(WORDS)),
+    "struct": pa.StructArray.from_arrays([WORDS], ["word"], mask=AT_123),
+    "dictionary": pa.DictionaryArray.from_arrays([i - (i == 123) for i in range(300)], WORDS),
+    "nested dictionary": lists(pa.DictionaryArray.from_arrays([i - (i == 123) for i in range(300)], WORDS)),
+}
+
+
+@pytest.mark.parametrize(
+    ("kind", "version"),
+    [(kind, version) for kind in HIDING for version in ("2.0", "2.1", "2.2") if (kind, version) != ("struct", "2.0")],
+)
+def test_values_that_no_row_shows_go(tmp_path, kind, version):
+    uri = str(tmp_path)
+    table = pa.table({"id": range(300), "value": HIDING[kind]})
+    lance.write_dataset(table, uri, max_rows_per_file=100, data_storage_version=version).delete("id = 299")
+    erase(uri)
+    decoded = [LanceFileReader(str(file)).read_all().to_table()["value"] for file in Path(uri, "data").iterdir()]
+    arrays = [part for column in decoded for chunk in column.chunks for part in (chunk, *dictionaries(chunk))]
+    contents = [b.to_pybytes() for a in arrays for b in getattr(a, "dictionary", a).buffers() if b]
+    assert any(b"word122" in content for content in contents)
+    assert (having(uri), [content for content in contents if SECRET.encode() in content]) == ([], [])
+    lance.dataset(uri).delete("id = -1")
+    assert erase(uri) == "committed a version without the last predicate"
+
+
+def test_values_under_nulls_that_another_compaction_has_moved(tmp_path):
+    uri = str(tmp_path)
+    lance.write_dataset(pa.table({"id": range(300), "value": HIDING["text"]}), uri, max_rows_per_file=100)
+    lance.dataset(uri).delete("id = 299")
+
+    class Overtaken(Supervisor):
+        def progress(self, stage: str, *_: object) -> None:
+            if stage == "compacting":
+                lance.dataset(uri).optimize.compact_files()
+
+    ended = operations.run(request(uri, "COMPACT", index_name="", erasure_json="{}"), Overtaken())
+    assert ended["outcome"] == Outcome.CONFLICT
+    erase(uri)
+    assert having(uri) == []
+
+
+def test_ordinary_nulls_and_dictionaries_are_no_reason_to_rewrite(uri):
+    colours = pa.array(["red" if i < 300 else None if i % 7 else "green" for i in range(600)]).dictionary_encode()
+    table = rows(600).append_column("colour", colours).append_column("often", pa.array(["a", None, "b"] * 200))
+    lance.write_dataset(table, uri, mode="overwrite", max_rows_per_file=200)
+    assert rewrite(uri)["outcome"] == Outcome.NOTHING_TO_DO
+
+
+def test_a_dropped_field_of_a_packed_struct_goes(tmp_path):
+    values = pa.StructArray.from_arrays([pa.array(range(300)), EIGHT_BYTES.view(pa.int64())], ["kept", "dropped"])
+    ds = lone(str(tmp_path), values, pa.field("value", values.type, metadata={"lance-encoding:packed": "true"}))
+    ds.drop_columns(["value.dropped"])
+    assert (erase(ds.uri), having(ds.uri)) == ("rewrote 1 fragment into 1", [])
+
+
+def test_a_dictionary_in_the_legacy_format_is_named(tmp_path):
+    uri = str(tmp_path)
+    table = pa.table({"id": range(300), "value": WORDS.dictionary_encode()})
+    lance.write_dataset(table, uri, data_storage_version="legacy").delete("id = 123")
+    assert "the legacy format keeps the dictionary" in rewrite(uri)["message"]
+    ended = clean(uri)
+    assert (ended["outcome"], "unwritten_since_ms" in ended["figures"]) == (Outcome.DONE, True)
+
+
+def test_what_a_stale_handle_writes_after_the_rewrite_is_named_whatever_its_times(uri, tmp_path):
+    stale = lance.dataset(uri)
+    forget(uri)
+    rewrite(uri)
+    with pytest.raises(OSError, match="conflict"):
+        stale.optimize.compact_files()
+    assert "uncommitted file" in holders(clean(uri))[0]
+    copy = shutil.copytree(uri, str(tmp_path / "copy"), copy_function=shutil.copy)
+    assert "uncommitted file" in holders(clean(copy))[0]
+    assert (holders(clean(copy, orphan_age_ms=0)), having(copy)) == ([], [])
+
+
+def test_a_write_that_fails_after_the_old_versions_are_gone_holds_nothing(uri):
+    (first,) = write_fragments(rows(200), lance.dataset(uri))
+    forget(uri)
+    rewrite(uri)
+    assert holders(clean(uri))
+    write_fragments(rows(5), lance.dataset(uri))
+    Path(uri, "data", first.files[0].path).unlink()
+    assert holders(clean(uri)) == []
+
+
+@pytest.mark.parametrize("history", ["whole", "cleaned"])
+def test_a_vector_that_was_overwritten_under_its_index_goes(indexed, history):
+    ds = lance.dataset(indexed)
+    new = pa.table({"id": [123], "vector": pa.array([[0.5] * 8], ds.schema.field("vector").type)})
+    changed, _ = ds.get_fragment(0).update_columns(new, left_on="id")
+    ds = lance.LanceDataset.commit(indexed, lance.LanceOperation.Update(updated_fragments=[changed]), ds.version)
+    if history == "cleaned":
+        ds.cleanup_old_versions(timedelta(0))
+    clean(indexed)
+    keep(indexed, "COMPACT")
+    assert "rebuilt vector_idx" in erase(indexed)
+
+
+@pytest.mark.parametrize("deleted", ["id = 5", "id = 500"])
+def test_a_delete_during_the_job_retrains_no_vector_index(indexed, deleted):
+    forget(indexed)
+    ended = during_the_rebuilds(indexed, lambda: lance.dataset(indexed).delete(deleted))
+    assert ended["message"] == "rewrote 1 fragment into 1; rebuilt id_idx; rebuilt text_idx"
+
+
+def test_a_multivector_index_keeps_its_training(tmp_path):
+    points = rows(900)["vector"].combine_chunks().drop_null()[:600]
+    ds = lone(str(tmp_path), pa.ListArray.from_arrays(list(range(0, 601, 2)), points))
+    ds.create_index("value", "IVF_PQ", metric="cosine", num_partitions=1, num_sub_vectors=2)
+    ds.delete("id < 100")
+    assert erase(ds.uri) == "rewrote 1 fragment into 1"
+
+
+@pytest.mark.parametrize("left", ["vector IS NULL", "id >= 400"])
+def test_a_vector_index_whose_fragments_are_gone(indexed, left):
+    lance.dataset(indexed).insert(rows(1, 1007))  # without a vector
+    lance.dataset(indexed).delete(f"NOT coalesce({left}, false) OR _rowid < {1 << 32}")
+    erase(indexed)
+    assert (having(indexed), len(segments(indexed))) == ([], 3)
+
+
 def lone(uri: str, values: pa.Array, field: pa.Field | None = None) -> lance.LanceDataset:
     schema = pa.schema([("id", pa.int64()), ("other", pa.int64()), field or ("value", values.type)])
     numbers = list(range(len(values)))
@@ -277,6 +441,7 @@ def test_a_lone_fragment_is_rewritten_for_its_dead_bytes(tmp_path, dead, asked):
         else lone(uri, pa.array(values))
     )
     if dead == "rewritten column":
+        ds.create_scalar_index("id", "BTREE")  # or Lance would write whole rows
         ds.merge_insert("id").when_matched_update_all().execute(pa.table({"id": range(300), "value": [b""] * 300}))
     elif "column" in dead:
         ds.drop_columns(["value"])
