@@ -1,6 +1,8 @@
 package job
 
 import (
+	"cmp"
+
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -29,11 +31,13 @@ type ErasureStatus struct {
 	CheckedVersion int64          `cbor:"3,keyasint,omitzero"`
 	Unerased       times.Millis   `cbor:"4,keyasint,omitzero"`
 	Unwritten      times.Millis   `cbor:"5,keyasint,omitzero"`
-	Holder         *reason.Remark `cbor:"6,keyasint,omitzero"` // the most lasting
+	Holder         *reason.Remark `cbor:"6,keyasint,omitzero"`  // the most lasting
+	ErasedUntil    times.Millis   `cbor:"11,keyasint,omitzero"` // what was removed before is proven to be gone
 
-	Unchecked   times.Millis `cbor:"7,keyasint,omitzero"` // since when the table has commits that no cleanup has seen
-	TriedAt     times.Millis `cbor:"8,keyasint,omitzero"` // when the last compaction was submitted
-	RewrittenAt times.Millis `cbor:"9,keyasint,omitzero"` // when the last one succeeded
+	Unchecked   times.Millis `cbor:"7,keyasint,omitzero"`  // since when the table has commits that no cleanup has seen
+	TriedAt     times.Millis `cbor:"8,keyasint,omitzero"`  // when the last compaction was submitted
+	RewrittenAt times.Millis `cbor:"9,keyasint,omitzero"`  // when the last one succeeded
+	MissedAt    times.Millis `cbor:"10,keyasint,omitzero"` // when a plan first saw the last miss of a deadline
 }
 
 // after takes in a job that has ended.
@@ -48,12 +52,17 @@ func (e *ErasureStatus) after(r *Record) {
 		}
 	case r.WentWell():
 		figures := r.Result.Figures
+		before := e.Unerased
 		e.CheckedAt = r.Result.At
 		e.CheckedVersion = figures.Get(FigureErasureChecked)
 		e.Unchecked = 0
 		// A writer's clock may be ahead.
 		e.Unerased = min(times.Millis(figures.Get(FigureUnerasedSince)), r.Result.At)
 		e.Unwritten = min(times.Millis(figures.Get(FigureUnwrittenSince)), r.Result.At)
+		// The first removal stands for the table's unknown past, so its time proves nothing.
+		if e.Unerased == 0 || e.ErasedUntil != 0 || before != 0 && e.Unerased > before {
+			e.ErasedUntil = cmp.Or(e.Unerased, r.CreatedAt)
+		}
 		e.Holder = nil
 		for _, remark := range r.Result.Remarks {
 			if remark.Code == reason.NotErased && e.Holder == nil {

@@ -34,6 +34,9 @@ func (r *reclaimer) planErasure(t *ReclaimedTable, protecting *rule.Rule) {
 			t.Protected = true
 		}
 	}
+	if t.Erasure.Rewrites() && t.Code == reason.RuleForbids { // a retention stops only the compaction that frees space
+		t.Remark = Remark{}
+	}
 }
 
 func (e *Erasure) forbid(why string) {

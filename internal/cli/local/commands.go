@@ -49,7 +49,7 @@ func (s *Session) ByPath(c remedy.Command, table, locator string) remedy.Command
 		return s.Command("reclaim")
 	case c[name] == "undo" && len(c) == operand+1:
 		return s.Command("undo", c[operand])
-	case (c[name] == "repair" || c[name] == "verify") && c[operand] == table && locator != "":
+	case slices.Contains([]string{"repair", "verify", "reclaim"}, c[name]) && c[operand] == table && locator != "":
 		return remedy.Lancemaster(c[name], Folder(locator).String()).With(c[operand+1:]...).With(s.Flags...)
 	}
 	return c

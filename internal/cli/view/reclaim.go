@@ -146,6 +146,9 @@ func reclaimedTables(out *output.Page, res *flow.ReclaimResult, line func(*flow.
 		out.Printf("%s: %s\n", t.Table, line(t))
 		if kept := stays(t); kept != "" {
 			out.Item("kept: %s", kept)
+			if t.Erasure != nil && t.State == flow.ReclaimPlanned {
+				out.Item("if that is from before a delete, the table will not be erased, and grows by what is rewritten")
+			}
 		}
 		for _, release := range releases(t) {
 			out.Item("%s", release)
@@ -216,7 +219,14 @@ func (r *Reclaim) freed(out *output.Page, res *flow.ReclaimResult) {
 		return
 	}
 	erased := slices.DeleteFunc(slices.Clone(res.Tables), func(t *flow.ReclaimedTable) bool { return t.Erasure == nil || !t.Erasure.Erased })
-	out.Printf("No removed value is left in the files of %d of %s.\n"+unseen+"\n", len(erased), text.Counted(len(res.Tables), "table"))
+	said := fmt.Sprintf("Erased %d of %s", len(erased), text.Counted(len(res.Tables), "table"))
+	if len(erased) == len(res.Tables) {
+		said += ": no removed value is left in any file."
+	} else {
+		said += "; the rest may still have removed values."
+	}
+	out.Line(said)
+	out.Printf(unseen + "\n")
 }
 
 func seconds(s float64) string { return text.Duration(time.Duration(s * float64(time.Second))) }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
@@ -220,6 +221,9 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 		c.Add("oldest reader", v.OldestReader.String())
 	}
 	c.Add("verified", verifiedText(out, v))
+	if v.ErasedUntil != 0 {
+		c.Add("erased", "all that was removed before "+v.ErasedUntil.Time().UTC().Format(time.RFC3339))
+	}
 	for _, n := range v.Failures() {
 		c.Reason("problem", n.Reason)
 	}

@@ -14,7 +14,7 @@ import (
 const (
 	// cleanupTurns are the cleanups within a retention of up to a week. Expired files hold the space budget until the next one.
 	cleanupTurns = 7
-	// mostReserve is how long before its deadline an erasure is to be done, so that failed jobs can be repeated.
+	// mostReserve is enough to repeat the jobs of an erasure that have failed.
 	mostReserve = 3 * times.Day
 )
 
@@ -31,8 +31,12 @@ func CleanupEvery(keep times.Duration) time.Duration {
 // RewriteAfter is how long a removed value may stay in the newest version. The later it is rewritten, the more removals one
 // rewrite serves; but the old files then stay for the retention.
 func (r *Rule) RewriteAfter() time.Duration {
-	room := time.Duration(r.EraseWithin - r.Keeps())
-	return room - min(room/2, mostReserve)
+	return time.Duration(r.EraseWithin-r.Keeps()) - r.Reserve()
+}
+
+// Reserve is how long before its deadline an erasure is to be done.
+func (r *Rule) Reserve() time.Duration {
+	return min(time.Duration(r.EraseWithin-r.Keeps())/2, mostReserve)
 }
 
 // leastDeadline leaves time for the cleanup that finds a removal, and for the one after the retention. With hours, each

@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -20,6 +21,8 @@ import (
 type Deadline struct {
 	At  time.Time // zero: nothing waits to be erased
 	Why reason.Reason
+	// ErasedUntil is the time before which all removed values are proven to be gone, or 0.
+	ErasedUntil times.Millis
 }
 
 // Missed returns why the table needs attention, or nothing.
@@ -41,24 +44,60 @@ func (p *planner) observeErasure() {
 	if e.Unchecked == 0 && (p.Manifest.Version != e.CheckedVersion || times.MillisOf(p.Written) > e.CheckedAt) {
 		e.Unchecked = max(times.MillisOf(times.Earlier(p.changedAt(), p.Written)), e.CheckedAt, 1)
 	}
+	if due := p.due(); !due.IsZero() && p.Now.After(due) && e.MissedAt < times.MillisOf(due) {
+		e.MissedAt = times.MillisOf(p.Now)
+	}
 }
 
 func (p *planner) deadline() Deadline {
 	e := p.status.Erasure
+	d := Deadline{At: p.due(), Why: p.overdue(), ErasedUntil: e.ErasedUntil}
+	runBegan := p.CatchUp.Add(-min(time.Minute, p.Rule.Reserve()/2)) // its master reads the tables a little before it asks
+	if d.Missed(p.Now).Code == "" && !p.CatchUp.IsZero() && e.MissedAt.Time().After(runBegan) {
+		d.At = p.CatchUp // the run that has caught up is the only one to tell of it
+		d.Why = reason.ErasureOverdue.With("its deadline for erasure had passed before this run, which has caught up").
+			Then(remedy.Do("run it at least every " + times.Duration(p.Rule.Reserve()/2).InDays()))
+	}
+	return d
+}
+
+// due is the deadline of the oldest removal, or zero.
+func (p *planner) due() time.Time {
+	e := p.status.Erasure
 	oldest := cmp.Or(e.Unerased, e.Unchecked)
-	if oldest == 0 || p.Rule.EraseWithin == 0 {
-		return Deadline{}
+	if oldest == 0 {
+		return time.Time{}
 	}
-	why := reason.ErasureOverdue.With("no cleanup has looked for removed values for over " + p.Rule.EraseWithin.InDays())
-	if e.Unerased != 0 {
-		why.Detail = "values that were removed over " + p.Rule.EraseWithin.InDays() + " ago may still be in its files"
+	return max(oldest, e.Since).Time().Add(time.Duration(p.Rule.EraseWithin))
+}
+
+func (p *planner) overdue() reason.Reason {
+	e, within := p.status.Erasure, p.Rule.EraseWithin.InDays()
+	if e.Unerased == 0 {
+		return reason.ErasureOverdue.With("no cleanup has looked for removed values for over " + within)
 	}
-	if e.Holder != nil {
+	why := reason.ErasureOverdue.With("values that were removed over " + within + " ago may still be in its files")
+	switch {
+	case e.Holder != nil:
 		holder := e.Holder.Notice().Reason
 		why.Detail += ": " + holder.Detail
 		why.Step = holder.Step.Or(why.Step)
+	case e.RewrittenAt > e.CheckedAt:
+		now := remedy.Lancemaster("reclaim", remedy.Table, "--erase", "--ignore-rules")
+		why.Step = remedy.Run("they go with the first cleanup after the retention, or now with", now)
 	}
-	return Deadline{At: max(oldest, e.Since).Time().Add(time.Duration(p.Rule.EraseWithin)), Why: why}
+	return why
+}
+
+// holderWarnings tell of what only a person can remove, while there is still time.
+func (p *planner) holderWarnings() reason.Notices {
+	holder := p.status.Erasure.Holder
+	if holder == nil || holder.Severity != reason.Warning || p.Now.After(p.due()) {
+		return nil
+	}
+	why := holder.Notice().Reason.For(p.Table)
+	why.Detail = "it will miss its deadline for erasure: " + why.Detail
+	return reason.Notices{why.As(reason.Warning)}
 }
 
 // withErasure adds the compaction that erases to the ordinary one. They share a backoff, so they take turns while it lasts.

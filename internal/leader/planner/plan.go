@@ -146,7 +146,7 @@ func For(in Input) Plan {
 	}
 	out.Indexable = out.Blocked.Code == "" && p.mayChoose(indextype.IVFFlat)
 	out.Application = p.app
-	out.Warnings = slices.Concat(p.metricWarnings(), p.scaleWarnings(), p.unknownColumns(), p.guessedMetrics())
+	out.Warnings = slices.Concat(p.metricWarnings(), p.scaleWarnings(), p.unknownColumns(), p.guessedMetrics(), p.holderWarnings())
 	for i, q := range out.Quality {
 		out.Quality[i].MetricSource = p.metricOf(p.index(q.Index).Column, q.Index).Source
 	}

@@ -58,6 +58,8 @@ type TableHealth struct {
 
 	Verified *job.Verification `json:"verified,omitempty" doc:"the last verification or repair; missing: there was none"`
 	VerifyAt times.Millis      `json:"next_verification_at,omitzero" doc:"of the routine one; missing: there is none"`
+
+	ErasedUntil times.Millis `json:"erased_until,omitzero" doc:"under erase_within: what was removed before is gone from its files"`
 }
 
 // Having returns the tables that have a condition.
@@ -201,6 +203,7 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 	if t.Rule != nil {
 		v.Rule = t.Rule.Tables
 		v.Status = d.Status
+		v.ErasedUntil = o.Erasure.ErasedUntil
 		v.VerifyAt = times.MillisOf(o.VerifyAt)
 		for _, h := range d.Status.Clone().Holds {
 			if !t.explains(h) {

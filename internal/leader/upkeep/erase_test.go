@@ -63,7 +63,7 @@ func (e *eraser) do(w *world, rec *job.Record, end *job.Complete) {
 		end.Figures = append(end.Figures, job.Figure{Name: job.FigureUnwrittenSince, Value: e.removals[i].at.UnixMilli()})
 	}
 	if e.tagged {
-		end.Remarks = reason.Remarks{{Severity: reason.Note, Code: reason.NotErased, Parts: reason.Parts{Detail: "the tag v1 may keep them", Action: "delete it"}}}
+		end.Remarks = reason.Remarks{{Severity: reason.Warning, Code: reason.NotErased, Parts: reason.Parts{Detail: "the tag v1 may keep them", Action: "delete it"}}}
 	}
 }
 
@@ -136,6 +136,9 @@ func TestAMissedDeadlineNeedsAttention(t *testing.T) {
 		w.deleteRow()
 		w.wait(9*day - time.Hour)
 		w.expectNoMiss()
+		if shown := w.show("t"); len(shown.Warnings) != 1 || time.Since(shown.ErasedUntil.Time()) != 9*day-time.Hour {
+			t.Errorf("an hour before the deadline it warns of %q, and is erased until %s", shown.Warnings, shown.ErasedUntil.Time())
+		}
 		w.wait(2 * time.Hour)
 		w.expectTrouble("over 9 days ago", "the tag v1", "delete it")
 		w.restart()
@@ -151,5 +154,23 @@ func TestAMissedDeadlineNeedsAttention(t *testing.T) {
 		w.deleteRow()
 		w.wait(10 * day)
 		w.expectTrouble("no cleanup has looked")
+	})
+}
+
+// Between two runs no master sees a deadline pass.
+func TestARunThatErasesLateSaysSo(t *testing.T) {
+	play(t, func(w *world) {
+		erasing(w, rule.Rule{EraseWithin: times.Duration(9 * day)})
+		w.deleteRow()
+		w.wait(3 * day)
+		w.service.Stop()
+		time.Sleep(20 * day)
+		w.restart()
+		for run, late := range []int{1, 0} {
+			if _, left := w.catchUp("s3://lake", nil); len(left.Report.Attention) != late {
+				t.Errorf("run %d leaves %+v", run, left.Report.Attention)
+			}
+			w.wait(time.Hour)
+		}
 	})
 }

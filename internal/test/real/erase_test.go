@@ -75,7 +75,7 @@ func TestErase(t *testing.T) {
 
 	must(t, os.RemoveAll(db+"/clone.lance"))
 	must(t, os.Remove(held+"/_refs/tags/before.json"))
-	d.says(0, "in the files of 3 of 3 tables", "reclaim", db, "--erase", "--ignore-rules", "--yes")
+	d.says(0, "Erased 3 of 3 tables", "reclaim", db, "--erase", "--ignore-rules", "--yes")
 	if hasSecret(t, db) {
 		t.Error("the value is left")
 	}

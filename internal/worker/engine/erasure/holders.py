@@ -37,7 +37,13 @@ WITH_VALUES = ("data/", "_indices/", "_blobs/")
 WITHOUT_VALUES = ("_versions/", "_deletions/", "_refs/", "_lancemaster", "tree/")  # or they are looked at elsewhere
 
 
-def holder(what: str, cure: str, *command: str) -> Message:
+def holder(what: str, cure: str) -> Message:
+    """Name one that stays until a person acts."""
+    return Message(Reason.NOT_ERASED, what, cure)
+
+
+def passing(what: str, cure: str, *command: str) -> Message:
+    """Name one that goes by itself in time."""
     return note(Reason.NOT_ERASED, what, cure, lancemaster(*command) if command else ())
 
 
@@ -135,7 +141,7 @@ class Holders:
         if any(version_has_values(self.live, v, self.newest) for v in old if v >= self.why.retained):
             cure = "they go when it has passed, or now with"
             what = "the retention keeps versions with removed values"
-            yield holder(what, cure, "reclaim", TABLE, "--erase", "--ignore-rules")
+            yield passing(what, cure, "reclaim", TABLE, "--erase", "--ignore-rules")
 
     def of_protections(self, versions: set[int]) -> Iterator[Message]:
         files, request = self.job.table.files, self.job.request
@@ -157,7 +163,8 @@ class Holders:
             else:
                 who = "the conflict check of stale handles"
                 cure = f"try again later, since {self.why.postponed.detail}" if self.why.postponed else "try again"
-            found.setdefault(who, holder(f"{who} keeps version {version}, which may have removed values", cure))
+            named = holder if version <= maybe_tagged or version == self.why.for_columns else passing
+            found.setdefault(who, named(f"{who} keeps version {version}, which may have removed values", cure))
         yield from found.values()
 
     def _read_branches(self) -> dict[str, list[tuple[str, Commit]]]:
@@ -226,13 +233,13 @@ class Holders:
         left = {path: uncommitted for path, uncommitted in self.unversioned.items() if removal.may_be_in(path)}
         if any(map(kept.is_set_aside, left)):
             what = "the retention keeps what a repair has set aside"
-            yield holder(
+            yield passing(
                 what, "it goes when that has passed, or now with", "reclaim", TABLE, "--erase", "--ignore-rules"
             )
         if paths := [path for path, uncommitted in left.items() if uncommitted]:
             what = f"{counted(len(paths), 'uncommitted file')}, such as {min(paths)}, may have removed values"
             cure = "if no write or build is in flight, delete them with"
-            yield holder(what, cure, "reclaim", TABLE, "--erase", "--orphan-age", "1s")
+            yield passing(what, cure, "reclaim", TABLE, "--erase", "--orphan-age", "1s")
         others = (path for path, uncommitted in left.items() if not uncommitted and not kept.is_set_aside(path))
         if names := sorted({"/".join(path.split("/")[:2]) for path in others} | self.set_aside_tables()):
             what = f"no cleanup deletes {listed('the path', names)}, which may have removed values"
@@ -257,4 +264,4 @@ class Holders:
             yield holder(f"the bucket may keep versions of deleted files: {error}", "")
         elif answer.get("found"):
             cure = "delete the noncurrent versions below the table, or have a lifecycle rule expire them"
-            yield holder("the bucket keeps versions of deleted files", cure)
+            yield passing("the bucket keeps versions of deleted files", cure)

@@ -15,7 +15,7 @@ from engine.erasure.ledger import Ledger
 from engine.job import Job
 from engine.lancelib.files import Entry
 from engine.maintenance import waste
-from engine.message import Message
+from engine.message import Message, Severity
 from engine.outcome import Failure
 from engine.safety import owner
 from engine.safety.liveness import Liveness
@@ -72,6 +72,7 @@ def settle(job: Job, live: Liveness, found: Ledger, removed: set[str], why: Kept
     save(job, found)
     branches = list(holders.in_branches())
     notices += [notice for _, notice in branches]
+    notices.sort(key=lambda notice: notice.severity != Severity.WARNING)
     job.count(erasure_checked_version=found.version)
     if times := [removal.at for removal in found.removals] + [at for at, _ in branches]:
         job.count(unerased_since_ms=milliseconds(min(times)))
