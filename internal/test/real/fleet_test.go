@@ -38,7 +38,7 @@ func BenchmarkStaleTables(b *testing.B) {
 	took := tb.timeKeep("local", tb.folder, count)
 	figure(fmt.Sprintf("%d small stale tables in a folder", count), fmt.Sprintf("%.1f s, %.2fx", took, took/loop),
 		fmt.Sprintf("%.1f s, a loop over optimize", loop), "at most 2x")
-	figure("the same", fmt.Sprintf("%.2fx", took/bare), fmt.Sprintf("%.1f s, a loop over optimize_indices", bare), "at most 1.5x")
+	figure("the same", fmt.Sprintf("%.2fx", took/bare), fmt.Sprintf("%.1f s, a loop over optimize_indices", bare), "-")
 	figure("the same", fmt.Sprintf("%.2fx", took/synced), fmt.Sprintf("%.1f s, that loop with local_fsync", synced), "-")
 }
 
