@@ -83,18 +83,26 @@ func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
 		return "only cleans up"
 	case n.mutation != "" && !slices.Contains(w.Mutations, n.mutation):
 		return "is too old to do " + n.mutation
-	case n.erases && w.Protocol < job.ErasureProtocol:
-		return "is too old to erase; upgrade it"
-	case n.filters && w.Protocol < job.FilterProtocol:
-		return "is too old to measure recall under filters; upgrade it"
-	case n.goal && w.Protocol < job.GoalProtocol:
-		return "is too old to meet a recall target or a size bound; upgrade it"
-	case n.protocol && w.Protocol < job.GoalProtocol:
-		return "is too old to keep the parameters and formats of this table's indexes; upgrade it"
+	case n.unmetProtocol(w.Protocol) != "":
+		return n.unmetProtocol(w.Protocol)
 	case n.engine != "" && !w.Runs(n.engine):
 		return "does not build with " + n.engine
 	case n.index != "" && !slices.Contains(w.IndexTypes, n.index):
 		return "builds no " + string(n.index)
+	}
+	return ""
+}
+
+func (n *needs) unmetProtocol(protocol int32) string {
+	switch {
+	case n.erases && protocol < job.ErasureProtocol:
+		return "is too old to erase; upgrade it"
+	case n.filters && protocol < job.FilterProtocol:
+		return "is too old to measure recall under filters; upgrade it"
+	case n.goal && protocol < job.GoalProtocol:
+		return "is too old to meet a recall target or a size bound; upgrade it"
+	case n.protocol && protocol < job.GoalProtocol:
+		return "is too old to keep the parameters and formats of this table's indexes; upgrade it"
 	}
 	return ""
 }

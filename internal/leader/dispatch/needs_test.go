@@ -30,3 +30,13 @@ func TestAWorkerWithAnotherPylanceOnlyChecks(t *testing.T) {
 		}
 	}
 }
+
+// An older worker would do an ordinary compaction, and report success.
+func TestOnlyAWorkerThatErasesGetsAnErasure(t *testing.T) {
+	for protocol, want := range map[int32]string{job.FilterProtocol: "is too old to erase; upgrade it", job.WorkerProtocol: ""} {
+		w := &job.WorkerInfo{Mutations: []string{"COMPACT"}, Protocol: protocol}
+		if why := Unable(w, &job.Record{Spec: job.Spec{Mutation: mutation.Compact, Erase: true}}, settings.Settings{}, true); why != want {
+			t.Errorf("with protocol %d: %q", protocol, why)
+		}
+	}
+}

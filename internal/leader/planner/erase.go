@@ -95,7 +95,7 @@ func (p *planner) holderWarnings() reason.Notices {
 	if holder == nil || holder.Severity != reason.Warning || p.Now.After(p.due()) {
 		return nil
 	}
-	why := holder.Notice().Reason.For(p.Table)
+	why := holder.Notice().For(p.Table)
 	why.Detail = "it will miss its deadline for erasure: " + why.Detail
 	return reason.Notices{why.As(reason.Warning)}
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -19,8 +18,9 @@ import (
 // hasSecret reports whether a file has the value that reclaim.py deletes.
 func hasSecret(t *testing.T, table string) (found bool) {
 	t.Helper()
-	must(t, filepath.WalkDir(table, func(path string, _ fs.DirEntry, _ error) error { // a cleanup may be at work
-		content, _ := os.ReadFile(path)
+	files := os.DirFS(table)
+	must(t, fs.WalkDir(files, ".", func(path string, _ fs.DirEntry, _ error) error { // a cleanup may be at work
+		content, _ := fs.ReadFile(files, path)
 		found = found || bytes.Contains(content, []byte("ada@example.org"))
 		return nil
 	}))
