@@ -77,9 +77,10 @@ type decoder struct {
 	nanos      int32
 	hasTime    bool
 	version    int64
-	texts      int           // bytes of text kept so far
-	hasBlobs   bool          // a field has; Lance writes the fields before the fragments
-	lastFields string        // of a data file, as packed varints
+	texts      int    // bytes of text kept so far
+	hasBlobs   bool   // a field has; Lance writes the fields before the fragments
+	lastFields string // of a data file, as packed varints
+	schema     schema
 	uncounted  bool          // a fragment does not say how many rows it has
 	miscount   error         // a fragment has more deleted rows than rows
 	hasWriter  bool          // the manifest names its writer

@@ -21,7 +21,7 @@ func stampOf(path string) stamp {
 	if unix.Lstat(path, &info) != nil || info.Mode&unix.S_IFMT == unix.S_IFLNK {
 		return stamp{}
 	}
-	return stamp{device: uint64(info.Dev), inode: info.Ino, changed: info.Ctim.Nano()} //nolint:unconvert,gosec // the types differ by system
+	return stamp{device: uint64(info.Dev), inode: info.Ino, changed: info.Ctim.Nano()} //nolint:unconvert,gosec,nolintlint // the types differ by system
 }
 
 // settledAt reports whether each change since a time would have given another stamp.

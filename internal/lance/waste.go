@@ -35,20 +35,36 @@ func (d *Dataset) MayWaste() bool {
 	return d.deadColumns || slices.ContainsFunc(d.Fragments, func(f Fragment) bool { return f.Deleted > 0 && f.Bytes >= leastWeighed })
 }
 
-// isDead reports whether a field of a data file is no longer one of the table.
-func (d *Dataset) isDead(id int32) bool {
-	_, there := d.FieldByID(id)
-	return id == replacedField || id >= 0 && !there
+// schema has the ids of a table's fields.
+type schema struct {
+	ids   map[int32]bool
+	blobs bool // one of them has its values in files of their own
 }
+
+func schemaOf(d *Dataset) schema {
+	s := schema{ids: make(map[int32]bool, len(d.Fields))}
+	for _, f := range d.Fields {
+		s.ids[f.ID] = true
+		s.blobs = s.blobs || f.Blob
+	}
+	return s
+}
+
+// isDead reports whether a field of a data file is no longer one of the table.
+func (s schema) isDead(id int32) bool { return id == replacedField || id >= 0 && !s.ids[id] }
 
 // noteFields takes in a data file of the fragment that is being decoded. Most have the fields of the one before.
 func (d *decoder) noteFields(dataFile value) {
 	_ = walkMessage(dataFile.bytes, func(field int32, v value) error { // a file that cannot be decoded fails where its size is read
-		if field == 2 && string(v.bytes) != d.lastFields {
-			d.lastFields = string(v.bytes)
-			ids, _ := v.int32s(nil, math.MaxUint16)
-			d.dataset.deadColumns = d.dataset.deadColumns || slices.ContainsFunc(ids, d.dataset.isDead)
+		if field != 2 || d.dataset.deadColumns || string(v.bytes) == d.lastFields {
+			return nil
 		}
+		if d.schema.ids == nil { // the fields come before the fragments
+			d.schema = schemaOf(d.dataset)
+		}
+		d.lastFields = string(v.bytes)
+		ids, _ := v.int32s(nil, math.MaxUint16)
+		d.dataset.deadColumns = slices.ContainsFunc(ids, d.schema.isDead)
 		return nil
 	})
 }
@@ -70,9 +86,10 @@ type fieldFile struct {
 // weigh finds the waste of a version that was read whole, with its blobs. What cannot be read is estimated from the manifest.
 // rest is the size of each fragment whose own is not known.
 func weigh(ctx context.Context, in folder, d *Dataset, rest int64) (w Waste) {
+	s := schemaOf(d)
 	var read map[uint32]*wastefulFragment
 	if d.MayWaste() {
-		read = readWasteful(ctx, in, d)
+		read = readWasteful(ctx, in, s)
 	}
 	var list []wastefulFragment
 	for _, f := range d.Fragments {
@@ -87,16 +104,16 @@ func weigh(ctx context.Context, in folder, d *Dataset, rest int64) (w Waste) {
 	slices.SortStableFunc(list, func(a, b wastefulFragment) int { return cmp.Compare(b.Bytes, a.Bytes) })
 	var sampled, sampledDead float64 // bytes of the fragments with dead columns
 	for i, f := range list {
-		hasDead := slices.ContainsFunc(f.files, func(file fieldFile) bool { return slices.ContainsFunc(file.ids, d.isDead) })
+		hasDead := slices.ContainsFunc(f.files, func(file fieldFile) bool { return slices.ContainsFunc(file.ids, s.isDead) })
 		part, weighed := Waste{}, false
 		if i < weighedFragments {
-			part, weighed = f.weigh(ctx, in, d)
+			part, weighed = f.weigh(ctx, in, s)
 		}
 		switch {
 		case !weighed && hasDead && sampled > 0:
 			part = f.estimate(sampledDead / sampled)
 		case !weighed:
-			part = f.estimate(f.deadShare(d))
+			part = f.estimate(f.deadShare(s))
 		case hasDead:
 			sampled += float64(f.Bytes)
 			sampledDead += float64(part.DeadColumns)
@@ -115,11 +132,11 @@ func (f wastefulFragment) estimate(deadShare float64) Waste {
 }
 
 // deadShare takes all fields to be of one size.
-func (f wastefulFragment) deadShare(d *Dataset) float64 {
+func (f wastefulFragment) deadShare(s schema) float64 {
 	var all, dead float64
 	for _, file := range f.files {
 		for _, id := range file.ids {
-			if all++; d.isDead(id) {
+			if all++; s.isDead(id) {
 				dead++
 			}
 		}
@@ -128,7 +145,7 @@ func (f wastefulFragment) deadShare(d *Dataset) float64 {
 }
 
 // weigh reads the fragment's files, and reports whether it could.
-func (f wastefulFragment) weigh(ctx context.Context, in folder, d *Dataset) (w Waste, _ bool) {
+func (f wastefulFragment) weigh(ctx context.Context, in folder, s schema) (w Waste, _ bool) {
 	deleted := roaring.New()
 	if f.Deleted > 0 {
 		if deleted = readDeletions(ctx, in, f.deletions); deleted == nil {
@@ -137,7 +154,7 @@ func (f wastefulFragment) weigh(ctx context.Context, in folder, d *Dataset) (w W
 	}
 	blobs := f.Bytes
 	for _, file := range f.files {
-		part, err := file.weigh(ctx, in, d, deleted, f.Rows)
+		part, err := file.weigh(ctx, in, s, deleted, f.Rows)
 		if err != nil {
 			return w, false
 		}
@@ -172,7 +189,7 @@ func readDeletions(ctx context.Context, in folder, path string) *roaring.Bitmap 
 	return rows
 }
 
-func (f fieldFile) weigh(ctx context.Context, in folder, d *Dataset, deleted *roaring.Bitmap, rows int64) (w Waste, _ error) {
+func (f fieldFile) weigh(ctx context.Context, in folder, s schema, deleted *roaring.Bitmap, rows int64) (w Waste, _ error) {
 	if !f.own || f.size <= 0 || len(f.places) != len(f.ids) {
 		return w, fs.ErrInvalid
 	}
@@ -183,7 +200,7 @@ func (f fieldFile) weigh(ctx context.Context, in folder, d *Dataset, deleted *ro
 	defer file.Close()
 	var dead, ofRows uint64
 	for i, id := range f.ids {
-		if f.places[i] < 0 || !d.isDead(id) && deleted.IsEmpty() {
+		if f.places[i] < 0 || !s.isDead(id) && deleted.IsEmpty() {
 			continue
 		}
 		pages, err := file.pages(ctx, f.places[i])
@@ -192,14 +209,14 @@ func (f fieldFile) weigh(ctx context.Context, in folder, d *Dataset, deleted *ro
 		}
 		var size, values, exact uint64
 		for _, page := range pages {
-			if !d.isDead(id) {
+			if !s.isDead(id) {
 				exact += file.bytesOf(ctx, deleted, page, values)
 			}
 			size += page.bytes()
 			values += page.rows
 		}
 		switch {
-		case d.isDead(id):
+		case s.isDead(id):
 			dead += size
 		case signed(values) == rows:
 			ofRows += exact
@@ -209,7 +226,7 @@ func (f fieldFile) weigh(ctx context.Context, in folder, d *Dataset, deleted *ro
 	}
 	w.DeadColumns = min(signed(dead), f.size)
 	w.DeletedRows = min(signed(ofRows), f.size-w.DeadColumns)
-	if dead > 0 && !slices.ContainsFunc(d.Fields, func(field Field) bool { return field.Blob }) { // the blobs of a dropped column
+	if dead > 0 && !s.blobs { // the blobs of a dropped column
 		err = in.walk(ctx, unit(f.path)+"/", func(blob entry) bool {
 			w.DeadColumns += blob.size
 			return true
@@ -218,8 +235,8 @@ func (f fieldFile) weigh(ctx context.Context, in folder, d *Dataset, deleted *ro
 	return w, err
 }
 
-// readWasteful lists the files of the fragments that have dead values, by their ids. Others may have committed since d was read.
-func readWasteful(ctx context.Context, in folder, d *Dataset) map[uint32]*wastefulFragment {
+// readWasteful lists the files of the fragments that have dead values, by their ids. Others may have committed since the schema was read.
+func readWasteful(ctx context.Context, in folder, s schema) map[uint32]*wastefulFragment {
 	const id, files, deletions, base = 1, 2, 3, 7
 	found := map[uint32]*wastefulFragment{}
 	_, _ = inLatest(ctx, in, func(manifest Object, _ manifestName) (*struct{}, error) { // the rest is estimated
@@ -228,7 +245,7 @@ func readWasteful(ctx context.Context, in folder, d *Dataset) map[uint32]*wastef
 			hasDead := false
 			for _, v := range fragment[files] {
 				f.files = append(f.files, fieldFileOf(o.fields(v)))
-				hasDead = hasDead || d.deadColumns && slices.ContainsFunc(f.files[len(f.files)-1].ids, d.isDead)
+				hasDead = hasDead || slices.ContainsFunc(f.files[len(f.files)-1].ids, s.isDead)
 			}
 			if deletion := o.fields(fragment.last(deletions)); deletion[base] == nil {
 				f.deletions = deletionFile(fragment, deletion)

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
 // eraser is the worker's part in the erasure of the table t.
@@ -164,7 +165,7 @@ func TestARunThatErasesLateSaysSo(t *testing.T) {
 		w.deleteRow()
 		w.wait(3 * day)
 		w.service.Stop()
-		time.Sleep(20 * day)
+		await.Pass(20 * day)
 		w.restart()
 		for run, late := range []int{1, 0} {
 			if _, left := w.catchUp("s3://lake", nil); len(left.Report.Attention) != late {

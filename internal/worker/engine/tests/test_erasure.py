@@ -237,7 +237,7 @@ def test_files_without_a_version_are_named(uri):
     Path(uri, "_mem_wal/shard/wal/1.arrow").write_text(SECRET)
     forget(uri)
     rewrite(uri)
-    uncommitted, foreign = holders(clean(uri))
+    foreign, uncommitted = holders(clean(uri))
     assert uncommitted.startswith("1 uncommitted file, such as data/")
     assert foreign == "no cleanup deletes the path _mem_wal/shard, which may have removed values"
     assert holders(clean(uri, orphan_age_ms=0)) == [foreign]
