@@ -62,6 +62,7 @@ def remove_kept(
 
 def settle(job: Job, live: Liveness, found: Ledger, removed: set[str], why: Kept) -> list[Message]:
     """Strike the removals that are erased, and name what holds the others. The master gets the time of the oldest."""
+    found.advance(job.table, live.ds.version)  # a restore during the cleanup would have kept old files alive
     holders = Holders(job, live, removed, why)
     notices: list[Message] = []
     waiting = found.rewritten

@@ -22,6 +22,7 @@ from engine.erasure.arrays import dictionaries
 from engine.indexes import shelf
 from engine.integrity.record import Record
 from engine.lancelib.table import Table
+from engine.maintenance import cleanup
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
 from engine.safety import writers
@@ -173,6 +174,15 @@ def test_a_restore_meanwhile_voids_the_work(indexed):
     assert "unwritten_since_ms" in clean(indexed)["figures"]
     rewrite(indexed)
     assert (holders(clean(indexed)), having(indexed)) == ([], [])
+
+
+def test_a_restore_during_the_cleanup_is_seen(uri, monkeypatch):
+    forget(uri)
+    old = lance.dataset(uri)
+    rewrite(uri)
+    monkeypatch.setattr(cleanup.Run, "remove_leftovers", lambda *_: old.restore())
+    assert "unwritten_since_ms" in clean(uri)["figures"]
+    assert lance.dataset(uri).get_fragments()[0].num_deletions == 1
 
 
 def test_each_removal_keeps_its_own_time(uri):
