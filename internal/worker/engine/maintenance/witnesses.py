@@ -61,7 +61,7 @@ class Witnesses:
         live.keep([self.for_columns])
         self._keep_overwrite()
         self.versions = self._find()  # that need a barrier
-        if len(self.versions) <= MOST and all(map(live.holds_nothing, self.versions)) and not self._must_go():
+        if len(self.versions) <= MOST and all(map(self._may_stay, self.versions)):
             self.keep()
         elif not self._is_barrier_seen():
             self.versions = []
@@ -70,18 +70,18 @@ class Witnesses:
         self.live.keep(self.versions)
         self.versions = []
 
-    def _must_go(self) -> bool:
+    def _may_stay(self, version: int) -> bool:
         """An erasure leaves no predicate, and no file that stays only for another version."""
-        if self.job.erasure is None or not self.versions:
+        if not self.live.holds_nothing(version):
             return False
-        newest = holders.newest_units(self.live)
-        return any(holders.version_has_values(self.live, version, newest) for version in self.versions)
+        erases = self.job.erasure is not None
+        return not (erases and holders.version_has_values(self.live, version, holders.newest_units(self.live)))
 
     def _keep_overwrite(self) -> None:
         """Only an overwrite or a restore fails an index that a stale handle builds on a version which stays."""
         live = self.live
         last = next((c.version for c in self.commits if c.operation in REPLACING), 0)
-        if last in live.going and min(live.manifests.keys() - live.going) < last and live.holds_nothing(last):
+        if last in live.going and min(live.manifests.keys() - live.going) < last and self._may_stay(last):
             live.keep([last])
 
     def _is_barrier_seen(self) -> bool:

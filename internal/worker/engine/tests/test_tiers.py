@@ -56,7 +56,7 @@ def test_a_compaction_leaves_fragments_at_which_a_build_can_resume(uri, monkeypa
     assert keep(uri, "COMPACT")["message"] == "rewrote 9 fragments into 3"
 
 
-@pytest.mark.parametrize(("fragments", "every", "stable"), [(1, 4, False), (1, 4, True), (4, 100, False)])
+@pytest.mark.parametrize(("fragments", "every", "stable"), [(1, 4, False), (1, 4, True), (4, 25, False)])
 @pytest.mark.sampled
 def test_dropping_deleted_rows_writes_no_huge_fragment(tmp_path, monkeypatch, fragments, every, stable):
     monkeypatch.setenv(budget.VARIABLE, f"{400 * budget.MB} 1 0")
