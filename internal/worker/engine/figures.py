@@ -20,6 +20,11 @@ def segments(ds: LanceDataset) -> Sizes:
     return {f"_indices/{s.uuid}": s.size_bytes for d in ds.describe_indices() for s in d.segments}
 
 
+def segments_over(ds: LanceDataset, fragments: set[int]) -> Sizes:
+    found = (s for d in ds.describe_indices() for s in d.segments if fragments.intersection(s.fragment_ids))
+    return {f"_indices/{s.uuid}": s.size_bytes for s in found}
+
+
 def data(fragments: Iterable[FragmentMetadata]) -> Sizes:
     return {f"data/{data_path(file)}": file.file_size_bytes for f in fragments for file in f.files}
 

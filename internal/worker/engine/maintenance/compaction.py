@@ -346,7 +346,8 @@ class Run:
             if not is_conflict(error):
                 raise
             # Lance rewrites the segments before it tries to commit.
-            self.job.count(bytes_wasted=remap.Affected(ds).size({f.id for f in sources}))
+            rewritten = figures.segments_over(ds, {f.id for f in sources})
+            self.job.count(bytes_wasted=figures.total(self.job.table, rewritten))
             self.salvage(results)
         else:
             self.ds = ds

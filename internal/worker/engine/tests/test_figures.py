@@ -10,6 +10,8 @@ import pyarrow as pa
 import pytest
 
 from engine import commit, figures, operations
+from engine.lancelib import manifest, protobuf
+from engine.lancelib.table import Table
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
 from engine.tests.conftest import ROWS
@@ -84,10 +86,16 @@ def test_a_damaged_index_does_not_fail_the_job_on_another(uri):
 
 
 @pytest.mark.parametrize("stable", [False, True])
-def test_a_lost_compaction_counts_all_the_files_that_it_leaves(tmp_path, monkeypatch, stable):
+@pytest.mark.parametrize("sized", [True, False], ids=["sized", "after an old writer"])
+def test_a_lost_compaction_counts_all_the_files_that_it_leaves(tmp_path, monkeypatch, stable, sized):
     keys = pa.table({"key": [random.Random(i).randbytes(50).hex() for i in range(4000)]})
     ds = lance.write_dataset(keys, tmp_path, max_rows_per_file=1000, enable_stable_row_ids=stable)
     ds.create_scalar_index("key", "BTREE")
+    if not sized:
+        path, stored = manifest.stored(Table(ds.uri, None), ds.version)
+        entries = [protobuf.replaced(entry, {manifest.SEGMENT_FILES: None}) for entry in stored.index_entries()]
+        (tmp_path / path).write_bytes(stored.with_index_entries(entries).content)
+        ds = lance.dataset(tmp_path)
     prepare = commit.prepare_compaction
 
     def overtaken(*arguments):
