@@ -33,7 +33,7 @@ type Dataset struct {
 	Stored      time.Time             // when the store wrote the manifest; see [Reader.Written]
 
 	blobFolders map[string]int // where blob files may be, and the place of their fragment; until their sizes are added
-	deadColumns bool           // some data file has a column that was dropped or written anew
+	deadColumns bool           // some data file has a column that was dropped or rewritten
 	memWAL      []byte         // the details of that index; nil without one
 	reuse       []byte         // those of the ReuseIndex, until they are applied
 }

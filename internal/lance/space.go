@@ -28,10 +28,10 @@ type Space struct {
 
 	ExpiredVersions int64 `json:"expired_versions,omitzero"`
 	DeletedRows     int64 `json:"deleted_row_bytes,omitzero" doc:"the part of live_bytes that deleted rows take, estimated"`
-	DeadColumns     int64 `json:"dead_column_bytes,omitzero" doc:"the part of live_bytes in columns that were dropped or written anew"`
+	DeadColumns     int64 `json:"dead_column_bytes,omitzero" doc:"the part of live_bytes in columns that were dropped or rewritten"`
 	Overhead        int64 `json:"fragment_overhead_bytes,omitzero" doc:"the part of live_bytes that merging its fragments would save, estimated"`
 	Pinned          int64 `json:"pinned_bytes,omitzero" doc:"of rows and indexes that would stay after a compaction: in the source of a clone, or for a tag, a lost tag, a branch, a clone, a job or a column change"`
-	DroppedColumns  bool  `json:"dropped_columns,omitzero" doc:"data files hold columns that were dropped or written anew"`
+	DroppedColumns  bool  `json:"dropped_columns,omitzero" doc:"data files hold columns that were dropped or rewritten"`
 	Wasteful        bool  `json:"-"` // some fragment is worth a rewrite for these columns, or for its deleted rows
 	CompactionSaves bool  `json:"compaction_saves,omitzero" doc:"a compaction and a cleanup would make it smaller"`
 

@@ -19,14 +19,14 @@ const (
 	weighedFragments = 16
 	// leastWeighed is the size from which the deleted rows of a fragment are not just counted.
 	leastWeighed = 64 << 10
-	// replacedField is the id that a field has in its old file, once it is written anew.
+	// replacedField is the id that a field has in its old file, once it is rewritten.
 	replacedField = -2
 )
 
 // Waste is the dead bytes in the data files of the newest version, with their blobs.
 type Waste struct {
 	DeletedRows int64
-	DeadColumns int64 // that were dropped, or written anew
+	DeadColumns int64 // that were dropped, or rewritten
 	Pays        bool  // some fragment is worth a rewrite
 }
 

@@ -16,7 +16,7 @@ from engine.lancelib.transactions import Operation
 KEEPING = (Operation.APPEND, Operation.CREATE_INDEX, Operation.REWRITE, Operation.RESERVE_FRAGMENTS)
 # A delete stores its predicate, and an upsert a filter of its keys.
 QUOTING = (Operation.DELETE, Operation.UPDATE)
-REPLACED = 2**64 - 2  # the id -2, which a field has in its old file once it is written anew
+REPLACED = 2**64 - 2  # the id -2, which a field has in its old file once it is rewritten
 FILE_FIELDS = 2  # of DataFile
 FIELD_ID, FIELD_PARENT = 3, 4  # of Field
 

@@ -1,4 +1,4 @@
-"""Finds the dead bytes in data files: deleted rows, and columns that were dropped or written anew.
+"""Finds the dead bytes in data files: deleted rows, and columns that were dropped or rewritten.
 
 The master predicts this in internal/lance/waste.go.
 """
@@ -19,7 +19,7 @@ from engine.maintenance.blobs import folder_of
 from engine.maintenance.tiers import Fragment, Group
 
 LEAST_SHARE = 0.02  # of a fragment, for which a reclaim rewrites it
-REPLACED = -2  # the id that a field has in its old file, once it is written anew
+REPLACED = -2  # the id that a field has in its old file, once it is rewritten
 BATCH = 16  # deleted rows that are read at once; they may be large
 SAMPLE = 4096  # of them in a fragment
 OFFSET = (1 << 32) - 1  # the part of a row's address within its fragment
