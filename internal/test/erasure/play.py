@@ -149,7 +149,7 @@ class History:
         self.write_again(self.some(), self.columns[1:])
 
     def upsert_columns(self) -> None:
-        """For many rows, Lance writes these columns anew in their fragments."""
+        """For many rows, Lance rewrites these columns in their fragments."""
         rows = self.some() if self.dice.random() < 1 / 2 else list(self.rows.values())
         self.write_again(rows, self.dice.sample([c for c in self.columns[1:] if c in PLAIN], 1))
 

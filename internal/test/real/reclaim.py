@@ -122,9 +122,9 @@ def wasteful(folder: str) -> None:
         lance.write_dataset(table, f"{folder}/row{version}.lance", data_storage_version=version).delete("id = 7")
     lance.write_dataset(rows(ROWS), f"{folder}/dropped.lance").drop_columns(["vec"])
     table = table.append_column("other", table["id"])
-    anew = lance.write_dataset(table, f"{folder}/anew.lance")
-    anew.create_scalar_index("id", "BTREE")  # or Lance would write whole rows
-    anew.merge_insert("id").when_matched_update_all().execute(pa.table({"id": range(300), "value": [b""] * 300}))
+    rewritten = lance.write_dataset(table, f"{folder}/rewritten.lance")
+    rewritten.create_scalar_index("id", "BTREE")  # or Lance would write whole rows
+    rewritten.merge_insert("id").when_matched_update_all().execute(pa.table({"id": range(300), "value": [b""] * 300}))
     table = pa.table({"id": range(5), "blob": lance.blob_array([os.urandom(200_000) for _ in range(5)])})
     lance.write_dataset(table, f"{folder}/blobs.lance").drop_columns(["blob"])
 

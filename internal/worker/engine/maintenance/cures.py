@@ -45,7 +45,7 @@ class Cures:
             except rebuilds.ObstacleError as error:
                 why = Message(Reason.NOT_ERASED, f"{name} may have removed values, and cannot be rebuilt: {error}")
                 drop = lancemaster("index", "drop", TABLE, name)
-                cure = "change that, or create the index anew after you have dropped it with"
+                cure = "change that, or create the index again after you have dropped it with"
                 obstacles.append(Failure(Outcome.REFUSED, why).then(cure, drop))
             except rebuilds.OvertakenError:
                 obstacles.append(Failure(Outcome.CONFLICT, f"others were changing {name}").then(AGAIN))
