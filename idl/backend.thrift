@@ -107,12 +107,16 @@ struct TLanceIndexJobDispatch {
   20023: optional i64 merge_floor_bytes
   /**
    * OPTIMIZE and COMPACT: the job only makes queries faster, so a refusal is no
-   * failure. A compaction rewrites only fragments below the floor.
+   * failure. A compaction rewrites only fragments below the floor, unless it has room.
    */
   20024: optional bool merge_only
   /** CHECK: a rule has ordered it, and needs the verdict on min_recall, but no table of query options. */
   20025: optional bool routine
-  /** OPTIMIZE: the most bytes that it may write to make a large index one segment. Absent: any. */
+  /**
+   * OPTIMIZE: the most bytes that it may write to make a large index one segment. Absent: any.
+   * COMPACT, if above 0: it merges only one group of neighbours that have a tenth of the
+   * table's data, and at most so many bytes. With a floor of 0, they must be unindexed.
+   */
   20026: optional i64 merge_room_bytes
   /**
    * The limits of the application's vector queries, other than 10. A build commits no

@@ -86,9 +86,12 @@ var _ = shared.GoUnusedProtection__
 // 0: the table's space budget allows only the merges that it needs. Absent: 16 MB.
 //   - MergeOnly: OPTIMIZE and COMPACT: the job only makes queries faster, so a refusal is no
 //
-// failure. A compaction rewrites only fragments below the floor.
+// failure. A compaction rewrites only fragments below the floor, unless it has room.
 //   - Routine: CHECK: a rule has ordered it, and needs the verdict on min_recall, but no table of query options.
 //   - MergeRoomBytes: OPTIMIZE: the most bytes that it may write to make a large index one segment. Absent: any.
+//
+// COMPACT, if above 0: it merges only one group of neighbours that have a tenth of the
+// table's data, and at most so many bytes. With a floor of 0, they must be unindexed.
 //   - Limits: The limits of the application's vector queries, other than 10. A build commits no
 //
 // index that misses min_recall there, and a CHECK measures them.

@@ -25,6 +25,8 @@ const (
 	NextLevel = CurrentLevel + 1
 	// RoutineLevel is the first with Spec.Routine and Quality.ChosenRows.
 	RoutineLevel int32 = 4
+	// BulkMergeLevel is the first at which a compaction may have Routine.MergeRoom. Older masters would charge it.
+	BulkMergeLevel int32 = 5
 )
 
 // FieldLevel returns the feature level that added a field.

@@ -119,7 +119,12 @@ type Routine struct {
 	MergeFloor int64   `cbor:"1,keyasint,omitzero" json:"merge_floor,omitzero" doc:"segments and fragments below so many bytes are merged eagerly"`
 	MergeOnly  bool    `cbor:"2,keyasint,omitzero" json:"merge_only,omitzero" doc:"it only merges what is small, and the table can do without it"`
 	Target     float64 `cbor:"3,keyasint,omitzero" json:"target,omitzero" doc:"CHECK: it stops once it is certain on which side of this the recall is"`
-	MergeRoom  int64   `cbor:"4,keyasint,omitzero" json:"merge_room,omitzero" doc:"OPTIMIZE: the bytes that the space budget has left for merges"`
+	MergeRoom  int64   `cbor:"4,keyasint,omitzero" json:"merge_room,omitzero" doc:"the bytes that the space budget has left for merges; a COMPACT with it merges one group of larger fragments"`
+}
+
+// mergesNewRows reports whether a compaction takes only unindexed fragments, for which the space budget is not asked.
+func (s *Spec) mergesNewRows() bool {
+	return s.Mutation == mutation.Compact && s.Routine.MergeRoom > 0 && s.Routine.MergeFloor == 0
 }
 
 // Undone is what a worker needs to know of the job that an UNDO takes back.

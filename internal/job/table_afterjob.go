@@ -197,6 +197,9 @@ func (s *PlannerStatus) charge(r *Record) {
 		First: r.Dispatch.StartedAt, Last: r.Result.At,
 		Written: figures.Get(FigureBytesWritten) + r.Result.Work.Wasted, Replaced: figures.Get(FigureBytesReplaced),
 	}
+	if r.Spec.mergesNewRows() {
+		c.Written, c.Replaced = r.Result.Work.Wasted, 0
+	}
 	if c.Written == 0 || r.Spec.Mutation == mutation.Create {
 		return
 	}

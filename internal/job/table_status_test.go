@@ -49,6 +49,20 @@ func TestChargesAreBoundedAndLoseNothing(t *testing.T) {
 	}
 }
 
+func TestAMergeOfNewRowsIsChargedOnlyForWhatItWastes(t *testing.T) {
+	for _, c := range []struct{ floor, wasted, want int64 }{{0, 0, 0}, {0, 7, 7}, {1, 0, 90}} {
+		r := ended(mutation.Compact, 1, Result{Work: Work{Wasted: c.wasted}, Figures: Figures{{FigureBytesReplaced, 92}, {FigureBytesWritten, 90}}})
+		r.Spec.Routine = Routine{MergeOnly: true, MergeRoom: 100, MergeFloor: c.floor}
+		var sum Charge
+		for _, charge := range new(PlannerStatus).After(r, time.Minute).Charges {
+			sum = sum.Plus(charge)
+		}
+		if sum.Written != c.want {
+			t.Errorf("%+v: got %+v", c, sum)
+		}
+	}
+}
+
 // One that is stopped has done only some indexes, and has made no forecast.
 func TestOnlyAFinishedOptimizeLowersTheEstimate(t *testing.T) {
 	for state, want := range map[State]int64{StateCommitted: 10, StateNotCommitted: 900} {

@@ -14,6 +14,8 @@ const (
 	leastGrowth         = 1.5
 	crowd               = SmallFragments / 2
 	smallRun            = 8
+	batch               = HighestFloor / smallRun
+	hits                = 10
 	graphCost           = 16
 	eagerness           = 32
 	manyProbed          = 75_000
@@ -21,6 +23,8 @@ const (
 
 	// HighestFloor is the size below which segments and fragments are merged eagerly, if the space budget allows.
 	HighestFloor = 16e6
+	// LargestBulk is the most data that a BulkMerge can have.
+	LargestBulk = 2 * fullBytes
 )
 
 // Compaction predicts what compacting a table does.
@@ -63,6 +67,43 @@ func NextMerge(d *lance.Dataset, policy Policy) Compaction {
 	}
 	groups := policy.belowFloor(d, describe(d))
 	return Compaction{Saves: saved(groups), Bytes: written(d, groups)}
+}
+
+// BulkMerge predicts the merge of batches in which most queries have a hit. The zero value says that there is none.
+type BulkMerge struct {
+	Fragments int
+	Bytes     int64   // of their rows
+	Segments  float64 // the weight of those that it rewrites; 0 if the fragments are unindexed
+}
+
+// NextBulkMerge returns the best one: unindexed fragments first, and then the most.
+func NextBulkMerge(d *lance.Dataset, policy Policy) (best BulkMerge) {
+	all := describe(d)
+	least := max(HighestFloor, total(all)/hits)
+	runs := runsOf(all, func(f fragment) bool { return policy.merges(d, f) })
+	for _, part := range cut(tier(runs, leastGrowth)) {
+		next := BulkMerge{Fragments: len(part), Bytes: int64(total(part))}
+		fewest := 2
+		for _, n := range part[0].segments {
+			next.Segments += weightOf(d.Indexes[n])
+			fewest = smallRun
+		}
+		pays := len(part) >= fewest && total(part) >= max(least, float64(len(part))*batch)
+		if pays && !math.IsInf(part[0].weight, 1) && next.betterThan(best) {
+			best = next
+		}
+	}
+	return best
+}
+
+// Unindexed reports whether there is a merge, and it rewrites no index.
+func (m BulkMerge) Unindexed() bool { return m.Fragments > 0 && m.Segments == 0 }
+
+func (m BulkMerge) betterThan(other BulkMerge) bool {
+	if m.Unindexed() != other.Unindexed() {
+		return m.Unindexed()
+	}
+	return m.Fragments > other.Fragments
 }
 
 // NextCompaction predicts the next compaction of a table.
@@ -176,6 +217,21 @@ func tier(runs [][]fragment, growth float64) (groups [][]fragment) {
 		groups = append(groups, parts...)
 	}
 	return groups
+}
+
+// cut divides groups into parts that are just full.
+func cut(groups [][]fragment) (parts [][]fragment) {
+	for _, group := range groups {
+		start, size := 0, 0.0
+		for i, f := range group {
+			size += f.size
+			if size >= fullBytes || i+1 == len(group) {
+				parts = append(parts, group[start:i+1])
+				start, size = i+1, 0
+			}
+		}
+	}
+	return parts
 }
 
 func total(group []fragment) (bytes float64) {

@@ -48,6 +48,36 @@ func TestNextCompaction(t *testing.T) {
 	}
 }
 
+func TestNextBulkMerge(t *testing.T) {
+	var cases []struct {
+		BulkMerge
+
+		Name string
+		Runs []struct {
+			Count, Bytes int64
+			SegmentBytes int64 `json:"segment_bytes"`
+		}
+	}
+	readCases(t, "bulk.json", &cases)
+	for _, c := range cases {
+		d := &lance.Dataset{}
+		for _, run := range c.Runs {
+			covers := roaring.New()
+			for range run.Count {
+				id := uint32(len(d.Fragments))
+				covers.Add(id)
+				d.Fragments = append(d.Fragments, lance.Fragment{ID: id, Rows: 100, Bytes: run.Bytes})
+			}
+			if run.SegmentBytes != 0 {
+				d.Indexes = append(d.Indexes, lance.Index{Covers: covers, Bytes: run.SegmentBytes})
+			}
+		}
+		if got := NextBulkMerge(d, Policy{}); got != c.BulkMerge {
+			t.Errorf("%s: got %+v, want %+v", c.Name, got, c.BulkMerge)
+		}
+	}
+}
+
 func TestSegmentsToMerge(t *testing.T) {
 	var cases []struct {
 		Name     string

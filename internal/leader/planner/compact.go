@@ -36,12 +36,12 @@ func (p *planner) worseThan(f job.Fragments) bool {
 }
 
 // compact returns the compaction that the table needs. While there is none, or it waits, small fragments are merged.
-func (p *planner) compact(builds []Chore) []Chore {
+func (p *planner) compact(builds, optimizes []Chore) []Chore {
 	needed := p.neededCompaction(builds)
 	if len(needed) > 0 && (needed[0].Stuck || needed[0].Due(p.Now) || needed[0].Why.Code != reason.SpaceBudget) {
 		return needed
 	}
-	if merge, pays := p.mergeFragments(builds); pays && p.isFree(merge) && (len(needed) == 0 || merge.At < needed[0].At) {
+	if merge, pays := p.mergeFragments(builds, optimizes); pays && p.isFree(merge) && (len(needed) == 0 || merge.At < needed[0].At) {
 		return []Chore{merge}
 	}
 	return needed

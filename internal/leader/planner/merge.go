@@ -2,6 +2,7 @@ package planner
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -27,24 +28,58 @@ const (
 // rebasesSince is the first Lance whose open handles can delete rows after somebody else's compaction.
 var rebasesSince = readers.Lance(0, 39)
 
-// mergeFragments returns the compaction of the fragments below the floor, if there are enough.
-func (p *planner) mergeFragments(builds []Chore) (c Chore, pays bool) {
+// mergeFragments returns the best compaction of fragments that are too few to need one.
+func (p *planner) mergeFragments(builds, optimizes []Chore) (c Chore, pays bool) {
 	last := p.last(mutation.Compact)
 	c = Chore{Mutation: mutation.Compact, At: times.MillisOf(p.paced(last, mergePauses*p.interval()))}
 	if p.report.Deferred || last.After(p.Written) || p.reader.Before(rebasesSince) {
 		return c, false
 	}
-	c.routine = job.Routine{MergeFloor: p.floor, MergeOnly: true}
-	next := health.NextMerge(p.Manifest, health.Policy{Floor: p.floor})
-	if next.Saves == 0 || float64(next.Bytes) > fragmentsShare*p.roomToMerge() {
+	c.spared = p.sparedIndexes(builds)
+	p.waitAfterLosses(&c)
+	policy := health.Policy{Floor: p.floor, Spared: c.spared}
+	bulk := p.bulkMerge(policy)
+	small := health.NextMerge(p.Manifest, policy)
+	saves := bulk.Fragments - 1
+	switch {
+	case bulk.Unindexed() && c.Due(p.Now) && slices.ContainsFunc(optimizes, p.beginsNow):
+		// The optimize that follows keeps these rows from being rewritten outside of the budget again.
+		c.Text = "merge new fragments before they are indexed"
+		c.routine = job.Routine{MergeOnly: true, MergeRoom: health.LargestBulk}
+	case small.Saves > 0 && float64(small.Bytes) <= fragmentsShare*p.roomToMerge():
+		c.Text = "merge small fragments"
+		c.routine = job.Routine{MergeOnly: true, MergeFloor: p.floor}
+		saves = small.Saves
+	case bulk.Fragments > 0 && float64(bulk.Bytes) <= p.roomForBulk(bulk) && p.freesWhatItReplaces():
+		c.Text = "merge fragments"
+		c.routine = job.Routine{MergeOnly: true, MergeFloor: p.floor, MergeRoom: int64(p.roomForBulk(bulk))}
+	default:
 		return c, false
 	}
-	c.spared = p.sparedIndexes(builds)
-	next = health.NextMerge(p.Manifest, health.Policy{Floor: p.floor, Spared: c.spared})
-	c.Text = "merge small fragments"
-	c.Reason = fmt.Sprintf("queries would read %s fewer", counted(next.Saves, "fragment"))
-	p.waitAfterLosses(&c)
-	return c, next.Saves > 0
+	c.Reason = fmt.Sprintf("queries would read %s fewer", counted(saves, "fragment"))
+	return c, true
+}
+
+// bulkMerge returns none for a table without indexes, whose queries read all fragments anyway.
+func (p *planner) bulkMerge(policy health.Policy) health.BulkMerge {
+	if p.Level < job.BulkMergeLevel || len(p.report.Indexes) == 0 {
+		return health.BulkMerge{}
+	}
+	return health.NextBulkMerge(p.Manifest, policy)
+}
+
+// roomForBulk returns the bytes of rows that a merge may rewrite. It leaves enough to merge each index once.
+func (p *planner) roomForBulk(bulk health.BulkMerge) float64 {
+	room := p.roomToMerge() - bulk.Segments
+	for _, x := range p.Manifest.Indexes {
+		room -= float64(max(x.Bytes, 0))
+	}
+	return room
+}
+
+// freesWhatItReplaces reports whether a cleanup is likely to delete the old files. Open handles hold them until the next write.
+func (p *planner) freesWhatItReplaces() bool {
+	return p.Rule.Allows(mutation.Cleanup) && (p.freshHandles() || p.Now.Sub(p.appWrote()) < idleAfter)
 }
 
 // mergeSegments returns the optimize of an index without new rows, if it has segments that are worth one.
@@ -83,4 +118,10 @@ func (p *planner) segmentsToMerge(x health.IndexHealth) int {
 func (p *planner) isFree(c Chore) bool {
 	p.judge(&c)
 	return !c.Stuck && !c.Wrong && !c.Refused
+}
+
+// beginsNow reports whether a task is due, and nothing stands in its way.
+func (p *planner) beginsNow(c Chore) bool {
+	p.judge(&c)
+	return c.Due(p.Now)
 }

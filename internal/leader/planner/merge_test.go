@@ -82,6 +82,57 @@ func TestMergesAreInThePlanWhileTheyCanBeDone(t *testing.T) {
 	}
 }
 
+// afterBatches is a table of appends of 23 MB, which were written an hour ago. The first ones are indexed.
+func afterBatches(indexed, unindexed uint32) Input {
+	in := afterSmallWrites()
+	d := in.Manifest
+	in.Rule.Never = nil
+	d.Rows, d.Fragments = 0, nil
+	for id := range indexed + unindexed {
+		d.Fragments = append(d.Fragments, lance.Fragment{ID: id, Rows: 7500, Bytes: 23e6})
+		d.Rows += 7500
+	}
+	d.Indexes = d.Indexes[:1]
+	d.Indexes[0].Covers.AddRange(0, uint64(indexed))
+	d.Indexes[0].Bytes = 4e6 * int64(indexed)
+	return in
+}
+
+func TestFragmentsAboveTheFloorAreMerged(t *testing.T) {
+	const fresh, indexed = "merge new fragments before they are indexed", "merge fragments"
+	idle := func(in *Input) { in.Now = in.Now.Add(idleAfter) }
+	for name, c := range map[string]struct {
+		unindexed uint32
+		change    func(*Input)
+		want      string
+	}{
+		"new ones":                        {4, func(*Input) {}, fresh},
+		"also if the budget is spent":     {4, func(in *Input) { spend(in, 900e6) }, fresh},
+		"but not if they stay unindexed":  {4, func(in *Input) { spend(in, 900e6); in.Rule.Never = []string{"OPTIMIZE"} }, ""},
+		"nor without an index":            {4, func(in *Input) { in.Manifest.Indexes = nil }, ""},
+		"nor if an older master may lead": {4, func(in *Input) { in.Level = job.BulkMergeLevel - 1 }, ""},
+		"indexed ones":                    {0, func(*Input) {}, indexed},
+		"only within the budget":          {0, func(in *Input) { spend(in, 100e6) }, ""},
+		"and not for an idle handle":      {0, idle, ""},
+		"unless it is refreshed":          {0, func(in *Input) { idle(in); in.Rule.FreshHandles = true }, indexed},
+		"nor without a cleanup":           {0, func(in *Input) { in.Rule.Never = []string{"CLEANUP"} }, ""},
+	} {
+		in := afterBatches(29, c.unindexed)
+		c.change(&in)
+		got := ""
+		if tasks := For(in).Tasks; len(tasks) > 0 && tasks[0].Mutation == mutation.Compact {
+			got = tasks[0].Text
+			routine := tasks[0].routine
+			if !tasks[0].Due(in.Now) || !routine.MergeOnly || routine.MergeRoom < 92e6 || (routine.MergeFloor == 0) != (got == fresh) {
+				t.Errorf("%s: %+v", name, tasks[0])
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q", name, got)
+		}
+	}
+}
+
 // The leader sets its timer by the plan, and an idle table gets no other.
 func TestAMergeIsPlannedDuringItsPause(t *testing.T) {
 	in := afterSmallWrites()

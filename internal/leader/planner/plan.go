@@ -167,7 +167,8 @@ func (p *planner) nextStatus() (_ *job.PlannerStatus, changed bool) {
 
 func (p *planner) tasks() []Chore {
 	builds := p.build()
-	list := slices.Concat(p.withErasure(p.compact(builds)), builds, p.optimize(builds))
+	optimizes := p.optimize(builds)
+	list := slices.Concat(p.withErasure(p.compact(builds, optimizes)), builds, optimizes)
 	cleanup, overdue := p.cleanup()
 	cleanup = p.erasing(cleanup)
 	overdue = overdue || p.Rule.EraseWithin != 0 && cleanup[0].Due(p.Now)

@@ -57,6 +57,10 @@ Finish = Callable[[RewriteResult], RewriteResult]  # may change the new files be
 def what_pays(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment]) -> list[tiers.Group]:
     """Choose by the size tiers. For a person, add the fragments with many dead bytes."""
     floor = job.request.get("merge_floor_bytes", tiers.FLOOR)
+    if room := job.request.get("merge_room_bytes"):
+        group = tiers.bulk(fragments)
+        fits = group and tiers.written([group]) <= room and (floor or not group[0].segments)
+        return [group] if fits else []
     tiered = tiers.below_floor if job.request.get("merge_only") else tiers.compaction
     groups = [part for group in tiered(fragments, floor) for part in tiers.bounded(group)]
     if not removes_waste(job):

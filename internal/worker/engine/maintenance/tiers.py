@@ -2,9 +2,11 @@
 
 Both merge in tiers: neighbours are rewritten once that makes the largest of them half as large again. Below a floor,
 which the master takes from the table's space budget, they merge sooner. A segment costs a query as much as twenty
-fragments, so segments merge with each optimize, and fragments once several have gathered.
+fragments, so segments merge with each optimize, and fragments once several have gathered. A query also pays for each
+fragment that has one of its hits, so larger ones are merged where they are a good part of the table.
 
-The master predicts this in internal/lance/health. tiers.json and segments.json in testdata hold both to one answer.
+The master predicts this in internal/lance/health. tiers.json, bulk.json and segments.json in testdata hold both
+to one answer.
 """
 
 from __future__ import annotations
@@ -22,6 +24,8 @@ LEAST_GROWTH = 1.5  # of a merge over its largest part
 FLOOR = 16_000_000  # bytes, unless the master names less
 GRAPH_COST = 16  # times that a byte of HNSW counts against the floor, since each rewrite builds the graph again
 SMALL_RUN = 8  # fragments below the floor, from which they are merged
+BATCH = FLOOR // SMALL_RUN  # bytes, from which a write is no small one
+HITS = 10  # of a usual query
 EAGERNESS = 32  # a segment below the floor is rewritten for this many times fewer rows than it has
 WRITE_SHARE = 0.1  # of the new rows' bytes, up to which a segment below the floor is rewritten for them
 # With several segments, Lance tests each row that a query probes against its segment's fragments. From so many rows on,
@@ -57,7 +61,7 @@ def compaction(fragments: list[Fragment], floor: int = 0) -> list[Group]:
 
     All tiers are merged at once if that writes less than twice as much.
     """
-    runs = [list(run) for (done, _), run in groupby(fragments, lambda f: (full(f), f.segments)) if not done]
+    runs = mergeable(fragments)
     groups = list(tier(runs, LEAST_GROWTH))
     most = saved(groups)
     lowest = lowest_tier(runs, groups)
@@ -72,6 +76,27 @@ def compaction(fragments: list[Fragment], floor: int = 0) -> list[Group]:
         if f.id not in merged and sparse(f) and not waits:
             groups.append([f])
     return groups
+
+
+def mergeable(fragments: list[Fragment]) -> list[Group]:
+    """Return the runs of neighbours that are not full, and are in the same index segments."""
+    return [list(run) for (done, _), run in groupby(fragments, lambda f: (full(f), f.segments)) if not done]
+
+
+def bulk(fragments: list[Fragment]) -> Group:
+    """Return the best group of batches, up to one full fragment, in which most queries have a hit. It may be empty.
+
+    Unindexed fragments come first, since their merge rewrites no segment. Others must be several to be worth that.
+    """
+    least = max(FLOOR, written([fragments]) / HITS)
+
+    def pays(part: Group) -> bool:
+        enough = len(part) >= (SMALL_RUN if part[0].segments else 2)
+        size = written([part])
+        return enough and size >= max(least, len(part) * BATCH) and math.isfinite(part[0].weight)
+
+    parts = [part for group in tier(mergeable(fragments), LEAST_GROWTH) for part in cut(group) if pays(part)]
+    return max(parts, key=lambda part: (not part[0].segments, len(part)), default=[])
 
 
 def below_floor(fragments: list[Fragment], floor: int) -> list[Group]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import random
 import shutil
 from pathlib import Path
@@ -20,6 +21,7 @@ from engine.tests.test_engine import append
 from engine.tests.test_maintenance import build, keep
 
 CASES = json.loads((Path(__file__).parents[4] / "testdata/tiers.json").read_text())
+BULK_CASES = json.loads((Path(__file__).parents[4] / "testdata/bulk.json").read_text())
 SEGMENT_CASES = json.loads((Path(__file__).parents[4] / "testdata/segments.json").read_text())
 
 
@@ -40,6 +42,39 @@ def test_compaction_is_what_the_master_predicts(case):
     groups = (tiers.below_floor if case.get("only") else tiers.compaction)(fragments, case.get("floor", 0))
     remapped = sum(runs[group[0].id]["segment_bytes"] for group in groups)
     assert tiers.written(groups) + remapped == case["bytes"]
+
+
+@pytest.mark.parametrize("case", BULK_CASES, ids=lambda case: case["name"])
+def test_a_bulk_merge_is_what_the_master_predicts(case):
+    fragments = []
+    for number, run in enumerate(case["runs"]):
+        segment = run.get("segment_bytes", 0)
+        covering = frozenset([str(number)] if segment else [])
+        weight = math.inf if segment < 0 else max(run["bytes"], segment)
+        for _ in range(run["count"]):
+            fragments.append(tiers.Fragment(len(fragments), 100, 0, run["bytes"], covering, weight=weight))
+    group = tiers.bulk(fragments)
+    assert (len(group), tiers.written([group])) == (case["fragments"], case["bytes"])
+
+
+def test_a_bulk_merge_keeps_to_its_room_and_needs_a_floor_to_rewrite_an_index(tmp_path, monkeypatch):
+    def merge(floor: int, room: int) -> list[int]:
+        keep(uri, "COMPACT", oldest_reader="15.0.0", merge_only=True, merge_floor_bytes=floor, merge_room_bytes=room)
+        return [f.count_rows() for f in lance.dataset(uri).get_fragments()]
+
+    monkeypatch.setattr(tiers, "FLOOR", 1000)
+    monkeypatch.setattr(tiers, "BATCH", 100)
+    uri = str(tmp_path / "table")
+    lance.write_dataset(rows(4000), uri, max_rows_per_file=500)
+    build(uri)
+    first = segments(uri)
+    before = lance.write_dataset(rows(1000, 4000), uri, mode="append", max_rows_per_file=500)
+    assert merge(0, 1000) == [500] * 10
+    assert merge(0, 10**9) == [500] * 8 + [1000]
+    assert merge(0, 10**9) == [500] * 8 + [1000]
+    assert segments(uri) == first
+    assert sorted(merge(1, 10**9)) == [1000, 4000]
+    assert lance.dataset(uri).to_table(filter="id >= 0").sort_by("id") == before.to_table(filter="id >= 0").sort_by("id")
 
 
 @pytest.mark.parametrize("case", SEGMENT_CASES, ids=lambda case: case["name"])
