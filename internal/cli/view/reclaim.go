@@ -86,6 +86,9 @@ func holders(t *flow.ReclaimedTable) []reason.Reason {
 	return t.Erasure.Holders
 }
 
+// largeRewrite is from how many bytes on the time and the room of a compaction matter to whoever confirms it.
+const largeRewrite = 100e6
+
 func goes(t *flow.ReclaimedTable) string {
 	var list []string
 	if s := t.Before; s.ExpiredVersions > 0 {
@@ -99,6 +102,9 @@ func goes(t *flow.ReclaimedTable) string {
 	}
 	if t.Erasure.Rewrites() {
 		list = append(list, "rewrite the fragments and indexes that may have removed values")
+	}
+	if rewrites := t.Compacts || t.Erasure.Rewrites(); rewrites && t.Before.Live >= largeRewrite {
+		list = append(list, "which may first write another "+text.Bytes(t.Before.Live-t.Before.DeletedRows-t.Before.DeadColumns))
 	}
 	return strings.Join(list, ", ")
 }

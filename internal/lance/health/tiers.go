@@ -74,6 +74,7 @@ type BulkMerge struct {
 	Fragments int
 	Bytes     int64   // of their rows
 	Segments  float64 // the weight of those that it rewrites; 0 if the fragments are unindexed
+	Appended  bool    // they are newer than all indexed ones; an update in place takes older ones out of an index
 }
 
 // NextBulkMerge returns the best one: unindexed fragments first, and then the most.
@@ -82,7 +83,7 @@ func NextBulkMerge(d *lance.Dataset, policy Policy) (best BulkMerge) {
 	least := max(HighestFloor, total(all)/hits)
 	runs := runsOf(all, func(f fragment) bool { return policy.merges(d, f) })
 	for _, part := range cut(tier(runs, leastGrowth)) {
-		next := BulkMerge{Fragments: len(part), Bytes: int64(total(part))}
+		next := BulkMerge{Fragments: len(part), Bytes: int64(total(part)), Appended: followsIndexed(all, part[0])}
 		fewest := 2
 		for _, n := range part[0].segments {
 			next.Segments += weightOf(d.Indexes[n])
@@ -94,6 +95,16 @@ func NextBulkMerge(d *lance.Dataset, policy Policy) (best BulkMerge) {
 		}
 	}
 	return best
+}
+
+// followsIndexed reports whether some fragments are indexed, and all of those are older than this one.
+func followsIndexed(all []fragment, first fragment) bool {
+	for _, f := range slices.Backward(all) { // a manifest has them in the order of their ids
+		if len(f.segments) > 0 {
+			return f.ID < first.ID
+		}
+	}
+	return false
 }
 
 // Unindexed reports whether there is a merge, and it rewrites no index.

@@ -42,15 +42,14 @@ func (p *planner) mergeFragments(builds, optimizes []Chore) (c Chore, pays bool)
 	small := health.NextMerge(p.Manifest, policy)
 	saves := bulk.Fragments - 1
 	switch {
-	case bulk.Unindexed() && c.Due(p.Now) && slices.ContainsFunc(optimizes, p.beginsNow):
-		// The optimize that follows keeps these rows from being rewritten outside of the budget again.
+	case bulk.Appended && c.Due(p.Now) && p.indexedSince(last) && slices.ContainsFunc(optimizes, p.beginsNow):
 		c.Text = "merge new fragments before they are indexed"
 		c.routine = job.Routine{MergeOnly: true, MergeRoom: health.LargestBulk}
 	case small.Saves > 0 && float64(small.Bytes) <= fragmentsShare*p.roomToMerge():
 		c.Text = "merge small fragments"
 		c.routine = job.Routine{MergeOnly: true, MergeFloor: p.floor}
 		saves = small.Saves
-	case bulk.Fragments > 0 && float64(bulk.Bytes) <= p.roomForBulk(bulk) && p.freesWhatItReplaces():
+	case bulk.Segments > 0 && float64(bulk.Bytes) <= p.roomForBulk(bulk):
 		c.Text = "merge fragments"
 		c.routine = job.Routine{MergeOnly: true, MergeFloor: p.floor, MergeRoom: int64(p.roomForBulk(bulk))}
 	default:
@@ -60,9 +59,17 @@ func (p *planner) mergeFragments(builds, optimizes []Chore) (c Chore, pays bool)
 	return c, true
 }
 
+// indexedSince reports whether a job of ours has indexed rows after a compaction. No row is then merged outside of the budget
+// twice. It also spares a table that is still being set up, since create_index fails on an open handle after a compaction.
+func (p *planner) indexedSince(compacted time.Time) bool {
+	return slices.ContainsFunc([]mutation.Kind{mutation.Optimize, mutation.Create, mutation.Replace}, func(m mutation.Kind) bool {
+		return p.last(m).After(compacted)
+	})
+}
+
 // bulkMerge returns none for a table without indexes, whose queries read all fragments anyway.
 func (p *planner) bulkMerge(policy health.Policy) health.BulkMerge {
-	if p.Level < job.BulkMergeLevel || len(p.report.Indexes) == 0 {
+	if p.Level < job.BulkMergeLevel || len(p.report.Indexes) == 0 || !p.freesWhatItReplaces() {
 		return health.BulkMerge{}
 	}
 	return health.NextBulkMerge(p.Manifest, policy)

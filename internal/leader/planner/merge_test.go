@@ -87,6 +87,7 @@ func afterBatches(indexed, unindexed uint32) Input {
 	in := afterSmallWrites()
 	d := in.Manifest
 	in.Rule.Never = nil
+	in.Record = &job.TableRecord{Newest: []job.LatestJob{{Mutation: mutation.Optimize, At: times.MillisOf(in.Now.Add(-24 * time.Hour))}}}
 	d.Rows, d.Fragments = 0, nil
 	for id := range indexed + unindexed {
 		d.Fragments = append(d.Fragments, lance.Fragment{ID: id, Rows: 7500, Bytes: 23e6})
@@ -101,6 +102,10 @@ func afterBatches(indexed, unindexed uint32) Input {
 func TestFragmentsAboveTheFloorAreMerged(t *testing.T) {
 	const fresh, indexed = "merge new fragments before they are indexed", "merge fragments"
 	idle := func(in *Input) { in.Now = in.Now.Add(idleAfter) }
+	never := func(kind string) func(*Input) { return func(in *Input) { in.Rule.Never = []string{kind} } }
+	merged := func(in *Input) {
+		in.Record.Newest = append(in.Record.Newest, job.LatestJob{Mutation: mutation.Compact, At: times.MillisOf(in.Now.Add(-2 * time.Hour))})
+	}
 	for name, c := range map[string]struct {
 		unindexed uint32
 		change    func(*Input)
@@ -108,14 +113,17 @@ func TestFragmentsAboveTheFloorAreMerged(t *testing.T) {
 	}{
 		"new ones":                        {4, func(*Input) {}, fresh},
 		"also if the budget is spent":     {4, func(in *Input) { spend(in, 900e6) }, fresh},
-		"but not if they stay unindexed":  {4, func(in *Input) { spend(in, 900e6); in.Rule.Never = []string{"OPTIMIZE"} }, ""},
+		"but not if they stay unindexed":  {4, never("OPTIMIZE"), ""},
+		"nor twice before an optimize":    {4, merged, ""},
+		"nor in a table that is new here": {4, func(in *Input) { in.Record = nil }, ""},
+		"nor after an update of all rows": {4, func(in *Input) { in.Manifest.Indexes[0].Covers.Clear() }, ""},
 		"nor without an index":            {4, func(in *Input) { in.Manifest.Indexes = nil }, ""},
+		"nor if the old files stay":       {4, never("CLEANUP"), ""},
 		"nor if an older master may lead": {4, func(in *Input) { in.Level = job.BulkMergeLevel - 1 }, ""},
 		"indexed ones":                    {0, func(*Input) {}, indexed},
 		"only within the budget":          {0, func(in *Input) { spend(in, 100e6) }, ""},
 		"and not for an idle handle":      {0, idle, ""},
 		"unless it is refreshed":          {0, func(in *Input) { idle(in); in.Rule.FreshHandles = true }, indexed},
-		"nor without a cleanup":           {0, func(in *Input) { in.Rule.Never = []string{"CLEANUP"} }, ""},
 	} {
 		in := afterBatches(29, c.unindexed)
 		c.change(&in)
