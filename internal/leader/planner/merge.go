@@ -62,9 +62,8 @@ func (p *planner) mergeFragments(builds, optimizes []Chore) (c Chore, pays bool)
 // indexedSince reports whether a job of ours has indexed rows after a compaction. No row is then merged outside of the budget
 // twice. It also spares a table that is still being set up, since create_index fails on an open handle after a compaction.
 func (p *planner) indexedSince(compacted time.Time) bool {
-	return slices.ContainsFunc([]mutation.Kind{mutation.Optimize, mutation.Create, mutation.Replace}, func(m mutation.Kind) bool {
-		return p.last(m).After(compacted)
-	})
+	built := p.Record != nil && len(p.Record.Built) > 0
+	return p.last(mutation.Optimize).After(compacted) || compacted.IsZero() && built
 }
 
 // bulkMerge returns none for a table without indexes, whose queries read all fragments anyway.

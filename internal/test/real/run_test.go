@@ -131,3 +131,25 @@ func TestTheFirstRunLeadsToTheIndexes(t *testing.T) {
 		t.Errorf("the runs wrote to standard error:\n%s", said)
 	}
 }
+
+func TestARunMergesBatchesOnlyBeforeItIndexesThem(t *testing.T) {
+	t.Parallel()
+	tb := newTable(t, 2000, nil)
+	resultOf(t, tb.launchRun(nil, "--index", "id"), 0)
+	for _, c := range []struct {
+		flags              []string
+		fragments, covered int
+	}{
+		{nil, 5, 132_000},
+		{nil, 6, 262_000},
+		{[]string{"--rows", "500000", "--lag", "24h"}, 8, 262_000},
+	} {
+		tb.lance("batches")
+		r := resultOf(t, tb.launchRun(nil, c.flags...), 0)
+		var health struct{ Fragments int }
+		err := json.Unmarshal([]byte(tb.lance("health")), &health)
+		if l := tb.look("id_idx"); err != nil || health.Fragments != c.fragments || l.Covered != c.covered || l.Results != 1 {
+			t.Fatalf("want %+v; got %d fragments (%v) and %+v after %+v", c, health.Fragments, err, l, r.Jobs)
+		}
+	}
+}

@@ -1,4 +1,4 @@
-"""What the tests ask of Lance: table.py make|prose|append|health|disturb|others|judge|look|build PATH."""
+"""What the tests ask of Lance: table.py make|prose|append|batches|health|disturb|others|judge|look|build PATH."""
 
 import json
 import random
@@ -45,6 +45,12 @@ def prose(path: str) -> None:
 def append(path: str, times: str) -> None:
     for turn in range(1, int(times) + 1):
         lance.write_dataset(rows(100, turn * 1_000_000), path, mode="append")
+
+
+def batches(path: str) -> None:
+    """Append two batches of about 9 MB."""
+    for _ in range(2):
+        lance.write_dataset(rows(65_000, lance.dataset(path).count_rows()), path, mode="append")
 
 
 def health(path: str) -> None:
@@ -138,5 +144,5 @@ def build(path: str, column: str, kind: str) -> None:
 
 
 if __name__ == "__main__":
-    COMMANDS = [make, prose, append, health, disturb, others, judge, look, build]
+    COMMANDS = [make, prose, append, batches, health, disturb, others, judge, look, build]
     next(c for c in COMMANDS if c.__name__ == sys.argv[1])(*sys.argv[2:])
