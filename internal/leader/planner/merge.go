@@ -42,7 +42,7 @@ func (p *planner) mergeFragments(builds, optimizes []Chore) (c Chore, pays bool)
 	small := health.NextMerge(p.Manifest, policy)
 	saves := bulk.Fragments - 1
 	switch {
-	case bulk.Appended && c.Due(p.Now) && p.indexedSince(last) && slices.ContainsFunc(optimizes, p.beginsNow):
+	case bulk.Appended && c.Due(p.Now) && p.optimizedSince(last) && slices.ContainsFunc(optimizes, p.beginsNow):
 		c.Text = "merge new fragments before they are indexed"
 		c.routine = job.Routine{MergeOnly: true, MergeRoom: health.LargestBulk}
 	case small.Saves > 0 && float64(small.Bytes) <= fragmentsShare*p.roomToMerge():
@@ -59,11 +59,10 @@ func (p *planner) mergeFragments(builds, optimizes []Chore) (c Chore, pays bool)
 	return c, true
 }
 
-// indexedSince reports whether a job of ours has indexed rows after a compaction. No row is then merged outside of the budget
-// twice. It also spares a table that is still being set up, since create_index fails on an open handle after a compaction.
-func (p *planner) indexedSince(compacted time.Time) bool {
-	built := p.Record != nil && len(p.Record.Built) > 0
-	return p.last(mutation.Optimize).After(compacted) || compacted.IsZero() && built
+// optimizedSince reports whether an optimize has followed a compaction, so that no row is merged outside of the budget twice.
+// Before the first of each, only a run merges: the table may still be set up, and create_index would fail on its open handle.
+func (p *planner) optimizedSince(compacted time.Time) bool {
+	return p.last(mutation.Optimize).After(compacted) || compacted.IsZero() && !p.CatchUp.IsZero()
 }
 
 // bulkMerge returns none for a table without indexes, whose queries read all fragments anyway.

@@ -116,6 +116,7 @@ func TestFragmentsAboveTheFloorAreMerged(t *testing.T) {
 		"but not if they stay unindexed":  {4, never("OPTIMIZE"), ""},
 		"nor twice before an optimize":    {4, merged, ""},
 		"nor in a table that is new here": {4, func(in *Input) { in.Record = nil }, ""},
+		"unless a run asks":               {4, func(in *Input) { in.Record = nil; in.CatchUp = in.Now }, fresh},
 		"nor after an update of all rows": {4, func(in *Input) { in.Manifest.Indexes[0].Covers.Clear() }, ""},
 		"nor without an index":            {4, func(in *Input) { in.Manifest.Indexes = nil }, ""},
 		"nor if the old files stay":       {4, never("CLEANUP"), ""},
