@@ -74,7 +74,8 @@ def test_a_bulk_merge_keeps_to_its_room_and_needs_a_floor_to_rewrite_an_index(tm
     assert merge(0, 10**9) == [500] * 8 + [1000]
     assert segments(uri) == first
     assert sorted(merge(1, 10**9)) == [1000, 4000]
-    assert lance.dataset(uri).to_table(filter="id >= 0").sort_by("id") == before.to_table(filter="id >= 0").sort_by("id")
+    found, wanted = (ds.to_table(filter="id >= 0").sort_by("id") for ds in (lance.dataset(uri), before))
+    assert found == wanted
 
 
 @pytest.mark.parametrize("case", SEGMENT_CASES, ids=lambda case: case["name"])
