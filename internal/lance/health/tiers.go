@@ -99,12 +99,8 @@ func NextBulkMerge(d *lance.Dataset, policy Policy) (best BulkMerge) {
 
 // followsIndexed reports whether some fragments are indexed, and all of those are older than this one.
 func followsIndexed(all []fragment, first fragment) bool {
-	for _, f := range slices.Backward(all) { // a manifest has them in the order of their ids
-		if len(f.segments) > 0 {
-			return f.ID < first.ID
-		}
-	}
-	return false
+	indexed := func(f fragment) bool { return len(f.segments) > 0 }
+	return slices.ContainsFunc(all, indexed) && !slices.ContainsFunc(all, func(f fragment) bool { return indexed(f) && f.ID >= first.ID })
 }
 
 // Unindexed reports whether there is a merge, and it rewrites no index.

@@ -10,6 +10,29 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
+// equalFragments are neighbours of one size. They share an index segment if that has a name or a size.
+type equalFragments struct {
+	Count, Bytes, Deleted int64
+	Segment               string
+	SegmentBytes          int64 `json:"segment_bytes"`
+}
+
+func datasetOf(runs []equalFragments) *lance.Dataset {
+	d := &lance.Dataset{}
+	for _, run := range runs {
+		covers := roaring.New()
+		for range run.Count {
+			id := uint32(len(d.Fragments))
+			covers.Add(id)
+			d.Fragments = append(d.Fragments, lance.Fragment{ID: id, Rows: 100, Deleted: run.Deleted, Bytes: run.Bytes})
+		}
+		if run.Segment != "" || run.SegmentBytes != 0 {
+			d.Indexes = append(d.Indexes, lance.Index{Covers: covers, Bytes: run.SegmentBytes})
+		}
+	}
+	return d
+}
+
 // The engine's test_tiers.py has the same cases.
 func TestNextCompaction(t *testing.T) {
 	var cases []struct {
@@ -18,31 +41,15 @@ func TestNextCompaction(t *testing.T) {
 		Name  string
 		Floor int64
 		Only  bool
-		Runs  []struct {
-			Count, Bytes, Deleted int64
-			Segment               string
-			SegmentBytes          int64 `json:"segment_bytes"`
-		}
+		Runs  []equalFragments
 	}
 	readCases(t, "tiers.json", &cases)
 	for _, c := range cases {
-		d := &lance.Dataset{}
-		for _, run := range c.Runs {
-			covers := roaring.New()
-			for range run.Count {
-				id := uint32(len(d.Fragments))
-				covers.Add(id)
-				d.Fragments = append(d.Fragments, lance.Fragment{ID: id, Rows: 100, Deleted: run.Deleted, Bytes: run.Bytes})
-			}
-			if run.Segment != "" {
-				d.Indexes = append(d.Indexes, lance.Index{Covers: covers, Bytes: run.SegmentBytes})
-			}
-		}
 		predict := NextCompaction
 		if c.Only {
 			predict = NextMerge
 		}
-		if got := predict(d, Policy{Floor: c.Floor}); got != c.Compaction {
+		if got := predict(datasetOf(c.Runs), Policy{Floor: c.Floor}); got != c.Compaction {
 			t.Errorf("%s: got %+v, want %+v", c.Name, got, c.Compaction)
 		}
 	}
@@ -53,26 +60,11 @@ func TestNextBulkMerge(t *testing.T) {
 		BulkMerge
 
 		Name string
-		Runs []struct {
-			Count, Bytes int64
-			SegmentBytes int64 `json:"segment_bytes"`
-		}
+		Runs []equalFragments
 	}
 	readCases(t, "bulk.json", &cases)
 	for _, c := range cases {
-		d := &lance.Dataset{}
-		for _, run := range c.Runs {
-			covers := roaring.New()
-			for range run.Count {
-				id := uint32(len(d.Fragments))
-				covers.Add(id)
-				d.Fragments = append(d.Fragments, lance.Fragment{ID: id, Rows: 100, Bytes: run.Bytes})
-			}
-			if run.SegmentBytes != 0 {
-				d.Indexes = append(d.Indexes, lance.Index{Covers: covers, Bytes: run.SegmentBytes})
-			}
-		}
-		if got := NextBulkMerge(d, Policy{}); got != c.BulkMerge {
+		if got := NextBulkMerge(datasetOf(c.Runs), Policy{}); got != c.BulkMerge {
 			t.Errorf("%s: got %+v, want %+v", c.Name, got, c.BulkMerge)
 		}
 	}
