@@ -248,6 +248,8 @@ func TestTokensThatCannotBeMade(t *testing.T) {
 	}{
 		{now, "whole cluster", api.NewToken{Role: job.RoleOperate, Tables: "lake/**"}},
 		{now, "whole cluster", api.NewToken{Role: job.RoleWorker, Tables: "lake/**"}},
+		{now, "whole cluster", api.NewToken{Role: job.RoleBackup, Tables: "lake/**"}},
+		{"http://" + apitest.NewAt(t, job.BackupLevel-1).Serve(t), "feature level", api.NewToken{Role: job.RoleBackup}},
 		{now, "CATALOG/NAME", api.NewToken{Role: job.RoleRead, Tables: "*"}},
 		{older, "feature level", api.NewToken{Role: job.RoleMaintain}},
 		{older, "feature level", api.NewToken{Role: job.RoleRead, Tables: "lake/**"}},

@@ -65,7 +65,7 @@ func (s *Server) transfer(ctx context.Context, in *struct{ Body Transfer }) (Tra
 }
 
 func (s *Server) registerSnapshot() {
-	op := s.describe(operation{id: "download-snapshot", method: http.MethodGet, path: "/snapshot", role: job.RoleAdmin, access: reads,
+	op := s.describe(operation{id: "download-snapshot", method: http.MethodGet, path: "/snapshot", role: job.RoleBackup, access: reads,
 		summary: "Download a snapshot of the state"})
 	op.Responses["200"] = &huma.Response{Description: "a snapshot file, which checks itself when it is restored",
 		Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}}}}

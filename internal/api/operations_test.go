@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -119,7 +120,7 @@ func operations(t *testing.T) []operation {
 		{"remove-member", job.RoleAdmin, "DELETE", "/cluster/members/m2", nil, `"done":true`, nil},
 		{"transfer-leadership", job.RoleAdmin, "POST", "/cluster/transfer", api.Transfer{NodeID: "m2"}, `"node_id":"m2"`, nil},
 		{"reopen-cluster", job.RoleAdmin, "POST", "/cluster/reopen", api.Reopening{Note: "n", MastersStopped: true, BackendsRestarted: true}, `"node_id":"master-1"`, quarantined},
-		{"download-snapshot", job.RoleAdmin, "GET", "/snapshot", nil, "a snapshot", nil},
+		{"download-snapshot", job.RoleBackup, "GET", "/snapshot", nil, "a snapshot", nil},
 	}
 }
 
@@ -181,7 +182,7 @@ func documented(t *testing.T) map[string]bool {
 func TestRoles(t *testing.T) {
 	leader := populated(t)
 	tokens := map[job.Role]string{}
-	for _, role := range []job.Role{job.RoleRead, job.RoleNotify, job.RoleMaintain, job.RoleSubmit, job.RoleOperate, job.RoleAdmin} {
+	for _, role := range []job.Role{job.RoleRead, job.RoleNotify, job.RoleMaintain, job.RoleSubmit, job.RoleOperate, job.RoleAdmin, job.RoleWorker, job.RoleBackup} {
 		tokens[role] = tokenOf(t, leader, role)
 	}
 	revoked := tokens[job.RoleAdmin]
@@ -214,6 +215,28 @@ func TestRoles(t *testing.T) {
 	}
 	if after, err := leader.Config.State.Hash(); err != nil || after != before {
 		t.Errorf("the state has changed; %v", err)
+	}
+}
+
+// TestTheRoleBackupOnlySavesSnapshots states the role's powers itself, whereas TestRoles derives them from Includes.
+func TestTheRoleBackupOnlySavesSnapshots(t *testing.T) {
+	m := populated(t)
+	token := tokenOf(t, m, job.RoleBackup)
+	url := "http://" + m.Serve(t)
+	var served []string
+	try := func(method, path string, body any) {
+		if status, _ := call(t, method, url+path, token, body); status != http.StatusForbidden {
+			served = append(served, path)
+		}
+	}
+	for _, op := range operations(t) {
+		try(op.method, api.Prefix+op.path, op.body)
+	}
+	for _, path := range []string{api.Prefix + "/openapi.json", "/metrics", "/leader"} {
+		try(http.MethodGet, path, nil)
+	}
+	if want := []string{api.Prefix + "/snapshot", "/leader"}; !slices.Equal(served, want) {
+		t.Errorf("it may call %v, want %v", served, want)
 	}
 }
 

@@ -154,9 +154,9 @@ type Tokens struct {
 // NewToken is a token to create.
 type NewToken struct {
 	Name string   `json:"name" doc:"who will use it; the history names them so"`
-	Role job.Role `json:"role" doc:"read, maintain, submit, operate or admin: each may do what the ones before it may; notify: may only send change notices; worker: may only register itself"`
+	Role job.Role `json:"role" doc:"read, maintain, submit, operate or admin: each may do what the ones before it may; notify: may only send change notices; worker: may only register itself; backup: may only download a snapshot"`
 
-	Tables    string         `json:"tables,omitzero" doc:"limit it to the tables that fit this pattern, as a rule has one; not for operate, admin and worker"`
+	Tables    string         `json:"tables,omitzero" doc:"limit it to the tables that fit this pattern, as a rule has one; not for operate, admin, worker and backup"`
 	ExpiresIn times.Duration `json:"expires_in,omitzero" doc:"how long it is valid; default: until it is revoked"`
 }
 

@@ -97,7 +97,7 @@ func (a *cli) tlsCertCmd() *cobra.Command {
 		Long: `Make a key and a certificate for it, signed by the CA of tls ca, with a copy of the CA's certificate
 beside them.
 
-  --role read, notify, maintain, submit, operate, admin
+  --role read, notify, maintain, submit, operate, admin, backup
                                         a user or a program; the history shows its --name
   --role worker                         a worker: --host is where masters reach it; it also needs a token
   --role backend                        a third-party backend; the certificate is the same as a worker's
@@ -142,11 +142,11 @@ A running master notices new files within 30s. A ca.crt that is there keeps its 
 	f := cmd.Flags()
 	f.StringVar(&caDir, "ca", "", "directory with the CA's ca.crt and ca.key (required)")
 	f.StringVar(&r.Name, "name", "", "the holder's name, also of the files (required)")
-	f.StringVar(&role, "role", "", "read, notify, maintain, submit, operate, admin, worker, backend or master (required)")
+	f.StringVar(&role, "role", "", "read, notify, maintain, submit, operate, admin, backup, worker, backend or master (required)")
 	f.StringSliceVar(&r.Hosts, "host", nil, "host names and IP addresses at which the holder is reached, separated by commas")
 	f.StringVar(&r.Node, "node", "", "of a master: its node_id")
 	required(cmd, "ca", "name", "role")
-	a.complete(cmd, "role", "read", "notify", "maintain", "submit", "operate", "admin", roleWorker, "backend", "master")
+	a.complete(cmd, "role", "read", "notify", "maintain", "submit", "operate", "admin", "backup", roleWorker, "backend", "master")
 	return cmd
 }
 
@@ -159,7 +159,7 @@ func certRole(name string) (tlsconf.Role, error) {
 	}
 	role, err := tlsconf.ParseRole(name)
 	if err != nil {
-		return "", exit.Usagef("--role %.64q is not read, notify, maintain, submit, operate, admin, worker, backend or master", name)
+		return "", exit.Usagef("--role %.64q is not read, notify, maintain, submit, operate, admin, backup, worker, backend or master", name)
 	}
 	return role, nil
 }

@@ -27,8 +27,9 @@ func (a *cli) tokenCmd() *cobra.Command {
   maintain  both, and builds and maintains; it cannot lose rows or override a protection
   submit    also repairs, undoes jobs, and overrides rules, which can destroy data
   operate   also acts on all jobs, rules, catalogs, workers and settings
-  admin     also changes the cluster, takes snapshots and manages tokens
-  worker    only registers a worker`,
+  admin     also changes the cluster, saves snapshots and manages tokens
+  worker    only registers a worker
+  backup    only saves snapshots`,
 		Example: `  (umask 077; lancemaster token create ci --role maintain > ci.token)
   lancemaster job list --token-file ci.token`,
 	}, a.tokenCreateCmd(), a.tokenListCmd(), a.tokenRevokeCmd())
@@ -60,9 +61,9 @@ the output to a file that only its holder can read.`,
 		return err
 	})
 	cmd.Flags().StringVar(&role, "role", "", job.RoleNames+" (required)")
-	cmd.Flags().StringVar(&tables, "tables", "", "limit it to the tables that fit a pattern, such as 'lake/shop/**'; not for operate, admin and worker")
+	cmd.Flags().StringVar(&tables, "tables", "", "limit it to the tables that fit a pattern, such as 'lake/shop/**'; not for operate, admin, worker and backup")
 	cmd.Flags().StringVar(&expires, "expires", "", "how long it is valid, such as 90d; default: until it is revoked")
-	a.complete(cmd, "role", "read", "notify", "maintain", "submit", "operate", "admin", "worker")
+	a.complete(cmd, "role", "read", "notify", "maintain", "submit", "operate", "admin", "worker", "backup")
 	return cmd
 }
 

@@ -248,7 +248,7 @@ func TestAdminRolesAreThoseOfTheFirstRelease(t *testing.T) {
 	m := apitest.New(t)
 	open, tokens := adminWithCatalog(t, m), map[job.Role]string{}
 	open.must("submit", adminSubmit("anothers"))
-	for _, role := range []job.Role{job.RoleWorker, read, submit, operate, admin} {
+	for _, role := range []job.Role{job.RoleWorker, job.RoleBackup, read, submit, operate, admin} {
 		tokens[role] = adminText(open.must("createToken", byID{2: role.String(), 3: role.String()})[1])
 	}
 	m.Config.Auth = auth.New(auth.Config{Registry: m.Config.Auth.Tokens})

@@ -155,13 +155,16 @@ func TestRoles(t *testing.T) {
 		if n := job.RoleNotify; n.Includes(r) || r.Includes(n) != (r != job.RoleRead) {
 			t.Errorf("notify and %s include each other", r)
 		}
-		for _, none := range []job.Role{0, 8, 255} {
+		if b := job.RoleBackup; !b.Valid() || b.Includes(r) || r.Includes(b) != (r == job.RoleAdmin) {
+			t.Errorf("backup and %s include each other", r)
+		}
+		for _, none := range []job.Role{0, 9, 255} {
 			if r.Includes(none) || none.Includes(r) || none.Includes(none) || none.Valid() {
 				t.Errorf("%s and %s include each other", r, none)
 			}
 		}
 	}
-	for _, name := range []string{"", "Read", "owner", "unknown(8)"} {
+	for _, name := range []string{"", "Read", "owner", "unknown(9)"} {
 		if r, ok := job.ParseRole(name); ok {
 			t.Errorf("%q is %s", name, r)
 		}

@@ -16,21 +16,25 @@ const (
 	RoleRead     Role = 1 // see everything
 	RoleSubmit   Role = 2 // submit any job
 	RoleOperate  Role = 3 // act on jobs, backends, catalogs and settings
-	RoleAdmin    Role = 4 // members, snapshots, tokens, and all else
+	RoleAdmin    Role = 4 // members, tokens, and all else
 	RoleWorker   Role = 5 // register as a worker, and nothing else
 	RoleMaintain Role = 6 // submit the jobs that lose no rows and override no protection
 	RoleNotify   Role = 7 // send change notices, and nothing else
+	RoleBackup   Role = 8 // download a snapshot, and nothing else
 )
 
 // RoleNames lists the roles for a message.
-const RoleNames = "read, notify, maintain, submit, operate, admin or worker"
+const RoleNames = "read, notify, maintain, submit, operate, admin, worker or backup"
 
 // AccessLevel is the first feature level with the roles maintain and notify, and with tokens that have limits.
 const AccessLevel int32 = 4
 
+// BackupLevel is the first feature level with the role backup.
+const BackupLevel int32 = 5
+
 var roleNames = map[Role]string{
 	RoleRead: "read", RoleSubmit: "submit", RoleOperate: "operate", RoleAdmin: "admin", RoleWorker: "worker",
-	RoleMaintain: "maintain", RoleNotify: "notify",
+	RoleMaintain: "maintain", RoleNotify: "notify", RoleBackup: "backup",
 }
 
 // builtOn has the roles to which each one adds its own powers.
@@ -38,7 +42,7 @@ var builtOn = map[Role][]Role{
 	RoleMaintain: {RoleRead, RoleNotify},
 	RoleSubmit:   {RoleMaintain},
 	RoleOperate:  {RoleSubmit},
-	RoleAdmin:    {RoleOperate, RoleWorker},
+	RoleAdmin:    {RoleOperate, RoleWorker, RoleBackup},
 }
 
 // String returns the name that configuration and commands use.
@@ -54,10 +58,14 @@ func (r Role) Includes(other Role) bool {
 
 // FeatureLevel is the first that knows the role.
 func (r Role) FeatureLevel() int32 {
-	if r == RoleMaintain || r == RoleNotify {
+	switch r {
+	case RoleBackup:
+		return BackupLevel
+	case RoleMaintain, RoleNotify:
 		return AccessLevel
+	default:
+		return 1
 	}
-	return 1
 }
 
 // ParseRole reads the name that String returns.

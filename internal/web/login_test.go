@@ -80,6 +80,15 @@ func TestPagesKeepToTheTablesOfAToken(t *testing.T) {
 	b.see("/tables/lake/typed", http.StatusForbidden, "is limited to the tables")
 }
 
+func TestTheRoleBackupSeesNoPage(t *testing.T) {
+	b := open(t, 0)
+	b.submitAs("somebody", "lake/indexed")
+	b.behindProxy("nightly", job.RoleBackup, "")
+	for _, path := range pagesWithForms {
+		b.see(path, http.StatusForbidden, "needs the role read")
+	}
+}
+
 func TestABearerTokenOfTheProxyItselfIsIgnored(t *testing.T) {
 	b := open(t, job.RoleAdmin)
 	b.client.Transport = proxy("eyJhbGciOi")

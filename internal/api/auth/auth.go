@@ -184,7 +184,7 @@ func (a *Authenticator) byCertificate(r *http.Request) (Principal, error) {
 	role, ok := job.ParseRole(string(peer.Role))
 	if !ok {
 		return a.refuse(badCert, fmt.Sprintf("the certificate of %q has the role %s, which calls no master", peer.Name, peer.Role),
-			remedy.Do("use a certificate with one of the roles read, notify, maintain, submit, operate and admin, or a token"))
+			remedy.Do("use a certificate with one of the roles read, notify, maintain, submit, operate, admin and backup, or a token"))
 	}
 	if err := job.CheckCaller(peer.Name); err != nil {
 		return a.refuse(badCert, fmt.Sprintf("a certificate for the name %q cannot be used: %v", peer.Name, err), remedy.Do("have it issued for another name"))

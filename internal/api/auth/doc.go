@@ -2,7 +2,7 @@
 //
 //   - A token that is given must be valid, and then it says who calls, whatever certificate came with it. Without a token
 //     the certificate says it. Without either, only a listener that nobody else can reach lets a caller in.
-//   - A certificate names a caller only by one of the roles read, submit, operate and admin. A master's and a backend's
+//   - A certificate names a caller only by a role of the API. A master's and a backend's
 //     are refused: their keys lie on more machines than an operator's should.
 //   - A token is 256 random bits, so nobody guesses one and a SHA-256 hash is enough to keep. Every kept hash is compared
 //     at each call, in constant time.

@@ -309,6 +309,9 @@ func TestKeys(t *testing.T) {
 		c.want("/v1/table/", "", 401, `"code":16`)
 		c.want("/v1/table/typed/create_index", `{"column":"id"}`, 401, `"code":16`)
 	}
+	c.login(job.RoleBackup)
+	c.want("/v1/table/", "", 403, "needs the role read")
+	c.want("/v1/table/typed/create_index/", `{"column":"id"}`, 403, "needs the role")
 	c.login(job.RoleRead)
 	c.want("/v1/table/", "", 200, `"typed"`)
 	c.want("/v1/table/typed/create_index/", `{"column":"id"}`, 403, "needs the role maintain", `"code":15`)

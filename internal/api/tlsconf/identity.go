@@ -15,7 +15,7 @@ import (
 // Role is what a certificate's holder is.
 type Role string
 
-// The roles. The first six call the API, as job.Role says; a backend
+// The roles. The first seven call the API, as job.Role says; a backend
 // reports; a master is a member of the cluster.
 const (
 	RoleRead     Role = "read"
@@ -24,13 +24,14 @@ const (
 	RoleSubmit   Role = "submit"
 	RoleOperate  Role = "operate"
 	RoleAdmin    Role = "admin"
+	RoleBackup   Role = "backup"
 	RoleBackend  Role = "backend"
 	RoleMaster   Role = "master"
 )
 
 // Roles lists the roles that a certificate may name.
 func Roles() []Role {
-	return []Role{RoleRead, RoleNotify, RoleMaintain, RoleSubmit, RoleOperate, RoleAdmin, RoleBackend, RoleMaster}
+	return []Role{RoleRead, RoleNotify, RoleMaintain, RoleSubmit, RoleOperate, RoleAdmin, RoleBackup, RoleBackend, RoleMaster}
 }
 
 // ParseRole reads a role's name.

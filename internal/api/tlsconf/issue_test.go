@@ -90,7 +90,7 @@ func TestWhatIsNotIssued(t *testing.T) {
 		{"no name", tlsconf.Request{Role: tlsconf.RoleRead}, "the name"},
 		{"a path", tlsconf.Request{Name: "../x", Role: tlsconf.RoleRead}, "the name"},
 		{"a flag", tlsconf.Request{Name: "-x", Role: tlsconf.RoleRead}, "the name"},
-		{"no role", tlsconf.Request{Name: "x"}, "the roles are read, notify, maintain, submit, operate, admin, backend, master"},
+		{"no role", tlsconf.Request{Name: "x"}, "the roles are read, notify, maintain, submit, operate, admin, backup, backend, master"},
 		{"an unknown role", tlsconf.Request{Name: "x", Role: "root"}, `"root" is no role`},
 		{"a master without a node", tlsconf.Request{Name: "x", Role: tlsconf.RoleMaster, Hosts: []string{"h"}}, "needs its node id"},
 		{"a master without a host", tlsconf.Request{Name: "x", Role: tlsconf.RoleMaster, Node: "x"}, "needs the hosts"},

@@ -179,7 +179,7 @@ func TestInvalid(t *testing.T) {
 		"long invocation":  job.MarkRunning{InvocationID: strings.Repeat("x", job.MaxInvocationID+1)},
 		"long message":     job.Complete{Code: 5, Proof: 1, Message: strings.Repeat("x", safetext.MaxMessage+1)},
 		"long contract":    job.Admit{Spec: job.Spec{Mutation: 1}, Snapshot: job.Snapshot{Source: 1, SchemaContract: strings.Repeat("x", job.MaxSchemaContract+1)}},
-		"role":             job.PutToken{Role: 8},
+		"role":             job.PutToken{Role: 9},
 		"no role":          job.PutToken{},
 		"too many members": job.Quarantine{Members: make([]job.Member, maxList+1)},
 		"long node id":     job.PutMember{NodeID: strings.Repeat("x", safetext.MaxName+1)},
