@@ -22,16 +22,15 @@ STAMP = -ldflags '-X github.com/lancemaster/lancemaster/internal/config.Version=
 
 # The Python that builds indexes. Unless LANCEMASTER_PYTHON names one with pylance, it is made in bin/.
 LANCEMASTER_PYTHON ?= $(BIN)/python/bin/python3
-ifeq ($(LANCEMASTER_PYTHON),$(BIN)/python/bin/python3)
-PYLANCE := $(BIN)/python/pylance
-endif
 export LANCEMASTER_PYTHON
 # A test that needs it fails without it, instead of being skipped.
 export LANCEMASTER_NEED_PYLANCE := 1
 PIP_INSTALL = '$(LANCEMASTER_PYTHON)' -m pip install --quiet --disable-pip-version-check
 
+# The Python releases of LanceDB that were measured, one for each version of Lance.
+LANCEDB_RELEASES := $(shell ls internal/test/compatibility/measured | sed -n 's/^lancedb-\(.*\)\.json$$/\1/p' | sort -V)
 # The clients of LanceDB that are tested.
-LANCEDB_PYTHON := 0.42.1
+LANCEDB_PYTHON := $(lastword $(LANCEDB_RELEASES))
 LANCEDB_NODE := 0.40.0
 
 # The fault suites and fuzzing: RUN=regexp chooses tests, SEED=n repeats a run's choices, FOR=30m is how long the random
@@ -75,9 +74,10 @@ build: ## Build bin/lancemaster and bin/lanceworker-stub
 	$(GO) build -o '$(BIN)/' ./cmd/lancemaster ./cmd/lanceworker-stub
 
 .PHONY: pylance
-pylance: $(PYLANCE) ## Install pylance into bin/python, for the demo and the tests
-$(BIN)/python/pylance: internal/worker/install.go deploy/demo/python.sh
+pylance: ## Install the pinned pylance into bin/python, for the demo and the tests
+ifeq ($(LANCEMASTER_PYTHON),$(BIN)/python/bin/python3)
 	@bash deploy/demo/python.sh '$(BIN)/python'
+endif
 
 .PHONY: pytest
 pytest: pylance
@@ -108,6 +108,11 @@ docs-generate: build ## Regenerate the reference of commands and configuration k
 	$(GO) test ./internal/cli ./internal/cli/stubcli -run TestTheReferenceIsCurrent -count=1 -rewrite
 	$(GO) test ./internal/config -run TestTheFilesMadeFromTheKeysAreCurrent -count=1 -rewrite
 	$(GO) test ./internal/job -run TestSettingsPage -count=1 -rewrite
+
+.PHONY: repin
+repin: ## Regenerate all that follows from the pinned pylance; LANCEDB_PYTHON=release adds the LanceDB that has its Lance (npm)
+	$(MAKE) compatibility
+	$(MAKE) docs-generate
 
 .PHONY: manifests
 manifests: $(KUBE)/done ## Regenerate deploy/kubernetes from the Helm chart (conda-forge)
@@ -270,9 +275,7 @@ ERASURES = PYTHONPATH=internal/test/histories '$(LANCEMASTER_PYTHON)' -B interna
 erasures: pylance $(HISTORY_CLIENTS:=/done) ## Erase after random histories, and decode every file; N=200, SEED=n
 	$(ERASURES) $(if $(N),--count $(N)) $(if $(SEED),--seed $(SEED))
 
-# One release of LanceDB for each version of Lance.
-MEASURED := 0.15.0 0.21.2 0.24.3 0.25.3 0.26.1 0.29.2 0.30.0 0.30.2 0.32.0 0.33.0 0.34.0 0.36.0 0.37.1 0.38.0 0.39.0 0.40.0 0.41.0
-MEASURED := $(addprefix $(BIN)/twins/lancedb-,$(MEASURED) $(LANCEDB_PYTHON))
+MEASURED := $(addprefix $(BIN)/twins/lancedb-,$(sort $(LANCEDB_RELEASES) $(LANCEDB_PYTHON)))
 # Those whose builds of full-text indexes a table's history must tell from their optimizes.
 TEXT_CLIENTS := $(filter $(BIN)/twins/lancedb-0.3% $(BIN)/twins/lancedb-0.4%,$(MEASURED))
 # The Node clients whose Lance none of those has. The others are only identified, so that users can name them.
@@ -399,7 +402,7 @@ RAY := 2.61.0
 ray: build pylance $(BIN)/tools/versitygw $(BIN)/ray/$(RAY) ## Distributed builds on Ray
 	'$(BIN)/ray/bin/python3' -m pytest -q internal/worker/engine/tests/test_spread.py
 	LANCEMASTER_BIN='$(BIN)' LANCEMASTER_RAY='$(BIN)/ray/bin/python3' $(GO) test -tags real -count=1 -v -timeout 10m -run '^TestRay$$' ./internal/test/real/
-$(BIN)/ray/$(RAY): internal/worker/install.go
+$(BIN)/ray/$(RAY): internal/job/readers/pylance.txt
 	bash deploy/demo/python.sh '$(BIN)/ray'
 	'$(BIN)/ray/bin/pip' install -q ray==$(RAY) pytest
 	touch '$@'

@@ -188,7 +188,7 @@ struct TBackendInfo {
   20001: optional list<string> index_types
   /** How many builds it runs at once; more of them wait. Without short_slots, all jobs count. */
   20002: optional i32 slots
-  /** What builds the indexes, as in "pylance 15.0.0". */
+  /** What builds the indexes, as in "pylance VERSION". */
   20004: optional string engine
   /** How much memory a job may use. Absent: memory is not limited. */
   20005: optional i64 job_memory_bytes

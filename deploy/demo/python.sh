@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# python.sh FOLDER makes a virtual environment with the pylance that this release installs.
+# python.sh FOLDER makes a virtual environment with the pinned pylance, unless the folder has that.
 set -euo pipefail
 
-pylance="pylance[numpy]==$(sed -n 's/^const Pylance = "\(.*\)"$/\1/p' internal/worker/install.go)"
+version=$(cat internal/job/readers/pylance.txt)
+pylance="pylance[numpy]==$version"
+if [[ -e $1/pylance ]] && compgen -G "$1/lib/python*/site-packages/pylance-$version.dist-info" >/dev/null; then exit; fi
 if ! python3 -c 'import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 10))' 2>/dev/null; then
   echo "Python 3.10 or newer is missing, or its venv. Install it, and start again:" >&2
   if command -v apt-get >/dev/null; then

@@ -1,4 +1,4 @@
-"""Compiles the program for a wheel, and names the wheel after the machines that it is for."""
+"""Compiles the program for a wheel, names the wheel after the machines that it is for, and gives it its extras."""
 
 import os
 import shutil
@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
+from hatchling.metadata.plugin.interface import MetadataHookInterface
 
 # What pip calls Go's targets. Static programs run on every Linux.
 PLATFORMS = {
@@ -23,6 +24,16 @@ def is_checkout(root: str) -> bool:
     if shutil.which("git") is None or not Path(root, ".git").exists():
         return False
     return subprocess.run(["git", "rev-parse", "HEAD"], cwd=root, capture_output=True, check=False).returncode == 0
+
+
+class Extras(MetadataHookInterface):
+    """The extra `worker` is for an environment that only `lancemaster worker` uses."""
+
+    def update(self, metadata: dict[str, Any]) -> None:
+        """Is called when the project's metadata is read."""
+        pinned = Path(self.root, "internal/job/readers/pylance.txt").read_text().strip()
+        major = int(pinned.split(".")[0])
+        metadata["optional-dependencies"] = {"worker": [f"pylance>={pinned},<{major + 1}"]}
 
 
 class Program(BuildHookInterface):

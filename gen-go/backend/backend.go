@@ -4260,7 +4260,7 @@ func (p *TLanceIndexJobProgress) String() string {
 //   - BeStartTime: UTC milliseconds at which this process started: the process epoch.
 //   - IndexTypes: Index types that this worker builds. Absent: IVF_PQ, BTREE and BITMAP.
 //   - Slots: How many builds it runs at once; more of them wait. Without short_slots, all jobs count.
-//   - Engine: What builds the indexes, as in "pylance 15.0.0".
+//   - Engine: What builds the indexes, as in "pylance VERSION".
 //   - JobMemoryBytes: How much memory a job may use. Absent: memory is not limited.
 //   - Jobs
 //   - LocalFiles: Whether a path names the same file here as on the masters.

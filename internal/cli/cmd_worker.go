@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/worker"
 )
 
@@ -41,7 +42,7 @@ func (a *cli) workerCmd() *cobra.Command {
 		Long: `Run a worker. It registers itself with the masters and runs the jobs that they send. Start as many as you like, each
 on a machine of its own. "worker list" shows them. One that is offline for an hour leaves the list.
 
-The worker needs Python 3.10 or newer with pylance 15. With another pylance it only checks indexes. Its token has the
+The worker needs Python 3.10 or newer with pylance ` + readers.Major(readers.Pylance) + `. With another pylance it only checks indexes. Its token has the
 role worker, which may do nothing else: lancemaster token create NAME --role worker.
 
 Masters must reach the two ports of the worker. It listens on this machine only if the master is on it too,

@@ -96,7 +96,7 @@ type WorkerInfo struct {
 	Jobs       []Progress       `json:"jobs"`
 }
 
-// Runs reports whether the worker builds with an engine. One may have several, as in "pylance 15.0.0, ray".
+// Runs reports whether the worker builds with an engine. One may have several, as in "pylance VERSION, ray".
 func (w *WorkerInfo) Runs(engine string) bool {
 	return slices.Contains(strings.Fields(w.Engine), engine)
 }

@@ -86,7 +86,7 @@ over 2 % of the texts are in a script without spaces between words. Then it choo
 and the table's oldest reader predates Lance 8, it chooses ngram with 1 to 2 characters. The job's result reports the choice,
 and warns if words of the sample would not be found.
 
-## Unsupported features of pylance 15
+## Unsupported features of pylance
 
 | feature | reason |
 |---|---|

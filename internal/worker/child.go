@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
@@ -305,7 +306,7 @@ func findPython(named string) (string, error) {
 	}
 	path, err := exec.LookPath(named)
 	if err != nil {
-		return "", fmt.Errorf("%w: %w; install Python 3.10 or newer, then pylance==15.0.0 with its pip", ErrNoPylance, err)
+		return "", fmt.Errorf("%w: %w; install Python 3.10 or newer, then pylance==%s with its pip", ErrNoPylance, err, readers.Pylance)
 	}
 	return filepath.Abs(path)
 }

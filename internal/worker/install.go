@@ -7,14 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
-
-// Pylance is the release of pylance that Install installs.
-const Pylance = "15.0.0"
 
 // installTime bounds an installation.
 const installTime = 20 * time.Minute
@@ -23,23 +19,18 @@ const installTime = 20 * time.Minute
 type OtherPylanceError struct{ Python, Version string }
 
 func (e *OtherPylanceError) Error() string {
-	return fmt.Sprintf("%s has pylance %s, and workers change tables only with pylance %s", e.Python, e.Version, major(Pylance))
+	return fmt.Sprintf("%s has pylance %s, and workers change tables only with pylance %s", e.Python, e.Version, readers.Major(readers.Pylance))
 }
 
 // Unwrap makes it an ErrNoPylance.
 func (*OtherPylanceError) Unwrap() error { return ErrNoPylance }
 
-// checkVersion accepts only the major version whose jobs were measured against LanceDB's releases.
+// checkVersion accepts only the pinned major version, since this release's engine was qualified with no other.
 func checkVersion(python, version string) error {
-	if major(version) != major(readers.Measured().Pylance) {
+	if readers.Major(version) != readers.Major(readers.Pylance) {
 		return &OtherPylanceError{python, version}
 	}
 	return nil
-}
-
-func major(version string) string {
-	number, _, _ := strings.Cut(version, ".")
-	return number
 }
 
 // PythonCheck is Check or QuickCheck.
@@ -48,7 +39,7 @@ type PythonCheck func(ctx context.Context, python string) error
 // Installed returns the Python that Install has made in a folder, if it is there and passes a check.
 func Installed(ctx context.Context, folder string, check PythonCheck) (python string, ok bool) {
 	python = filepath.Join(folder, "bin", "python3")
-	_, err := os.Stat(filepath.Join(folder, "pylance-"+Pylance))
+	_, err := os.Stat(filepath.Join(folder, "pylance-"+readers.Pylance))
 	return python, err == nil && check(ctx, python) == nil
 }
 
@@ -64,7 +55,7 @@ func Install(ctx context.Context, folder, named string) (string, error) {
 	python := filepath.Join(folder, "bin", "python3")
 	for _, command := range [][]string{
 		{base, "-I", "-m", "venv", "--clear", folder},
-		{python, "-I", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "pylance[numpy]==" + Pylance},
+		{python, "-I", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "pylance[numpy]==" + readers.Pylance},
 	} {
 		cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // what is run stands above
 		cmd.WaitDelay = time.Second
@@ -72,10 +63,10 @@ func Install(ctx context.Context, folder, named string) (string, error) {
 			text := &tail{}
 			_, _ = text.Write(out)
 			return "", fmt.Errorf("%w, and %v failed: %w: %s; make a separate environment with pylance %s, and name its Python with --python",
-				ErrNoPylance, command[1:], err, text, Pylance)
+				ErrNoPylance, command[1:], err, text, readers.Pylance)
 		}
 	}
-	return python, os.WriteFile(filepath.Join(folder, "pylance-"+Pylance), nil, 0o600)
+	return python, os.WriteFile(filepath.Join(folder, "pylance-"+readers.Pylance), nil, 0o600)
 }
 
 func recentPython(ctx context.Context, named string) (string, error) {

@@ -25,6 +25,7 @@ func unpack(dir string, compiled bytecode) error {
 		path = filepath.Join(dir, path)
 		err = errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, content, 0o600))
 	}
+	write("engine/pylance.txt", []byte(readers.Pylance))
 	write("engine/safety/compatibility.json", []byte(readers.CompatibilityJSON))
 	write("engine/safety/applications.json", []byte(application.FactsJSON))
 	for path, content := range compiled {

@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -29,6 +30,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
@@ -427,7 +429,7 @@ func TestWhatIsMissingIsSaid(t *testing.T) {
 	if err := os.WriteFile(bare, []byte(script), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	for path, want := range map[string]string{bare: "-m pip install pylance==15.0.0", "/no/python": "install Python 3.10 or newer"} {
+	for path, want := range map[string]string{bare: "-m pip install pylance==" + readers.Pylance, "/no/python": "install Python 3.10 or newer"} {
 		w, err := New(config(t.TempDir(), path, io.Discard))
 		if err != nil {
 			t.Fatal(err)
@@ -485,8 +487,15 @@ func TestAWorkerWithRayAnnouncesNoMemoryLimit(t *testing.T) {
 	}
 }
 
-func TestOnlyTheMeasuredMajorVersionOfPylanceWrites(t *testing.T) {
-	for version, writes := range map[string]bool{Pylance: true, "15.2.1": true, "14.0.3": false, "16.0.0b1": false, "1.5.0": false} {
+func TestOnlyThePinnedMajorVersionOfPylanceWrites(t *testing.T) {
+	pinned, _ := strconv.Atoi(readers.Major(readers.Pylance))
+	for version, writes := range map[string]bool{
+		readers.Pylance:                              true,
+		fmt.Sprintf("%d.2.1", pinned):                true,
+		fmt.Sprintf("%d.0.3", pinned-1):              false,
+		fmt.Sprintf("%d.0.0b1", pinned+1):            false,
+		fmt.Sprintf("%d.%d.0", pinned/10, pinned%10): false,
+	} {
 		err := checkVersion("python3", version)
 		if _, other := errors.AsType[*OtherPylanceError](err); other == writes || other != errors.Is(err, ErrNoPylance) {
 			t.Errorf("pylance %s: %v", version, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/config"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/worker"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 )
@@ -48,7 +49,7 @@ func (h *Host) findPython(ctx context.Context, named, folder string, check worke
 	if differs {
 		why = "your pylance " + other.Version + " stays as it is, and the indexes are built with the one that was measured against applications"
 	}
-	h.Warn("%s; installing a private pylance %s into %s (about 100 MB, once)", why, worker.Pylance, folder)
+	h.Warn("%s; installing a private pylance %s into %s (about 100 MB, once)", why, readers.Pylance, folder)
 	return worker.Install(ctx, folder, named)
 }
 

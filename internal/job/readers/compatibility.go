@@ -18,7 +18,7 @@ var CompatibilityJSON string
 
 // Compatibility is that table.
 type Compatibility struct {
-	Pylance  string           // whose jobs were measured; workers write with no other major version
+	Pylance  string           // whose jobs were measured
 	Releases []LanceDBRelease // the oldest first
 	Findings []Finding
 }
@@ -65,11 +65,7 @@ func (m measuredVersion) Version() LanceVersion {
 // Unreleased stands for the Lance that will fix what the newest one still gets wrong.
 const Unreleased LanceVersion = math.MaxInt32
 
-var (
-	measured = readCompatibility()
-	// CurrentLance is the Lance that workers write with.
-	CurrentLance = measuredVersion(measured.Pylance).Version()
-)
+var measured = readCompatibility()
 
 func readCompatibility() (c Compatibility) {
 	if err := json.Unmarshal([]byte(CompatibilityJSON), &c); err != nil {

@@ -9,6 +9,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
+// The findings of one pylance say nothing of what another writes.
+func TestThePinnedPylanceIsMeasured(t *testing.T) {
+	if measured := readers.Measured().Pylance; measured != readers.Pylance {
+		t.Errorf("the pin is pylance %s, and the findings are those of %s; run make repin", readers.Pylance, measured)
+	}
+}
+
 func TestEachMeasuredReleaseCanBeNamed(t *testing.T) {
 	var previous readers.LanceVersion
 	for _, r := range readers.Measured().Releases {
@@ -24,7 +31,7 @@ func TestEachMeasuredReleaseCanBeNamed(t *testing.T) {
 		previous = r.Lance.Version()
 	}
 	if previous != readers.CurrentLance {
-		t.Errorf("the newest release has %s, and workers write with %s", previous, readers.CurrentLance)
+		t.Errorf("the newest release has %s, and workers write with %s; run make repin LANCEDB_PYTHON=RELEASE", previous, readers.CurrentLance)
 	}
 	for _, f := range readers.Measured().Findings {
 		if f.Type != "" && !f.Type.Valid() {

@@ -78,7 +78,7 @@ func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
 	case n.local && !w.LocalFiles:
 		return unseen
 	case n.writes && !mayWrite(w):
-		return fmt.Sprintf("has %s, and workers change tables only with pylance %s; install that", w.Engine, readers.Measured().Pylance)
+		return fmt.Sprintf("has %s, and workers change tables only with pylance %s; install that", w.Engine, readers.Pylance)
 	case n.beyondCleanup(w):
 		return "only cleans up"
 	case n.mutation != "" && !slices.Contains(w.Mutations, n.mutation):

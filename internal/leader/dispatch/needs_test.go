@@ -6,6 +6,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
@@ -24,7 +25,7 @@ func TestAWorkerWithAnotherPylanceOnlyChecks(t *testing.T) {
 		w := &job.WorkerInfo{Engine: c.engine, Mutations: c.mutations, LocalFiles: true, Protocol: job.WorkerProtocol}
 		for _, m := range []mutation.Kind{mutation.Check, mutation.Cleanup, mutation.Drop} {
 			why := Unable(w, &job.Record{Spec: job.Spec{Mutation: m}}, settings.Settings{}, true)
-			if refused := strings.Contains(why, "only with pylance 15"); refused == (c.writes || m == mutation.Check) {
+			if refused := strings.Contains(why, "only with pylance "+readers.Pylance); refused == (c.writes || m == mutation.Check) {
 				t.Errorf("%s with %s and %v: %q", m, c.engine, c.mutations, why)
 			}
 		}

@@ -14,5 +14,5 @@ safety/          the guards, which keep a change from harming a table or its app
 job.py           a request while it runs; protocol.py and report.py, what the worker and this process say
 lancelib/        what we know of Lance
 budget.py        how a job divides its memory; outcome.py, how it ends
-message.py       the shape of a failure, a warning and a note
+message.py       the shape of a failure, a warning and a note; pin.py, the pylance that is shipped
 """

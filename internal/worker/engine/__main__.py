@@ -7,11 +7,12 @@ import sys
 from pathlib import Path
 from py_compile import PycInvalidationMode
 
-from engine import budget
+from engine import budget, pin
 from engine.message import Message, Reason
 from engine.protocol import Pipes
 
-OLDEST = 13  # of pylance, even to check indexes; what is older was never tried
+OLDEST = min(13, pin.major(pin.PYLANCE))  # of pylance, even to check indexes; what is older was never tried
+REQUIREMENT = f"pylance=={pin.PYLANCE}"
 MISSING_PACKAGE = 3  # exit code
 
 if "--compile" in sys.argv:  # for the worker's later processes, whose copies of the source have other timestamps
@@ -20,10 +21,10 @@ budget.apply()
 try:
     import lance
 
-    if int(lance.__version__.split(".")[0]) < OLDEST:
+    if pin.major(lance.__version__) < OLDEST:
         why = f"{sys.executable} has pylance {lance.__version__}, and a worker needs {OLDEST} or newer"
         # An application may depend on this version.
-        cure = "leave it as it is, make a separate environment with pylance==15.0.0, and name its Python with --python"
+        cure = f"leave it as it is, make a separate environment with {REQUIREMENT}, and name its Python with --python"
         print(Message(Reason.WORKER_OUTDATED, why, cure), file=sys.stderr)
         sys.exit(MISSING_PACKAGE)
 
@@ -36,7 +37,7 @@ try:
 
         cluster = Ray()
 except ImportError as error:
-    package = "ray" if error.name == "ray" else "pylance==15.0.0"
+    package = "ray" if error.name == "ray" else REQUIREMENT
     install = (sys.executable, "-m", "pip", "install", package)
     print(Message(Reason.WORKER_OUTDATED, str(error), "run", install), file=sys.stderr)
     sys.exit(MISSING_PACKAGE)

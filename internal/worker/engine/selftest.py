@@ -13,7 +13,7 @@ import pyarrow as pa
 from lance.commit import CommitConflictError
 from lance.query import MinHashQuery
 
-from engine import commit
+from engine import commit, pin
 from engine.attempts import Attempts, error_of
 from engine.indexes.build import build
 from engine.indexes.create import attempt, create
@@ -113,4 +113,4 @@ def check_seal(uri: str) -> None:
     late = commit.prepare(job, ds, attempt(attempts, ds, build(job, ds)))
     if settle(job)["outcome"] != Outcome.SEALED or not isinstance(error_of(late), CommitConflictError):
         why = f"pylance {lance.__version__} commits a job that was ended"
-        raise Failure(Outcome.FAILED, why).then("install 15.0.0")
+        raise Failure(Outcome.FAILED, why).then(f"install {pin.PYLANCE}")

@@ -26,6 +26,7 @@ from engine.safety import compatibility
 ROLLBACK, DROP = "rollback", "drop-fragments"
 TAKE_BACK = "take-back"  # has no name for users: it is chosen where it loses least, unless they ask for another
 TRIES = 64  # older versions, each without the damage that is known so far
+BEARS_RENUMBERING = (15, 0)  # the first Lance that keeps working after an indexed fragment gets a new id
 SETTLED_WEIGHT = 100  # rows of the last writes before a crash that one older row is worth
 
 
@@ -301,7 +302,7 @@ class Rows:
         if self.head.ds.has_stable_row_ids and now:  # an index would find the rows of a renumbered fragment twice
             return False
         # Once an indexed fragment is renumbered, searches, upserts or the next optimize fail in several older releases.
-        older = compatibility.reader(self.survey.job.request) < compatibility.version(compatibility.pylance())
+        older = compatibility.reader(self.survey.job.request) < BEARS_RENUMBERING
         return not (older and swap.added and now and now == then)
 
 

@@ -23,6 +23,7 @@ from engine.safety import compatibility
 
 # After these, rows may be back that the old index never had.
 REWINDS = (LanceOperation.Overwrite, LanceOperation.Restore)
+HIDES_OLD_VALUES = (15, 0)  # the first Lance that finds an updated row only by its new values
 
 
 def refused(why: str, action: str = "", command: Command = ()) -> Failure:
@@ -76,7 +77,7 @@ def prepare(job: Job, history: History, undone: Undone) -> tuple[Callable[[], No
 
 def check_updates(job: Job, name: str, later: list[Version]) -> None:
     """Refuse what only an older application would see: it finds an updated row by its old values, too."""
-    if compatibility.reader(job.request) >= compatibility.version(compatibility.pylance()):
+    if compatibility.reader(job.request) >= HIDES_OLD_VALUES:
         return
     for version in later:
         if version.ds.has_stable_row_ids and transactions.kind(version.transaction()) == "Update":

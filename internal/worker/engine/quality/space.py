@@ -16,6 +16,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 from lance import LanceDataset, LanceScanner
 
+from engine import pin
 from engine.lancelib import fieldpaths, private
 from engine.lancelib.pages import STREAMED
 from engine.quality.query import Answer, Query, Vector
@@ -25,7 +26,8 @@ Options = dict[str, Any]  # of a vector query
 
 # The releases of Lance from which a plain query probes as many partitions as it needs, and searches a graph widely.
 # Before GOOD_GRAPHS, a search of HNSW finds far fewer neighbours, and no option imitates that.
-CURRENT, ADAPTIVE_PROBES, WIDE_BEAM, GOOD_GRAPHS = 15, 14, 15, 11
+ADAPTIVE_PROBES, WIDE_BEAM, GOOD_GRAPHS = 14, 15, 11
+CURRENT = pin.major(pin.PYLANCE)
 FIXED_PROBES = 20
 PAIRS, VALUES = 20_000, 1 << 21  # that are compared at once
 FEW_HIDDEN = 10  # rows, for which a longer answer costs less than a filter

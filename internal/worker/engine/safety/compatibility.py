@@ -11,6 +11,7 @@ from typing import Any
 
 import lance
 
+from engine import pin
 from engine.lancelib.manifest import Flags
 from engine.protocol import Request
 
@@ -61,12 +62,12 @@ def name(release: dict[str, Any]) -> str:
 
 
 def pylance() -> str:
-    """Return the pylance whose jobs were measured."""
-    return str(table()["pylance"])
+    """Return the pinned pylance, whose jobs were measured."""
+    return pin.PYLANCE
 
 
 def may_write() -> bool:
-    return lance.__version__.split(".")[0] == pylance().split(".")[0]
+    return pin.major(lance.__version__) == pin.major(pin.PYLANCE)
 
 
 def reader(request: Request) -> Version:

@@ -19,7 +19,6 @@ from engine.quality.vectors import FEW
 from engine.tests import training
 
 ROWS = 600
-PYLANCE = int(lance.__version__.split(".")[0])
 COMMIT = lance.LanceDataset.commit
 
 

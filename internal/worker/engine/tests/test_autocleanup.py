@@ -15,7 +15,7 @@ from lance.fragment import write_fragments
 
 from engine.outcome import Outcome
 from engine.safety import autocleanup
-from engine.tests.conftest import PYLANCE, ROWS, rows
+from engine.tests.conftest import ROWS, rows
 from engine.tests.test_engine import append, request, run
 from engine.tests.test_maintenance import keep, versions
 
@@ -99,9 +99,10 @@ CONFIGS = [
     {"interval": "1", "retain_versions": "100", "older_than": "0s"},
     {"retain_versions": "1"},
     {"older_than": "0s"},
+    policy("1us"),
+    policy("1h"),
+    {"policy_interval": "1", "keep_one.per_interval": "1h"},
 ]
-if PYLANCE >= 15:
-    CONFIGS += [policy("1us"), policy("1h"), {"policy_interval": "1", "keep_one.per_interval": "1h"}]
 
 
 @pytest.mark.parametrize("config", CONFIGS, ids=str)

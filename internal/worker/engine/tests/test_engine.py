@@ -13,7 +13,7 @@ import pytest
 from engine import attempts, operations, selftest
 from engine.indexes import create, verified
 from engine.job import Job
-from engine.lancelib.kinds import KINDS, NEEDED
+from engine.lancelib.kinds import KINDS
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
 from engine.tests.conftest import ROWS, intercept_commits, rows
@@ -337,6 +337,4 @@ def test_files_that_a_cleanup_took_are_missed(uri, monkeypatch):
 
 
 def test_the_selftest():
-    found = selftest.run({})
-    newest = int(lance.__version__.split(".")[0]) >= 15
-    assert found["types"] == list(KINDS) if newest else set(found["types"]).issuperset(NEEDED)
+    assert selftest.run({})["types"] == list(KINDS)

@@ -19,7 +19,7 @@ import pytest
 from engine import attempts, failures
 from engine.lancelib import table
 from engine.outcome import Outcome
-from engine.tests.conftest import PYLANCE, ROWS, intercept_commits, rows
+from engine.tests.conftest import ROWS, intercept_commits, rows
 from engine.tests.test_engine import append, compact, coverage, request, run
 from engine.tests.test_maintenance import build, keep
 from engine.tests.test_owner import STRANGER
@@ -77,8 +77,6 @@ def test_a_damaged_file_is_named(uri, mutation, folder, how):
 @pytest.mark.parametrize(("column", "kind"), [("id", "BTREE"), ("text", "INVERTED"), ("vector", "IVF_FLAT")])
 @pytest.mark.sampled
 def test_a_damaged_index_does_not_hold_up_the_others_and_can_be_rebuilt(uri, column, kind, how):
-    if PYLANCE < 15 and column != "vector":
-        pytest.skip("this pylance passes over a scalar index that it cannot open")
     assert run(request(uri, column=column, kind=kind, index_name="bad"))["outcome"] == Outcome.DONE
     assert run(request(uri, column="meta.source", kind="BITMAP"))["outcome"] == Outcome.DONE
     folder = segment(uri, "bad")

@@ -17,7 +17,7 @@ from engine.indexes import scalars
 from engine.job import Job
 from engine.protocol import Supervisor
 from engine.quality import columns, filters
-from engine.tests.conftest import PYLANCE, warnings_of
+from engine.tests.conftest import warnings_of
 from engine.tests.test_engine import request, run
 
 N = 300
@@ -74,8 +74,6 @@ COLUMNS = VALUES | ORDERED | TEXTS | LISTS | LABELS
 
 
 def indexed(path, values, kind, stable=False, **options):
-    if PYLANCE < 15 and (kind in ("FM", "MINHASHLSH", "NGRAM") or options.get("base_tokenizer") == "ngram"):
-        pytest.skip("this pylance lacks the index, or gives wrong rows with it")
     ds = lance.write_dataset(pa.table({"My column": values}), path, max_rows_per_file=100, enable_stable_row_ids=stable)
     ds.create_scalar_index("My column", kind, name="idx", **options)
     return ds

@@ -9,7 +9,7 @@ import lance
 import pyarrow as pa
 import pytest
 
-from engine import operations, selftest
+from engine import operations, pin, selftest
 from engine.lancelib import pages
 from engine.maintenance import tiers
 from engine.outcome import Outcome
@@ -246,12 +246,12 @@ def test_the_segments_of_a_table_with_the_first_naming_scheme_are_read(tmp_path)
     assert "cannot read all of future" in refusal(uri, "CREATE", None)
 
 
-@pytest.mark.parametrize("version", ["14.0.3", "16.0.0"])
-def test_another_pylance_only_checks(uri, monkeypatch, version):
+@pytest.mark.parametrize("distance", [-1, 1])
+def test_another_pylance_only_checks(uri, monkeypatch, distance):
     done(uri, "CREATE", None)
-    monkeypatch.setattr(lance, "__version__", version)
+    monkeypatch.setattr(lance, "__version__", f"{pin.major(pin.PYLANCE) + distance}.0.0")
     assert (selftest.run({})["does"], selftest.run({})["types"]) == (["CHECK"], [])
     for mutation in operations.OPERATIONS.keys() - {"CHECK"}:
-        assert "changes tables only with 15" in job(uri, mutation, None)["message"]
-    assert "changes tables only with 15" in job(uri, "CREATE", None, settle=True)["message"]
+        assert f"changes tables only with {pin.PYLANCE}" in job(uri, mutation, None)["message"]
+    assert f"changes tables only with {pin.PYLANCE}" in job(uri, "CREATE", None, settle=True)["message"]
     assert (done(uri, "CHECK", None)["outcome"], len(lance.dataset(uri).versions())) == (Outcome.DONE, 2)

@@ -19,7 +19,7 @@ from engine.lancelib import clone
 from engine.outcome import Outcome
 from engine.quality import shortlist, truth, workload
 from engine.quality.space import Space
-from engine.tests.conftest import PYLANCE, warnings_of
+from engine.tests.conftest import warnings_of
 from engine.tests.test_engine import request, run
 
 DIMENSION, ROWS, K = 32, 3000, 10
@@ -139,7 +139,7 @@ def test_a_graph_is_measured_as_the_application_searches_it(tmp_path, monkeypatc
     uri = table(tmp_path / "t", np.random.default_rng(0).normal(size=(ROWS, 64)).astype(np.float32))
     now = measured(named(uri, "IVF_HNSW_FLAT", properties={"m": 8}))
     narrow, old = (measured(checked(uri, oldest_reader=reader)) for reader in ("12.0.0", "3.0.0"))
-    assert narrow["recall"] < now["recall"] - 0.1 or PYLANCE < 15
+    assert narrow["recall"] < now["recall"] - 0.1
     assert (warnings_of(narrow), "lower recall from HNSW" in warnings_of(old)[0]) == ([], True)
     monkeypatch.setattr(candidates, "CODES", ())
     monkeypatch.setattr(choice, "PRICE", 0)
@@ -301,8 +301,7 @@ def test_duplicates_are_no_misses(tmp_path, metric):
 )
 def test_other_vectors(tmp_path, vectors, metric):
     uri = table(tmp_path / "t", vectors)
-    lossy = pa.types.is_list(vectors.type) and PYLANCE < 15  # with any index
-    target = 0.5 if lossy else 0.95
+    target = 0.95
     assert measured(chosen(uri, metric=metric, min_recall=target))["recall"] >= target
     assert measured(checked(uri))["recall"] >= target
 

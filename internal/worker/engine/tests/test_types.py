@@ -18,11 +18,8 @@ from engine.lancelib import descriptions
 from engine.lancelib.kinds import ARGUMENTS, KINDS
 from engine.outcome import Outcome
 from engine.quality import filters
-from engine.tests.conftest import PYLANCE
 from engine.tests.test_definition import described
 from engine.tests.test_engine import request, run
-
-pytestmark = pytest.mark.skipif(PYLANCE < 15, reason="the list is that of pylance 15")
 
 LIST = json.loads(Path(__file__).with_name("pylance.json").read_text())
 # These say where and under which name an index is built. The job sets them.
