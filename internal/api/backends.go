@@ -23,7 +23,7 @@ func (s *Server) registerBackends() {
 		summary: "List workers and backends"}, s.listBackends)
 	register(s, operation{id: "add-backend", method: http.MethodPost, path: "/backends", role: job.RoleOperate, access: writes,
 		summary: "Register a backend", lost: lookAtBackends}, s.addBackend)
-	register(s, operation{id: "register-worker", method: http.MethodPost, path: "/workers", role: job.RoleWorker, access: writes,
+	register(s, operation{id: registerWorkerID, method: http.MethodPost, path: "/workers", role: job.RoleWorker, access: writes,
 		summary: "Register a worker, which workers do themselves", lost: remedy.Do("register again")}, s.registerWorker)
 	register(s, operation{id: "worker-stopped", method: http.MethodPost, path: "/workers/stopped", role: job.RoleWorker, access: writes,
 		summary: "Note that a worker stops on purpose, which workers do themselves", lost: remedy.Do("send it again")}, s.workerStopped)
@@ -46,6 +46,8 @@ func (s *Server) viewBackend(b *job.Backend) Backend {
 	if h, ok := s.cfg.Heartbeats(b.ID); ok {
 		out.Alive, out.ProcessEpoch, out.LastError, out.Version = h.Alive, h.ProcessEpoch, h.LastError, h.Version
 		out.Info = h.Worker
+		out.Refused = h.Refused
+		out.Stopped = b.Stopped && !h.Listens
 		if !h.LastOK.IsZero() {
 			out.LastOKAt = times.Millis(h.LastOK.UnixMilli())
 		}

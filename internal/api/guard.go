@@ -74,9 +74,7 @@ func register[I, O any](s *Server, op operation, handler func(ctx context.Contex
 			out, err = handler(ctx, in)
 		}
 		if err != nil {
-			p := s.problem(op, err)
-			s.calls.WithLabelValues(op.id, p.Code.String()).Inc()
-			return nil, p
+			return nil, s.failed(op, err)
 		}
 		s.calls.WithLabelValues(op.id, "ok").Inc()
 		return &output[O]{out}, nil
@@ -151,7 +149,7 @@ func (s *Server) guard(op operation) func(huma.Context, func(huma.Context)) {
 				err = s.barrier(r.Context())
 			}
 			if err != nil {
-				writeProblem(w, s.problem(op, err))
+				writeProblem(w, s.failed(op, err))
 				return
 			}
 			next(huma.WithValue(c, callerKey{}, who))
@@ -251,7 +249,7 @@ func (s *Server) passOn(w http.ResponseWriter, r *http.Request, op operation, le
 	if r.Header.Get("Authorization") == "" {
 		who, err := s.authenticate(r, op)
 		if err != nil {
-			writeProblem(w, s.problem(op, err))
+			writeProblem(w, s.failed(op, err))
 			return
 		}
 		said, err := json.Marshal(who)
@@ -355,6 +353,14 @@ func (s *Server) unanswered(op operation, leader string, err error) *Problem {
 		return problem(refuse.CodeUnavailable, "the leader, "+leader+", could not be reached; nothing was changed", "try again shortly")
 	}
 	return refused(refuse.New(refuse.CodeOutcomeUnknown, "it is not known whether this was done: the answer of the leader, "+leader+", was lost", op.lost))
+}
+
+// failed counts a call that ends here with an error, and returns its problem.
+func (s *Server) failed(op operation, err error) *Problem {
+	p := s.problem(op, err)
+	s.calls.WithLabelValues(op.id, p.Code.String()).Inc()
+	s.noteRefusal(op, p)
+	return p
 }
 
 // problem is what the caller is told of an error. The log has the rest.

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -112,6 +113,7 @@ type Server struct {
 	outer http.Handler
 	// changingRules is held from the last check of a change of rules until it is applied.
 	changingRules *semaphore.Weighted
+	refusedWorker atomic.Pointer[refusedWorker]
 }
 
 // New makes the API.

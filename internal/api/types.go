@@ -99,6 +99,7 @@ type Backend struct {
 	job.Backend
 	SlotsHeld    int          `json:"slots_held"`
 	Alive        bool         `json:"alive"`
+	Refused      bool         `json:"refused,omitzero" doc:"it runs, and a credential is refused; last_error says which"`
 	ProcessEpoch int64        `json:"process_epoch,omitzero" doc:"when its process started, in milliseconds since 1970"`
 	LastOKAt     times.Millis `json:"last_ok_at,omitzero"`
 	LastError    string       `json:"last_error,omitzero"`

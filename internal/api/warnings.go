@@ -19,20 +19,21 @@ import (
 
 // Codes of warnings about what the masters look after. Those about the masters themselves are in package members.
 const (
-	WarnQuarantined  members.WarningCode = "QUARANTINED"      // after a restore or a recovery
-	WarnNotRestarted members.WarningCode = "NOT_RESTARTED"    // a backend may work for masters of before the quarantine
-	WarnGateClosed   members.WarningCode = "GATE_CLOSED"      // new jobs are refused
-	WarnPaused       members.WarningCode = "PAUSED"           // no job is sent
-	WarnNoBackend    members.WarningCode = "NO_BACKEND"       // no backend takes jobs
-	WarnBackend      members.WarningCode = "BACKEND"          // a backend does not answer, or cannot report
-	WarnSlots        members.WarningCode = "SLOTS_HELD"       // jobs of which nothing is heard hold a backend's slots
-	WarnUnconfirmed  members.WarningCode = "UNCONFIRMED_JOBS" // RUNNING jobs that no backend may have
-	WarnMemory       members.WarningCode = "MEMORY"           // a worker cannot limit what its builds use
-	WarnUnknown      members.WarningCode = "UNKNOWN_JOBS"     // jobs wait for an operator
-	WarnRefresh      members.WarningCode = "REFRESH"          // jobs wait for a refresh that fails
-	WarnPending      members.WarningCode = "PENDING_JOBS"     // a job has waited long to be sent
-	WarnUpkeep       members.WarningCode = "UPKEEP"           // tables are not kept as their rules say
-	WarnWebhook      members.WarningCode = "WEBHOOK"          // the webhook does not accept what it is told
+	WarnQuarantined   members.WarningCode = "QUARANTINED"      // after a restore or a recovery
+	WarnNotRestarted  members.WarningCode = "NOT_RESTARTED"    // a backend may work for masters of before the quarantine
+	WarnGateClosed    members.WarningCode = "GATE_CLOSED"      // new jobs are refused
+	WarnPaused        members.WarningCode = "PAUSED"           // no job is sent
+	WarnNoBackend     members.WarningCode = "NO_BACKEND"       // no backend takes jobs
+	WarnBackend       members.WarningCode = "BACKEND"          // a backend does not answer, or cannot report
+	WarnWorkerRefused members.WarningCode = "WORKER_REFUSED"   // workers try to register with a credential that is refused
+	WarnSlots         members.WarningCode = "SLOTS_HELD"       // jobs of which nothing is heard hold a backend's slots
+	WarnUnconfirmed   members.WarningCode = "UNCONFIRMED_JOBS" // RUNNING jobs that no backend may have
+	WarnMemory        members.WarningCode = "MEMORY"           // a worker cannot limit what its builds use
+	WarnUnknown       members.WarningCode = "UNKNOWN_JOBS"     // jobs wait for an operator
+	WarnRefresh       members.WarningCode = "REFRESH"          // jobs wait for a refresh that fails
+	WarnPending       members.WarningCode = "PENDING_JOBS"     // a job has waited long to be sent
+	WarnUpkeep        members.WarningCode = "UPKEEP"           // tables are not kept as their rules say
+	WarnWebhook       members.WarningCode = "WEBHOOK"          // the webhook does not accept what it is told
 )
 
 // longPending is how long a job may wait before it is worth a warning, and upkeep may stand still.
@@ -76,6 +77,7 @@ func (s *Server) warnings(out []members.Warning) []members.Warning {
 		}
 	}
 	s.warnOfJobs(jobs, warn)
+	s.warnOfRefusedWorkers(warn)
 	if leads, _ := s.cfg.Ready(); leads {
 		s.warnOfBackends(cluster, settings, jobs, warn)
 		s.warnOfUnconfirmed(jobs, warn)
@@ -211,6 +213,10 @@ func warnOfBackend(b Backend, h backends.Status, down bool, cluster job.Cluster,
 		if b.SlotsHeld > 0 {
 			c = alert.SlotsOnDeadBackend
 		}
+		if h.Listens {
+			warn(c, WarnBackend, remedy.Do("see its log, and correct its token or certificate"), "%s runs, and can take no jobs: %s", name, h.LastError)
+			break
+		}
 		warn(c, WarnBackend, run("start it; if it is gone for good", b.Noun(), "remove", fmt.Sprint(b.ID)),
 			"%s does not answer, and has %d jobs: %s", name, b.SlotsHeld, h.LastError)
 	case b.Warning != "":
@@ -227,7 +233,7 @@ func warnOfBackend(b Backend, h backends.Status, down bool, cluster job.Cluster,
 // stopped reports whether a worker was stopped on purpose, and nothing is lost with it. It leaves the list after an hour.
 func (s *Server) stopped(b *job.Backend) bool {
 	h, asked := s.cfg.Heartbeats(b.ID)
-	return b.Stopped && asked && !h.Alive && h.Failures > 0 && s.viewBackend(b).SlotsHeld == 0
+	return asked && h.Stopped(b) && h.Failures > 0 && s.viewBackend(b).SlotsHeld == 0
 }
 
 // unheard are the jobs that hold a backend's slots without a sign of life. They have ended, or an earlier leader sent

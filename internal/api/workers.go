@@ -9,7 +9,7 @@ import (
 )
 
 // registerWorker answers a known worker with its entry. It gets a new one if it has moved one of its ports, or if the old
-// entry's credential is no longer valid.
+// entry's credential no longer holds the address.
 func (s *Server) registerWorker(ctx context.Context, in *struct{ Body job.Address }) (Backend, error) {
 	who := principal(ctx)
 	add := job.AddBackend{Header: s.header(ctx), Address: in.Body, Worker: true}
@@ -28,14 +28,16 @@ func (s *Server) registerWorker(ctx context.Context, in *struct{ Body job.Addres
 	if old == nil || !old.Worker {
 		return s.onBackend(ctx, add)
 	}
-	// An entry of unknown owner is claimed in place, with its jobs and its drain.
-	if old.Unauthorized(s.cfg.Auth.Tokens(), add.At) == "" || old.Owner().Kind == job.CredentialUnknown {
-		if refusal := old.CheckOwner(who.Credential()); refusal != nil {
-			return Backend{}, refusal
-		}
+	foreign := old.CheckOwner(who.Credential())
+	switch {
+	case old.Unauthorized(s.cfg.Auth.Tokens(), add.At) != "" && old.Owner().Kind != job.CredentialUnknown:
+	case foreign == nil: // also an entry of unknown owner is claimed in place, with its jobs and its drain
 		if out, err := s.onBackend(ctx, add); !refuse.Is(err, refuse.CodeAlreadyExists) {
 			return out, err
 		}
+	case !old.Stopped || old.State == job.BackendDraining:
+		// Otherwise the owner has given the address up, as in a rollout with a new token.
+		return Backend{}, foreign
 	}
 	if err := s.removeWorker(ctx, old.ID); err != nil {
 		return Backend{}, err

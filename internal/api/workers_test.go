@@ -2,11 +2,16 @@ package api_test
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
+	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -82,5 +87,57 @@ func TestOnlyItsOwnerStopsAWorkerAndARestartKeepsItsDrain(t *testing.T) {
 	}
 	if b, err := owner.RegisterWorker(ctx, at); err != nil || b.Stopped || b.ID != 1 || b.State != job.BackendDraining {
 		t.Errorf("after the restart: %+v, %v", b, err)
+	}
+}
+
+func TestANewTokenTakesTheAddressOfAStoppedWorkerUnlessItIsDrained(t *testing.T) {
+	m := apitest.New(t)
+	ctx := t.Context()
+	addresses := []string{m.Serve(t)}
+	old := apitest.Client(t, client.Config{Addresses: addresses, Token: tokenOf(t, m, job.RoleAdmin)})
+	next := apitest.Client(t, client.Config{Addresses: addresses, Token: tokenOf(t, m, job.RoleWorker)})
+	at := job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}
+	if _, err := old.RegisterWorker(ctx, at); err != nil {
+		t.Fatal(err)
+	}
+	m.Must(t, job.SetBackendState{Header: head(m, "ops"), Backend: 1, State: job.BackendDraining})
+	if _, err := old.WorkerStopped(ctx, at); err != nil {
+		t.Fatal(err)
+	}
+
+	_, drained := next.RegisterWorker(ctx, at)
+	m.Must(t, job.SetBackendState{Header: head(m, "ops"), Backend: 1, State: job.BackendActive})
+	b, err := next.RegisterWorker(ctx, at)
+
+	if drained == nil || err != nil || b.ID != 2 || b.Stopped {
+		t.Errorf("while drained: %v; then %+v, %v", drained, b, err)
+	}
+}
+
+func TestRefusedWorkersAreReportedAndWriteNothing(t *testing.T) {
+	m := apitest.New(t)
+	addresses := []string{m.Serve(t)}
+	admin := apitest.Client(t, client.Config{Addresses: addresses})
+	stranger := apitest.Client(t, client.Config{Addresses: addresses, Token: auth.NewToken()})
+	warned := func() bool {
+		cluster, err := admin.Cluster(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return slices.ContainsFunc(cluster.Warnings, func(w members.Warning) bool {
+			return w.Code == api.WarnWorkerRefused && strings.Contains(w.Message, "token is not known")
+		})
+	}
+	applied := m.Config.State.Applied()
+
+	if _, err := stranger.Backends(t.Context()); err == nil || warned() {
+		t.Errorf("another call counts as a worker's: %v", err)
+	}
+	if _, err := stranger.RegisterWorker(t.Context(), job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}); err == nil || !warned() {
+		t.Errorf("no warning after the registration: %v", err)
+	}
+	m.Pass(time.Minute)
+	if warned() || m.Config.State.Applied() != applied {
+		t.Errorf("the warning stays, or the journal has grown to %v", m.Config.State.Applied())
 	}
 }

@@ -80,10 +80,14 @@ func (a *cli) token() (string, error) {
 			a.Note("warning: others can read your access token; next: %v", remedy.Command{"chmod", "600", x.tokenFile})
 		}
 	}
-	if strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+	if !oneWord(token) {
 		return "", exit.Usagef("%s is not one word; put a token there and nothing else", source)
 	}
 	return token, nil
+}
+
+func oneWord(token string) bool {
+	return !strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
 // tls makes the configuration of connections, nil for plain TCP.
@@ -122,21 +126,30 @@ func (x access) secure() (*tls.Config, error) {
 
 // connect makes a client for the addresses given; the caller closes it.
 func (a *cli) connect() (*client.Client, error) {
+	cfg, err := a.connection()
+	if err != nil {
+		return nil, err
+	}
+	return client.New(cfg)
+}
+
+// connection reads the addresses and credentials given.
+func (a *cli) connection() (client.Config, error) {
 	addresses, err := client.ParseAddresses(a.addr)
 	if err != nil {
-		return nil, exit.Usagef("%s: %v", a.access.source("addr"), err)
+		return client.Config{}, exit.Usagef("%s: %v", a.access.source("addr"), err)
 	}
 	cfg := a.clientConfig(addresses...)
 	if cfg.Token, err = a.token(); err != nil {
-		return nil, err
+		return client.Config{}, err
 	}
 	if cfg.TLS, err = a.access.tls(); err != nil {
-		return nil, err
+		return client.Config{}, err
 	}
 	if a.addr == local.DefaultAddress && !a.access.namesMaster() {
 		cfg.Addresses[0] = compat.DefaultAddress(context.Background(), local.DefaultAddress, config.FormerAdminListen, cfg.TLS)
 	}
-	return client.New(cfg)
+	return cfg, nil
 }
 
 func (a *cli) clientConfig(addresses ...string) client.Config {

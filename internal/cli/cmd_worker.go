@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,7 @@ type workerOptions struct {
 	advertise, level, format string
 	engine                   string
 	port, heartbeatPort      uint16
+	healthPort               string
 	memory                   int64 // MiB
 }
 
@@ -48,6 +50,9 @@ role worker, which may do nothing else: lancemaster token create NAME --role wor
 Masters must reach the two ports of the worker. It listens on this machine only if the master is on it too,
 else on all addresses. Then it wants TLS (--tls-cert, --tls-key and --tls-ca, with a certificate of role
 worker), or --trusted-network.
+
+With --health-port, /readyz is 200 once the masters have accepted the worker and reached it. An outage of the
+masters fails neither it nor /livez.
 
 Ctrl-C or SIGTERM stop it. Jobs have the time of --grace to finish, and then go to other workers.
 
@@ -69,6 +74,7 @@ Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`,
 	f.StringVar(&o.advertise, "advertise", "", "the host under which masters reach this worker; default: the address that it calls them from")
 	f.Uint16Var(&o.port, "port", 9060, "where jobs are taken; 0 picks a free port")
 	f.Uint16Var(&o.heartbeatPort, "heartbeat-port", 9050, "where heartbeats are answered; 0 picks a free port")
+	f.StringVar(&o.healthPort, "health-port", a.Getenv("LANCEMASTER_HEALTH_PORT", ""), "where /livez and /readyz are served, in plain HTTP; LANCEMASTER_HEALTH_PORT gives the default, else nowhere")
 	f.BoolVar(&a.trusted, "trusted-network", false, "only machines that you trust reach this one: speak without TLS")
 	f.StringVar(&o.Python, "python", "", "the Python to build indexes with; default: python3 beside this program, else in PATH")
 	f.StringVar(&o.engine, "engine", enginePylance, "pylance, or ray: spread large builds over the Ray cluster at RAY_ADDRESS")
@@ -128,10 +134,31 @@ func (a *cli) worker(ctx context.Context, o workerOptions) error {
 		}
 		defer done()
 	}
-	if o.advertise != "" {
-		own = o.advertise
+	return a.runWorker(ctx, o, host, cmp.Or(o.advertise, own))
+}
+
+// runWorker runs a worker that listens on one host, and registers under another.
+func (a *cli) runWorker(ctx context.Context, o workerOptions, listen, advertise string) error {
+	cfg, err := a.connection()
+	if err != nil {
+		return err
 	}
-	err = a.withClient(func(c *client.Client) error { return service.Worker(ctx, o.Config, c, own, log) })
+	caller := &workerCaller{access: a.access, cfg: cfg}
+	if err := caller.call(func(*client.Client) error { return nil }); err != nil { // a wrong setup fails before the self-test
+		return err
+	}
+	var health net.Listener
+	if o.healthPort != "" {
+		if port, err := strconv.ParseUint(o.healthPort, 10, 16); err != nil || port == 0 {
+			return exit.Usagef("%s %q is not a port from 1 to 65535", a.access.source("health-port"), o.healthPort)
+		}
+		var lc net.ListenConfig
+		if health, err = lc.Listen(ctx, "tcp", net.JoinHostPort(listen, o.healthPort)); err != nil {
+			return fmt.Errorf("%w; free the port or change --health-port", err)
+		}
+		defer health.Close()
+	}
+	err = service.Worker(ctx, o.Config, caller, advertise, health)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf("%w; for another worker on this machine give: --port 0 --heartbeat-port 0", err)
 	}

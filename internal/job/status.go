@@ -5,12 +5,15 @@ import "strconv"
 // StatusOK is the status number by which a backend accepts an invocation.
 const StatusOK int32 = 0
 
+// StatusNotAuthorized is that by which a backend says that a credential is refused: its own, or the master's.
+const StatusNotAuthorized int32 = 38
+
 // statusNames are the status codes this contract knows by name.
 var statusNames = map[int32]string{
 	StatusOK: "OK", 1: "CANCELLED", 2: "ANALYSIS_ERROR", 3: "NOT_IMPLEMENTED_ERROR", 4: "RUNTIME_ERROR",
 	5: "MEM_LIMIT_EXCEEDED", 6: "INTERNAL_ERROR", 7: "THRIFT_RPC_ERROR", 8: "TIMEOUT",
 	16: "TOO_MANY_TASKS", 31: "NOT_FOUND", 33: "INVALID_ARGUMENT", 35: "ALREADY_EXIST",
-	38: "NOT_AUTHORIZED", 39: "ABORTED", 42: "UNINITIALIZED", 73: "NOT_MASTER",
+	StatusNotAuthorized: "NOT_AUTHORIZED", 39: "ABORTED", 42: "UNINITIALIZED", 73: "NOT_MASTER",
 }
 
 // statusRanges are all the numbers in use where the wire contract comes from, ends included.

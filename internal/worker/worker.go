@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lancemaster/lancemaster/gen-go/backend"
@@ -55,6 +56,8 @@ type Worker struct {
 	slots    slots
 	pool     pool
 
+	unready atomic.Pointer[string] // why the worker is not ready; nil: it is
+
 	stopping context.Context // done once Stop is called
 	announce context.CancelFunc
 
@@ -65,6 +68,7 @@ type Worker struct {
 // New makes a worker. It does nothing until Start.
 func New(cfg Config) (*Worker, error) {
 	w := &Worker{cfg: cfg, log: cfg.Endpoint.Logger, calls: make(chan struct{}, 1), tasks: map[string]*task{}}
+	w.unready.Store(new("no master has accepted it yet"))
 	w.resize(cfg.sizes(1, 0)) // until Start has looked at the machine
 	w.stopping, w.announce = context.WithCancel(context.Background())
 	if w.log == nil {

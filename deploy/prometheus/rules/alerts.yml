@@ -298,6 +298,16 @@ groups:
           description: It was not stopped on purpose, and gets no jobs. Its id is {{ $labels.backend_id }}.
           runbook_url: docs/runbooks/alerts.md#lancemasterbackenddown
 
+      # A refused worker tries again every 30 seconds.
+      - alert: LancemasterWorkersRefused
+        expr: sum by (job, cluster) (increase(lancemaster_api_calls_total{operation="register-worker", result=~"UNAUTHENTICATED|PERMISSION"}[2m])) > 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: Workers try to register, and are refused.
+          description: Their token is wrong, expired or revoked, or their address belongs to another one. They get no jobs.
+          runbook_url: docs/runbooks/alerts.md#lancemasterworkersrefused
+
       - alert: LancemasterNoBackendUp
         expr: max by (job, cluster) (max_over_time(lancemaster_backends_online[2m])) == 0
         for: 1m

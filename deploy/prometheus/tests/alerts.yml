@@ -1690,3 +1690,27 @@ tests:
       - eval_time: 19m
         alertname: LancemasterNoBackendUp
         exp_alerts: []
+  - name: "LancemasterWorkersRefused: until minute 10; not for a short while, or for other calls"
+    interval: 30s
+    input_series:
+      - series: 'lancemaster_api_calls_total{job="lancemaster",cluster="c",instance="m1:8030",operation="register-worker",result="UNAUTHENTICATED"}'
+        values: '1+1x20 21x20'
+      - series: 'lancemaster_api_calls_total{job="lancemaster",cluster="rotated",instance="m1:8030",operation="register-worker",result="PERMISSION"}'
+        values: '1 2 3x38'
+      - series: 'lancemaster_api_calls_total{job="lancemaster",cluster="other",instance="m1:8030",operation="list-jobs",result="UNAUTHENTICATED"}'
+        values: '1+1x40'
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: LancemasterWorkersRefused
+        exp_alerts: []
+      - eval_time: 4m
+        alertname: LancemasterWorkersRefused
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c"}
+            exp_annotations:
+              summary: "Workers try to register, and are refused."
+              description: "Their token is wrong, expired or revoked, or their address belongs to another one. They get no jobs."
+              runbook_url: "docs/runbooks/alerts.md#lancemasterworkersrefused"
+      - eval_time: 13m
+        alertname: LancemasterWorkersRefused
+        exp_alerts: []

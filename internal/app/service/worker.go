@@ -7,13 +7,19 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/api/httpserver"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/worker"
 )
 
 // workerStop is how long a worker may take to stop: a commit that has begun is waited for.
 const workerStop = time.Minute
+
+// Masters are those that a worker serves.
+type Masters interface {
+	Register(context.Context, job.Address) error
+	AnnounceStop(context.Context, job.Address) error
+}
 
 // registered is a worker that keeps itself registered.
 type registered struct {
@@ -37,26 +43,35 @@ func (r registered) Stop(ctx context.Context) error {
 }
 
 // announceStop tells the masters that the worker's silence will be no failure. It waits long enough for an election.
-func announceStop(ctx context.Context, c *client.Client, at job.Address, log *slog.Logger) {
+func announceStop(ctx context.Context, masters Masters, at job.Address, log *slog.Logger) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	if _, err := c.WorkerStopped(ctx, at); err != nil {
+	if err := masters.AnnounceStop(ctx, at); err != nil {
 		log.Info("the masters were not notified of the stop, so they will report this worker as down", "error", err.Error())
 	}
 }
 
-// Worker runs one until a signal comes, and keeps it registered under a host.
-func Worker(ctx context.Context, cfg worker.Config, c *client.Client, host string, log *slog.Logger) error {
+// Worker runs one until a signal comes, and keeps it registered under a host. Unless health is nil, it answers probes
+// there from before its self-test until it has stopped.
+func Worker(ctx context.Context, cfg worker.Config, masters Masters, host string, health net.Listener) error {
+	log := cfg.Endpoint.Logger
+	w, err := worker.New(cfg)
+	if err != nil {
+		return err
+	}
+	if health != nil {
+		probes, err := httpserver.Start(httpserver.Options{Listener: health, Handler: w.Health(), Logger: log})
+		if err != nil {
+			return err
+		}
+		defer func() { _ = probes.Stop(ctx) }() // the process ends anyway
+	}
 	signals, end := StopSignals(syscall.SIGHUP) // the terminal was closed
 	defer end()
 	return Run(ctx, Lifecycle{
 		Signals:     signals,
 		StopTimeout: func() time.Duration { return workerStop },
 		Start: func(ctx context.Context) (Node, error) {
-			w, err := worker.New(cfg)
-			if err != nil {
-				return nil, err
-			}
 			if err := w.Start(ctx); err != nil {
 				return nil, err
 			}
@@ -66,11 +81,8 @@ func Worker(ctx context.Context, cfg worker.Config, c *client.Client, host strin
 			r := registered{Worker: w, end: end, done: make(chan struct{})}
 			go func() {
 				defer close(r.done)
-				w.KeepRegistered(life, func(ctx context.Context) error {
-					_, err := c.RegisterWorker(ctx, at)
-					return err
-				})
-				announceStop(ctx, c, at, log)
+				w.KeepRegistered(life, func(ctx context.Context) error { return masters.Register(ctx, at) })
+				announceStop(ctx, masters, at, log)
 			}()
 			return r, nil
 		},

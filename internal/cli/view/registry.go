@@ -64,9 +64,12 @@ func Workers(out *output.Page, list api.Backends) {
 	t := out.Table("WORKER", "STATE", "JOBS", "LAST-SEEN", "ADDRESS", "ENGINE").Wide("SLOTS", "SHORT-SLOTS", "JOB-MEMORY", "VERSION").Last("PROBLEM")
 	for _, b := range list.Backends {
 		state, info, memory := "offline", cmp.Or(b.Info, &job.WorkerInfo{}), ""
-		if b.Alive {
+		switch {
+		case b.Refused:
+			state = "refused"
+		case b.Alive:
 			state = "online"
-		} else if b.Stopped {
+		case b.Stopped:
 			state = "stopped"
 			b.LastError = ""
 		}

@@ -27,6 +27,7 @@ const (
 	DispatcherStuck     Condition = "LancemasterDispatcherStuck"
 	NoBackendUp         Condition = "LancemasterNoBackendUp"
 	BackendDown         Condition = "LancemasterBackendDown"
+	WorkersRefused      Condition = "LancemasterWorkersRefused"
 	SlotsOnDeadBackend  Condition = "LancemasterSlotsOnDeadBackend"
 	DiskNearlyFull      Condition = "LancemasterDiskNearlyFull"
 	DiskFull            Condition = "LancemasterDiskFull"

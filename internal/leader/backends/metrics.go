@@ -118,7 +118,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	for i, s := range statuses {
 		var b *job.Backend
 		c.m.cfg.Reader.Read(func(l *job.Live) { b = l.Backend(s.Backend) })
-		if b == nil || b.Stopped && !s.Alive {
+		if b == nil || s.Stopped(b) {
 			continue
 		}
 		label := SeriesLabel(i, s.Backend)

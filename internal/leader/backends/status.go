@@ -21,9 +21,14 @@ type Status struct {
 	Version      string
 	LastError    string // of the newest answer, when that was not OK
 	LastErrorAt  time.Time
+	Listens      bool // the newest heartbeat failed although a process listens there
+	Refused      bool // that process says that a credential is refused
 	Observations []Observation
 	Worker       *job.WorkerInfo // nil: it is none of our workers
 }
+
+// Stopped reports whether a worker was stopped on purpose, and no other process has taken its place.
+func (s Status) Stopped(b *job.Backend) bool { return b.Stopped && !s.Alive && !s.Listens }
 
 // Observation is one process that answered at one resolved address.
 type Observation struct {

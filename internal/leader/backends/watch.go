@@ -2,9 +2,11 @@ package backends
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -46,6 +48,8 @@ type probe struct {
 	lastError    string
 	lastErrorAt  time.Time
 	lastLevel    slog.Level // at which lastError was logged
+	listens      bool
+	refused      bool
 	observations []Observation
 	worker       *job.WorkerInfo
 	wake         chan struct{} // asks for a heartbeat at once
@@ -279,6 +283,8 @@ func (w *watch) record(
 		return w.monitor.cfg.Logger.With("backend", p.backend.ID, "host", p.backend.Address.Host,
 			"heartbeat_port", p.backend.Address.HeartbeatPort)
 	}
+	p.listens = result != resultOK && (err == nil || failedTLS(err))
+	p.refused = err == nil && reply.Status == job.StatusNotAuthorized
 	if result != resultOK {
 		p.failures++
 		message := failure(reply, err, result)
@@ -307,6 +313,14 @@ func (w *watch) record(
 	p.lastError, p.lastErrorAt = "", time.Time{}
 	p.worker = reply.Worker
 	return changed
+}
+
+// failedTLS reports whether one side has rejected the other's certificate. Other errors prove no process: a proxy accepts
+// connections without one.
+func failedTLS(err error) bool {
+	_, ours := errors.AsType[*tls.CertificateVerificationError](err)
+	op, ok := errors.AsType[*net.OpError](err)
+	return ours || ok && op.Op == "remote error"
 }
 
 func failure(reply job.HeartbeatReply, err error, r result) string {
@@ -343,7 +357,7 @@ func (p *probe) status(interval time.Duration) Status {
 		Backend: p.backend.ID, Term: p.term, Alive: p.alive(time.Now(), interval),
 		FirstAsked: p.firstAsked, LastOK: p.lastOK, OKAsked: p.okAsked, Failures: p.failures,
 		ProcessEpoch: p.epoch, RemoteAddr: p.remote, Version: p.version,
-		LastError: p.lastError, LastErrorAt: p.lastErrorAt, Worker: p.worker,
+		LastError: p.lastError, LastErrorAt: p.lastErrorAt, Listens: p.listens, Refused: p.refused, Worker: p.worker,
 		Observations: append([]Observation(nil), p.observations...),
 	}
 }
