@@ -14,7 +14,8 @@ import (
 // listing is a folder in which tables are looked for.
 type listing struct {
 	at       time.Time
-	repeats  bool // it is the folder of a rule; others are listed once, after a change
+	began    time.Time // the last time
+	repeats  bool      // it is the folder of a rule; others are listed once, after a change
 	busy     bool
 	complete bool  // the last time
 	requests int64 // that the last time took
@@ -39,7 +40,9 @@ func (r *run) noteListing(folder job.Target, l *listing, found int, err error) {
 	l.empty = answered && found == 0
 	l.hadTables = l.hadTables || found > 0
 	if !answered && found == 0 && !r.cfg.OnDemand {
-		l.at = times.Earlier(l.at, now.Add(soonestPoll<<min(l.outages, 5)))
+		if l.outages < outageTries {
+			l.at = times.Earlier(l.at, now.Add(min(soonestPoll<<l.outages, outagePause)))
+		}
 		l.outages++
 		return
 	}

@@ -143,7 +143,7 @@ func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 		}
 		t.cache = v.cache
 		t.Polled = v.began
-		t.Failed = reason.Reason{}
+		r.setFailure(t, reason.Reason{})
 		t.faults = 0
 		if v.Audited.Equal(v.began) {
 			t.Unused = v.unused
@@ -189,6 +189,13 @@ func (r *run) noteFailure(t *table, err error) {
 	why := failure(err)
 	if why.Code != t.Failed.Code {
 		r.cfg.Logger.Warn("a table could not be polled; it is tried again", "table", t.Name, "error", err.Error())
+	}
+	r.setFailure(t, why)
+}
+
+func (r *run) setFailure(t *table, why reason.Reason) {
+	if inOutage(why) != inOutage(t.Failed) {
+		r.recheck(t)
 	}
 	t.Failed = why
 }

@@ -67,6 +67,7 @@ func (r *run) sum(scope rule.Scope) (s report.Summary) {
 		stalled = max(stalled, now.Sub(t.pollAt))
 	}
 	r.addUnknown(&s, scope, now)
+	r.addOutages(&s, scope)
 	s.Troubles = report.WorstTroubles(s.Troubles, worstShown)
 	for folder, l := range r.listings {
 		requests.list += float64(l.requests) * daily(listPause(folder.Locator))
