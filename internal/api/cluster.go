@@ -79,7 +79,10 @@ func (s *Server) registerSnapshot() {
 			_, w := humago.Unwrap(c)
 			w.Header().Set("Content-Type", "application/octet-stream")
 			w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
-			_, _ = io.Copy(patient{w, http.NewResponseController(w)}, file) // a reader that got less sees it by the length
+			_, err := io.Copy(patient{w, http.NewResponseController(w)}, file) // a reader that got less sees it by the length
+			if err == nil && principal(ctx).Role == job.RoleBackup {           // an admin's snapshot is no sign of a schedule
+				s.backedUp.Store(s.cfg.Now().Unix())
+			}
 		}}, nil
 	})
 }

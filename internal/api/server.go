@@ -86,6 +86,7 @@ type Config struct {
 	Upkeep       *upkeep.Service
 	Webhook      func() webhook.Fault
 	Heartbeats   func(id job.BackendID) (backends.Status, bool)
+	AskBackend   func(id job.BackendID) // for a heartbeat at once
 	Node         func() Node
 	// Snapshot makes a snapshot of the state and returns it with its size.
 	Snapshot func(ctx context.Context) (io.ReadCloser, int64, error)
@@ -114,6 +115,7 @@ type Server struct {
 	// changingRules is held from the last check of a change of rules until it is applied.
 	changingRules *semaphore.Weighted
 	refusedWorker atomic.Pointer[refusedWorker]
+	backedUp      atomic.Int64 // when the role backup last got a snapshot, in seconds since 1970
 }
 
 // New makes the API.
@@ -143,9 +145,6 @@ func New(cfg Config) *Server {
 	s.outer = own.Handler(s.mux)
 	return s
 }
-
-// Collector exports the API's metrics; the owner registers it once.
-func (s *Server) Collector() prometheus.Collector { return s.calls }
 
 // ServeHTTP serves a caller's request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -33,6 +33,8 @@ const (
 	WarnRefresh       members.WarningCode = "REFRESH"          // jobs wait for a refresh that fails
 	WarnPending       members.WarningCode = "PENDING_JOBS"     // a job has waited long to be sent
 	WarnUpkeep        members.WarningCode = "UPKEEP"           // tables are not kept as their rules say
+	WarnCertificate   members.WarningCode = "CERTIFICATE"      // that of a master or a backend expires soon
+	WarnTokenExpiry   members.WarningCode = "TOKEN_EXPIRY"     // a token that is still needed expires soon
 	WarnWebhook       members.WarningCode = "WEBHOOK"          // the webhook does not accept what it is told
 )
 
@@ -46,7 +48,7 @@ const longFailing = 2 * time.Minute
 func (s *Server) warningsFor(ctx context.Context, ofMasters []members.Warning, troubles []report.Trouble) []members.Warning {
 	out := []members.Warning{}
 	if scope(ctx) == "" {
-		out = append(out, s.warnings(ofMasters)...)
+		out = append(out, s.warnings(ctx, ofMasters)...)
 	}
 	out = append(out, troubleWarnings(troubles)...)
 	members.UrgentFirst(out)
@@ -54,7 +56,7 @@ func (s *Server) warningsFor(ctx context.Context, ofMasters []members.Warning, t
 }
 
 // warnings adds what the state and this leader's heartbeats show to what the masters say of themselves.
-func (s *Server) warnings(out []members.Warning) []members.Warning {
+func (s *Server) warnings(ctx context.Context, out []members.Warning) []members.Warning {
 	var cluster job.Cluster
 	var settings settings.Settings
 	var jobs []*job.Record
@@ -78,6 +80,8 @@ func (s *Server) warnings(out []members.Warning) []members.Warning {
 	}
 	s.warnOfJobs(jobs, warn)
 	s.warnOfRefusedWorkers(warn)
+	s.warnOfTokens(ctx, warn)
+	s.warnOfCertificates(warn)
 	if leads, _ := s.cfg.Ready(); leads {
 		s.warnOfBackends(cluster, settings, jobs, warn)
 		s.warnOfUnconfirmed(jobs, warn)

@@ -33,6 +33,7 @@ func (s *Server) registerWorker(ctx context.Context, in *struct{ Body job.Addres
 	case old.Unauthorized(s.cfg.Auth.Tokens(), add.At) != "" && old.Owner().Kind != job.CredentialUnknown:
 	case foreign == nil: // also an entry of unknown owner is claimed in place, with its jobs and its drain
 		if out, err := s.onBackend(ctx, add); !refuse.Is(err, refuse.CodeAlreadyExists) {
+			s.cfg.AskBackend(old.ID) // a worker is ready only after a heartbeat
 			return out, err
 		}
 	case !old.Stopped || old.State == job.BackendDraining:

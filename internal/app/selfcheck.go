@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/alert"
@@ -14,11 +15,10 @@ import (
 
 // Codes of warnings about a node.
 const (
-	warnDisk        members.WarningCode = "DISK"
-	warnLog         members.WarningCode = "LOG"
-	warnCertificate members.WarningCode = "CERTIFICATE"
-	warnDispatcher  members.WarningCode = "DISPATCHER"
-	warnReload      members.WarningCode = "RELOAD"
+	warnDisk       members.WarningCode = "DISK"
+	warnLog        members.WarningCode = "LOG"
+	warnDispatcher members.WarningCode = "DISPATCHER"
+	warnReload     members.WarningCode = "RELOAD"
 )
 
 const longLog = 100_000 // entries since the newest Raft snapshot
@@ -40,12 +40,9 @@ func (a *App) lookAtSelf() {
 		}
 	}
 	if source := a.certs.source; source != nil {
-		if soon, urgent := source.Ending(a.clock()); soon {
-			c := alert.CertificateExpiring
-			if urgent {
-				c = alert.CertificateExpired
-			}
-			warn(c, warnCertificate, remedy.Run("put a new one in its place", remedy.Lancemaster("tls", "cert", "--force")), "its certificate expires at %s", source.NotAfter().UTC().Format(time.RFC3339))
+		if life := source.Life(); life.Soon(a.clock()) {
+			c, next := api.CertificateVerdict(life, a.clock())
+			warn(c, api.WarnCertificate, next, "its certificate %s", life.Ends())
 		}
 	}
 	if size := own["data_filesystem_size_bytes"]; size > 0 {

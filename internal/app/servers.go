@@ -89,7 +89,8 @@ func (a *App) startAPI(ctx context.Context) error {
 		State: a.machine, Journal: journal, Leadership: leading{a}, Cluster: a.members, Auth: a.auth,
 		Submit: a.admission.Submit, Retry: a.admission.Retry, Writes: a.tables.Writes,
 		Upkeep: a.upkeep, Webhook: a.webhook.Fault, List: a.tables.List, ForceRelease: a.releaser.ForceRelease, Explain: a.explainer().Explain, Open: a.tables.Open,
-		Find: a.tables.Find, TryCatalog: a.tables.Try, FindRoot: a.tables.FindRoot, Heartbeats: a.monitor.Status, Node: a.status, Snapshot: snapshots.Make, Leader: a.endpoint,
+		Find: a.tables.Find, TryCatalog: a.tables.Try, FindRoot: a.tables.FindRoot, Heartbeats: a.monitor.Status, AskBackend: a.monitor.Ask,
+		Node: a.status, Snapshot: snapshots.Make, Leader: a.endpoint,
 		Ready: a.Ready, Standby: a.standby, WhoLeads: a.whoLeads, Metrics: metrics.Handler(a.registry),
 		Stopping: a.stopping, Now: a.now, Logger: a.log.With("part", "api"),
 	})

@@ -82,7 +82,7 @@ be-1 is valid until WHEN
 	if _, err := open("m1", "m1", "n1").Server(tlsconf.ServerOptions{Clients: tlsconf.ClientsRequired}); err != nil {
 		t.Error(err)
 	}
-	if left := time.Until(open("pki", "ada", "").NotAfter()); left < 89*24*time.Hour || left > 90*24*time.Hour {
+	if left := time.Until(open("pki", "ada", "").Life().Until); left < 89*24*time.Hour || left > 90*24*time.Hour {
 		t.Errorf("a certificate of 90 days ends in %s", left)
 	}
 	for name, want := range map[string]os.FileMode{

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job/expiry"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -80,6 +81,7 @@ type HeartbeatReply struct {
 	RemoteAddr   string // the resolved IP:port that answered
 	BePort       int32
 	Version      string
+	Certificate  expiry.Life // zero without TLS
 	Worker       *WorkerInfo // nil: it is none of our workers
 }
 

@@ -18,9 +18,10 @@ groups:
           description: Files are missing or corrupt, so its queries may fail. It needs a repair.
           runbook_url: docs/runbooks/alerts.md#lancemastertabledamaged
 
+      # The window covers two of the four minutes, so an outage of less than two does not fire.
       - alert: LancemasterCatalogUnreadable
         expr: lancemaster:catalog_trouble:max2m
-        for: 10m
+        for: 4m
         labels: {severity: critical}
         annotations:
           summary: Catalog {{ $labels.catalog }} cannot be listed ({{ $labels.reason }}).
@@ -384,6 +385,15 @@ groups:
           description: "{{ $value }} entries follow its newest snapshot; one is due every raft.snapshot_threshold (default 8192)."
           runbook_url: docs/runbooks/alerts.md#lancemasterloggrowing
 
+      # A master forgets the time when it restarts, hence the window. Without backups there is no series.
+      - alert: LancemasterBackupStopped
+        expr: time() - max by (job, cluster) (max_over_time(lancemaster_backup_timestamp_seconds[7d])) > 50 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: The backups have stopped.
+          description: "The role backup last saved a snapshot {{ $value | humanizeDuration }} ago."
+          runbook_url: docs/runbooks/alerts.md#lancemasterbackupstopped
+
       - alert: LancemasterUpkeepStopped
         expr: max by (job, cluster) (lancemaster_upkeep_stalled_seconds) > 900
         for: 5m
@@ -403,21 +413,38 @@ groups:
           runbook_url: docs/runbooks/alerts.md#lancemasterwebhookfailing
 
       - alert: LancemasterCertificateExpiring
-        expr: lancemaster_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: lancemaster:certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: A certificate of {{ $labels.instance }} expires soon ({{ $labels.use }}).
+          summary: A certificate of {{ or $labels.instance "a worker" }} expires soon ({{ $labels.use }}).
           description: "{{ $value | humanizeDuration }} are left."
           runbook_url: docs/runbooks/alerts.md#lancemastercertificateexpiring
 
       - alert: LancemasterCertificateExpired
-        expr: lancemaster_tls_certificate_expiry_timestamp_seconds - time() < 86400
+        expr: lancemaster:certificate_expiry_timestamp_seconds - time() < 86400
         labels: {severity: critical}
         annotations:
-          summary: A certificate of {{ $labels.instance }} has expired or expires within a day ({{ $labels.use }}).
+          summary: A certificate of {{ or $labels.instance "a worker" }} has expired or expires within a day ({{ $labels.use }}).
           description: New connections fail once it has expired.
           runbook_url: docs/runbooks/alerts.md#lancemastercertificateexpired
+
+      - alert: LancemasterTokenExpiring
+        expr: lancemaster:token_expiry_timestamp_seconds:min2m - time() < 14 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: A token with the role {{ $labels.role }} expires soon, or has expired.
+          description: It is still in use, or nothing has replaced it.
+          runbook_url: docs/runbooks/alerts.md#lancemastertokenexpiring
+
+      - alert: LancemasterWorkerTokenExpired
+        expr: lancemaster:token_expiry_timestamp_seconds:min2m{role="worker"} - time() < 86400
+        labels: {severity: critical}
+        annotations:
+          summary: A token of workers has expired or expires within a day.
+          description: Its workers are removed once it has expired.
+          runbook_url: docs/runbooks/alerts.md#lancemasterworkertokenexpired
 
       - alert: LancemasterCertificateReloadFailed
         expr: lancemaster_tls_reload_success == 0

@@ -10,6 +10,15 @@ groups:
       - record: lancemaster:catalog_trouble:max2m
         expr: max by (job, cluster, catalog, reason) (max_over_time(lancemaster_upkeep_catalog_trouble[2m]))
 
+      # Workers often share a certificate, so they are one series beside those of the masters.
+      - record: lancemaster:certificate_expiry_timestamp_seconds
+        expr: |
+          lancemaster_tls_certificate_expiry_timestamp_seconds
+          or label_replace(min by (job, cluster) (min_over_time(lancemaster_backend_certificate_expiry_timestamp_seconds[2m])), "use", "worker", "", "")
+
+      - record: lancemaster:token_expiry_timestamp_seconds:min2m
+        expr: min by (job, cluster, role) (min_over_time(lancemaster_token_expiry_timestamp_seconds[2m]))
+
       - record: lancemaster:jobs_unresolved:max
         expr: max by (job, cluster, state) (lancemaster_jobs_unresolved)
 

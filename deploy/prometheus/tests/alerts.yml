@@ -8,6 +8,7 @@ evaluation_interval: 1m
 # Alerts look at what was recorded in the same minute.
 group_eval_order:
   - lancemaster-recording
+  - lancemaster-tables
   - lancemaster-cluster
   - lancemaster-jobs
   - lancemaster-backends
@@ -1509,18 +1510,22 @@ tests:
       - eval_time: 45m
         alertname: LancemasterErasureOverdue
         exp_alerts: []
-  - name: "LancemasterCatalogUnreadable: across a failover, until it is cured"
+  - name: "LancemasterCatalogUnreadable: across a failover, until it is cured; not for a blip or one table"
     interval: 1m
     input_series:
       - series: 'lancemaster_upkeep_catalog_trouble{job="lancemaster",cluster="c",instance="m1:8030",catalog="lake",reason="ACCESS_DENIED"}'
         values: '1x1 stale'
       - series: 'lancemaster_upkeep_catalog_trouble{job="lancemaster",cluster="c",instance="m2:8030",catalog="lake",reason="ACCESS_DENIED"}'
         values: '_x3 1x10 stale'
+      - series: 'lancemaster_upkeep_catalog_trouble{job="lancemaster",cluster="c",instance="m1:8030",catalog="blip",reason="STORE_UNREACHABLE"}'
+        values: '1x1 stale'
+      - series: 'lancemaster_upkeep_table_trouble{job="lancemaster",cluster="c",instance="m1:8030",catalog="sea",table="sea/one",reason="ACCESS_DENIED",condition="attention"}'
+        values: '1x20'
     alert_rule_test:
-      - eval_time: 9m
+      - eval_time: 3m
         alertname: LancemasterCatalogUnreadable
         exp_alerts: []
-      - eval_time: 11m
+      - eval_time: 4m
         alertname: LancemasterCatalogUnreadable
         exp_alerts:
           - exp_labels: {severity: "critical", job: "lancemaster", cluster: "c", catalog: "lake", reason: "ACCESS_DENIED"}
@@ -1713,4 +1718,111 @@ tests:
               runbook_url: "docs/runbooks/alerts.md#lancemasterworkersrefused"
       - eval_time: 13m
         alertname: LancemasterWorkersRefused
+        exp_alerts: []
+  - name: "the workers' certificate: one alert for all, across a failover, until 1 is renewed and 2 is gone"
+    interval: 1m
+    input_series:
+      - series: 'lancemaster_backend_certificate_expiry_timestamp_seconds{job="lancemaster",cluster="c",instance="m1:8030",backend_id="1"}'
+        values: '90000x30 stale'
+      - series: 'lancemaster_backend_certificate_expiry_timestamp_seconds{job="lancemaster",cluster="c",instance="m1:8030",backend_id="2"}'
+        values: '90000x30 stale'
+      - series: 'lancemaster_backend_certificate_expiry_timestamp_seconds{job="lancemaster",cluster="c",instance="m2:8030",backend_id="1"}'
+        values: '_x32 90000x40 31536000x20'
+      - series: 'lancemaster_backend_certificate_expiry_timestamp_seconds{job="lancemaster",cluster="c",instance="m2:8030",backend_id="2"}'
+        values: '_x32 90000x40 stale'
+    alert_rule_test:
+      - eval_time: 50m
+        alertname: LancemasterCertificateExpired
+        exp_alerts: []
+      - eval_time: 70m
+        alertname: LancemasterCertificateExpiring
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", use: "worker"}
+            exp_annotations:
+              summary: "A certificate of a worker expires soon (worker)."
+              description: "23h 50m 0s are left."
+              runbook_url: "docs/runbooks/alerts.md#lancemastercertificateexpiring"
+      - eval_time: 70m
+        alertname: LancemasterCertificateExpired
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "lancemaster", cluster: "c", use: "worker"}
+            exp_annotations:
+              summary: "A certificate of a worker has expired or expires within a day (worker)."
+              description: "New connections fail once it has expired."
+              runbook_url: "docs/runbooks/alerts.md#lancemastercertificateexpired"
+      - eval_time: 76m
+        alertname: LancemasterCertificateExpiring
+        exp_alerts: []
+      - eval_time: 76m
+        alertname: LancemasterCertificateExpired
+        exp_alerts: []
+  - name: "LancemasterTokenExpiring: one alert for all masters, until it is revoked; only a worker's token is critical"
+    interval: 1m
+    input_series:
+      - series: 'lancemaster_token_expiry_timestamp_seconds{job="lancemaster",cluster="c",instance="m1:8030",role="backup"}'
+        values: '7200x70 stale'
+      - series: 'lancemaster_token_expiry_timestamp_seconds{job="lancemaster",cluster="c",instance="m2:8030",role="backup"}'
+        values: '7200x70 stale'
+    alert_rule_test:
+      - eval_time: 50m
+        alertname: LancemasterTokenExpiring
+        exp_alerts: []
+      - eval_time: 65m
+        alertname: LancemasterTokenExpiring
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", role: "backup"}
+            exp_annotations:
+              summary: "A token with the role backup expires soon, or has expired."
+              description: "It is still in use, or nothing has replaced it."
+              runbook_url: "docs/runbooks/alerts.md#lancemastertokenexpiring"
+      - eval_time: 65m
+        alertname: LancemasterWorkerTokenExpired
+        exp_alerts: []
+      - eval_time: 74m
+        alertname: LancemasterTokenExpiring
+        exp_alerts: []
+  - name: "LancemasterWorkerTokenExpired: from a day before, until it is replaced"
+    interval: 1m
+    input_series:
+      - series: 'lancemaster_token_expiry_timestamp_seconds{job="lancemaster",cluster="c",instance="m1:8030",role="worker"}'
+        values: '87000x20 stale'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: LancemasterWorkerTokenExpired
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: LancemasterWorkerTokenExpired
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "lancemaster", cluster: "c", role: "worker"}
+            exp_annotations:
+              summary: "A token of workers has expired or expires within a day."
+              description: "Its workers are removed once it has expired."
+              runbook_url: "docs/runbooks/alerts.md#lancemasterworkertokenexpired"
+      - eval_time: 24m
+        alertname: LancemasterWorkerTokenExpired
+        exp_alerts: []
+  - name: "LancemasterBackupStopped: also after a restart of the master, until the next backup"
+    interval: 1h
+    input_series:
+      - series: 'lancemaster_backup_timestamp_seconds{job="lancemaster",cluster="c",instance="m1:8030"}'
+        values: '_ 3600x10 stale'
+      - series: 'lancemaster_backup_timestamp_seconds{job="lancemaster",cluster="c",instance="m2:8030"}'
+        values: '_x53 190800'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: LancemasterBackupStopped
+        exp_alerts: []
+      - eval_time: 50h
+        alertname: LancemasterBackupStopped
+        exp_alerts: []
+      - eval_time: 52h
+        alertname: LancemasterBackupStopped
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c"}
+            exp_annotations:
+              summary: "The backups have stopped."
+              description: "The role backup last saved a snapshot 2d 3h 0m 0s ago."
+              runbook_url: "docs/runbooks/alerts.md#lancemasterbackupstopped"
+      - eval_time: 53h
+        alertname: LancemasterBackupStopped
         exp_alerts: []

@@ -124,7 +124,7 @@ func NewAt(t testing.TB, level int32) *Master {
 			State: state, Dispatcher: idle{}, Liveness: m.Beats, Members: func() int { return 1 },
 			ReleasableIn: func(*job.Record) time.Duration { return 0 }, Now: m.Now,
 		}).Explain,
-		Heartbeats: m.Beats.Status,
+		Heartbeats: m.Beats.Status, AskBackend: func(job.BackendID) {},
 		Node: func() api.Node {
 			return api.Node{NodeID: "master-1", Version: "v1", Ready: true, LeaderID: "master-1", RaftState: "Leader", RaftTerm: 1, StartedAt: times.Millis(Start.UnixMilli()),
 				AppliedIndex: state.Applied().Index, ClusterID: 1, Incarnation: 1, Level: m.level(), MaxLevel: journal.MaxLevel, Voters: 1, Address: "127.0.0.1:8030"}

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -85,6 +86,9 @@ type Config struct {
 type Authenticator struct {
 	cfg     Config
 	refused *prometheus.CounterVec
+
+	mu   sync.Mutex
+	used map[job.Hash]time.Time // see noteUse
 }
 
 // Reasons of refusals, as the metric has them.
@@ -99,7 +103,7 @@ func New(cfg Config) *Authenticator {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	a := &Authenticator{cfg: cfg, refused: prometheus.NewCounterVec(prometheus.CounterOpts{
+	a := &Authenticator{cfg: cfg, used: map[job.Hash]time.Time{}, refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "lancemaster_auth_failures_total", Help: "Requests whose caller was not let in, by reason.",
 	}, []string{"reason"})}
 	for _, reason := range []string{badToken, badCert, foreignHost} {
@@ -166,10 +170,11 @@ func (a *Authenticator) byToken(header string) (Principal, error) {
 		return a.refuse(badToken, err.Error(), remedy.Do("check that the whole token was given and nothing else"))
 	}
 	t := find(given, a.Tokens())
-	switch {
-	case t == nil:
+	if t == nil {
 		return a.refuse(badToken, "this access token is not known", remedy.Run("it may have been revoked; ask an admin for one", remedy.Lancemaster("token", "create")))
-	case t.Expired(times.MillisOf(a.cfg.Now())):
+	}
+	a.noteUse(t)
+	if t.Expired(times.MillisOf(a.cfg.Now())) {
 		return a.refuse(badToken, fmt.Sprintf("the access token %s expired at %s", t.Name, t.ExpiresAt), remedy.Run("ask an admin for a new one", remedy.Lancemaster("token", "create")))
 	}
 	return Principal{Name: t.Name, Role: t.Role, TokenHash: t.Hash, ExpiresAt: t.ExpiresAt, Tables: t.Tables}, nil

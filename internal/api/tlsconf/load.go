@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api/smallfile"
+	"github.com/lancemaster/lancemaster/internal/job/expiry"
 )
 
 // maxFile bounds each file, in bytes.
@@ -68,11 +69,11 @@ func (c content) digest() [sha256.Size]byte {
 
 // loaded is what connections are made with. It is never changed, only replaced.
 type loaded struct {
-	cert     *tls.Certificate             // nil: none is named
-	given    []*x509.Certificate          // the certificate, and what leads from it to a CA
-	pool     *x509.CertPool               // nil: none is named
-	roots    map[[sha256.Size]byte]string // the certificates in pool, by what they hash to, and whose they are
-	notAfter time.Time                    // the first end among the certificate's chain; zero without a certificate
+	cert  *tls.Certificate             // nil: none is named
+	given []*x509.Certificate          // the certificate, and what leads from it to a CA
+	pool  *x509.CertPool               // nil: none is named
+	roots map[[sha256.Size]byte]string // the certificates in pool, by what they hash to, and whose they are
+	life  expiry.Life                  // of the certificate under its CA; zero without a certificate
 }
 
 // load makes sense of the files' content. Its errors hold nothing of the key.
@@ -86,16 +87,13 @@ func (f Files) load(c content, now time.Time) (*loaded, error) {
 		if err := whole(c.cert); err != nil {
 			return nil, fmt.Errorf("the certificate %s: %w", f.Cert, err)
 		}
-		l.cert, l.given, l.notAfter = &pair, []*x509.Certificate{pair.Leaf}, pair.Leaf.NotAfter
+		l.cert, l.given = &pair, []*x509.Certificate{pair.Leaf}
 		for _, der := range pair.Certificate[1:] {
 			above, err := x509.ParseCertificate(der)
 			if err != nil {
 				return nil, fmt.Errorf("the certificate %s: a certificate after the first cannot be read: %w", f.Cert, err)
 			}
 			l.given = append(l.given, above)
-			if above.NotAfter.Before(l.notAfter) {
-				l.notAfter = above.NotAfter
-			}
 		}
 		if now.After(pair.Leaf.NotAfter) {
 			return nil, fmt.Errorf("the certificate %s expired at %s; issue a new one", f.Cert, pair.Leaf.NotAfter.UTC().Format(time.RFC3339))
@@ -111,7 +109,25 @@ func (f Files) load(c content, now time.Time) (*loaded, error) {
 			return nil, fmt.Errorf("the CA file %s: %w", f.CA, err)
 		}
 	}
+	l.life = l.lifeUnderCA(now)
 	return &l, nil
+}
+
+// lifeUnderCA returns the certificate's life. A CA of the bundle counts only if the certificate leads to it, so the old one
+// of a rotation does not.
+func (l *loaded) lifeUnderCA(now time.Time) expiry.Life {
+	given := expiry.OfChains(l.given)
+	if l.cert == nil || l.pool == nil {
+		return given
+	}
+	chains, err := l.verify(now)
+	if err != nil { // perhaps the CA has expired already
+		chains, err = l.verify(l.cert.Leaf.NotBefore)
+	}
+	if verified := expiry.OfChains(chains...); err == nil && !verified.Until.After(given.Until) {
+		return verified
+	}
+	return given
 }
 
 // loses reports whether a bundle lacks a CA that is trusted now.

@@ -36,7 +36,7 @@ func NewMetrics(registerer prometheus.Registerer) (*Metrics, error) {
 	}
 	m := &Metrics{
 		expiry: gauge("certificate_expiry_timestamp_seconds",
-			"When this node's certificate, or the first of those that lead from it to a CA, expires, as seconds since 1970."),
+			"When this node's certificate expires, or its CA or one between them if that is sooner, as seconds since 1970."),
 		success: gauge("reload_success",
 			"1 when the certificate files were last read they could be used, else 0: what was loaded before stays in use."),
 		loaded: gauge("reload_timestamp_seconds",
@@ -50,8 +50,8 @@ func NewMetrics(registerer prometheus.Registerer) (*Metrics, error) {
 
 func (m *Metrics) took(uses []Use, l *loaded, now time.Time) {
 	for _, use := range uses {
-		if !l.notAfter.IsZero() {
-			m.expiry.WithLabelValues(string(use)).Set(float64(l.notAfter.Unix()))
+		if !l.life.Until.IsZero() {
+			m.expiry.WithLabelValues(string(use)).Set(float64(l.life.Until.Unix()))
 		}
 		m.loaded.WithLabelValues(string(use)).Set(float64(now.UnixMilli()) / 1000)
 	}

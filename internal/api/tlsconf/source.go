@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/expiry"
 )
 
 // Config says what a Source loads.
@@ -231,7 +233,7 @@ func (s *Source) take(c content) error {
 	s.cfg.Metrics.took(s.cfg.Uses, l, now)
 	if l.cert != nil {
 		s.cfg.Logger.Info("TLS certificate loaded", "uses", s.cfg.uses(), "file", s.cfg.Files.Cert,
-			"name", l.cert.Leaf.Subject.CommonName, "not_after", l.notAfter.UTC().Format(time.RFC3339))
+			"name", l.cert.Leaf.Subject.CommonName, "not_after", l.life.Until.UTC().Format(time.RFC3339))
 	}
 	if l.pool != nil {
 		s.cfg.Logger.Info("TLS CAs loaded", "uses", s.cfg.uses(), "file", s.cfg.Files.CA, "trusted", strings.Join(l.authorities(), "; "))
@@ -243,8 +245,8 @@ func (s *Source) take(c content) error {
 	return nil
 }
 
-// NotAfter returns when the certificate in use expires; zero where there is none.
-func (s *Source) NotAfter() time.Time { return s.current.Load().notAfter }
+// Life returns that of the certificate in use; zero where there is none.
+func (s *Source) Life() expiry.Life { return s.current.Load().life }
 
 // ClientAuth says what a server asks of clients.
 type ClientAuth uint8

@@ -68,7 +68,7 @@ func TestAFailedReloadKeepsTheOld(t *testing.T) {
 	source := open(t, p, func(c *tlsconf.Config) { c.Node, c.Metrics = "a", metrics })
 	address, _ := serve(t, source, tlsconf.ServerOptions{Clients: tlsconf.ClientsRequired, Role: tlsconf.RoleMaster})
 	client := open(t, newPlace(t, issue(t, ca, master("b")), ca))
-	notAfter := source.NotAfter()
+	notAfter := source.Life().Until
 
 	mixed := tlsconf.NewPair(good.Cert, issue(t, ca, master("a")).Key())
 	for _, tc := range []struct {
@@ -131,7 +131,7 @@ func TestAFailedReloadKeepsTheOld(t *testing.T) {
 	p.trust(ca)
 	p.put(good)
 	reload(t, source)
-	if got := gauge(t, registry, "lancemaster_tls_reload_success"); got != 1 || !source.NotAfter().Equal(notAfter) {
+	if got := gauge(t, registry, "lancemaster_tls_reload_success"); got != 1 || !source.Life().Until.Equal(notAfter) {
 		t.Errorf("with the old files back reload_success is %v", got)
 	}
 }
@@ -165,7 +165,7 @@ func TestMetrics(t *testing.T) {
 	}
 	open(t, newPlace(t, pair, ca), func(c *tlsconf.Config) { c.Metrics, c.Uses = metrics, []tlsconf.Use{tlsconf.UseRaft} })
 	want := fmt.Sprintf(`
-# HELP lancemaster_tls_certificate_expiry_timestamp_seconds When this node's certificate, or the first of those that lead from it to a CA, expires, as seconds since 1970.
+# HELP lancemaster_tls_certificate_expiry_timestamp_seconds When this node's certificate expires, or its CA or one between them if that is sooner, as seconds since 1970.
 # TYPE lancemaster_tls_certificate_expiry_timestamp_seconds gauge
 lancemaster_tls_certificate_expiry_timestamp_seconds{use="raft"} %v
 # HELP lancemaster_tls_reload_success 1 when the certificate files were last read they could be used, else 0: what was loaded before stays in use.
@@ -206,14 +206,14 @@ func TestTheFilesAreWatched(t *testing.T) {
 		p := newPlace(t, pairs[0], authority)
 		var said logs
 		source := open(t, p, func(c *tlsconf.Config) { c.Interval, c.Logger = 0, said.logger() })
-		first := source.NotAfter()
+		first := source.Life().Until
 		p.put(pairs[1])
 		await.Pass(29 * time.Second)
-		if !source.NotAfter().Equal(first) {
+		if !source.Life().Until.Equal(first) {
 			t.Error("the files were looked at before 30s")
 		}
 		await.Pass(2 * time.Second)
-		if got := source.NotAfter().Sub(first); got != day {
+		if got := source.Life().Until.Sub(first); got != day {
 			t.Errorf("after the interval the certificate ends %v later, want %v", got, day)
 		}
 		lines := strings.Count(said.String(), "\n")
@@ -236,7 +236,7 @@ func TestTheFilesAreWatched(t *testing.T) {
 		}
 		p.put(pairs[0])
 		await.Pass(time.Hour)
-		if source.NotAfter().Equal(first) {
+		if source.Life().Until.Equal(first) {
 			t.Error("the files were loaded after Close")
 		}
 	})
@@ -327,6 +327,26 @@ func TestAKeyIsNeverShown(t *testing.T) {
 			if strings.Contains(where, line[:16]) || strings.Contains(where, fmt.Sprintf("%x", line[:16])) {
 				t.Errorf("the key is shown: %s", where)
 			}
+		}
+	}
+}
+
+func TestACertificateEndsWithItsOwnCAOnly(t *testing.T) {
+	short, err := tlsconf.NewCA("short", time.Now(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	long, err := tlsconf.NewCA("long", time.Now(), 100*day)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for ca, want := range map[*tlsconf.Pair]string{&short: "short", &long: ""} {
+		pair := custom(t, *ca, "m", time.Now().Add(day/2))
+
+		life := open(t, newPlace(t, pair, short, long)).Life()
+
+		if life.CA != want || life.Until.IsZero() {
+			t.Errorf("its life is %+v, want it to end with %q", life, want)
 		}
 	}
 }

@@ -20,25 +20,17 @@ const (
 )
 
 func (l *loaded) nearness(now time.Time) nearness {
-	if l.cert == nil {
-		return far
-	}
-	life, left := l.notAfter.Sub(l.cert.Leaf.NotBefore), l.notAfter.Sub(now)
 	switch {
-	case left <= 0:
+	case l.cert == nil:
+		return far
+	case !now.Before(l.life.Until):
 		return ended
-	case left < min(24*time.Hour, life/10):
+	case l.life.Urgent(now):
 		return near
-	case left < min(14*24*time.Hour, life/3):
+	case l.life.Soon(now):
 		return soon
 	}
 	return far
-}
-
-// Ending says whether the certificate in use expires soon, and whether that is urgent, by the length of its life.
-func (s *Source) Ending(now time.Time) (isSoon, isUrgent bool) {
-	n := s.current.Load().nearness(now)
-	return n > far, n >= near
 }
 
 // tellTheEnd logs that the certificate comes nearer to its end, once for each step.
@@ -49,12 +41,15 @@ func (s *Source) tellTheEnd(now time.Time) {
 		return
 	}
 	s.nearing = step
-	told := []any{"uses", s.cfg.uses(), "file", s.cfg.Files.Cert, "not_after", l.notAfter.UTC().Format(time.RFC3339)}
+	told := []any{"uses", s.cfg.uses(), "file", s.cfg.Files.Cert, "not_after", l.life.Until.UTC().Format(time.RFC3339)}
+	if l.life.CA != "" {
+		told = append(told, "with_ca", l.life.CA)
+	}
 	if step == ended {
 		s.cfg.Logger.Error("the TLS certificate in use has expired: connections are refused; put a new one in its place", told...)
 		return
 	}
-	s.cfg.Logger.Warn("the TLS certificate in use expires soon; put a new one in its place", append(told, "left", l.notAfter.Sub(now).Round(time.Second).String())...)
+	s.cfg.Logger.Warn("the TLS certificate in use expires soon; put a new one in its place", append(told, "left", l.life.Until.Sub(now).Round(time.Second).String())...)
 }
 
 // tellTheKey warns when others than this process may read the key: once, until they no longer may or another is
@@ -78,20 +73,19 @@ func (s *Source) tellTheCA(l *loaded, now time.Time) {
 	if l.cert == nil || l.pool == nil || !slices.Contains(s.cfg.Uses, UseRaft) {
 		return
 	}
-	if err := l.verify(now); err != nil {
+	if _, err := l.verify(now); err != nil {
 		s.cfg.Logger.Warn("the TLS certificate leads to no CA in this node's own CA file: every master with that CA file refuses this node; have it issued by one of those CAs, or add its CA to the CA file of every master",
 			"uses", s.cfg.uses(), "file", s.cfg.Files.Cert, "ca_file", s.cfg.Files.CA, "error", err.Error())
 	}
 }
 
 // verify looks for a chain from the certificate to a CA.
-func (l *loaded) verify(now time.Time) error {
+func (l *loaded) verify(now time.Time) ([][]*x509.Certificate, error) {
 	between := x509.NewCertPool()
 	for _, c := range l.given[1:] {
 		between.AddCert(c)
 	}
-	_, err := l.given[0].Verify(x509.VerifyOptions{
+	return l.given[0].Verify(x509.VerifyOptions{
 		Roots: l.pool, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
-	return err
 }

@@ -141,10 +141,7 @@ const (
 	SubmitCure = "give programs a token with --role maintain, or --role notify if they only send notices"
 )
 
-// expiresSoon is how long before its end the doctor warns of a token.
-const expiresSoon = 14 * 24 * time.Hour
-
-// examineTokens warns of tokens that may do too much, or are about to expire. Only an admin gets to see them.
+// examineTokens warns of tokens that may do too much, or have expired. Only an admin gets to see them.
 func (d *Diagnosis) examineTokens(ctx context.Context, c *client.Client, now time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, leaderTime)
 	defer cancel()
@@ -156,9 +153,7 @@ func (d *Diagnosis) examineTokens(ctx context.Context, c *client.Client, now tim
 		}
 		switch {
 		case t.Expired(times.MillisOf(now)):
-			warn("TOKEN_EXPIRY", "create a new one if it is still needed", "the token %s expired at %s", t.Name, t.ExpiresAt)
-		case t.Expired(times.MillisOf(now.Add(expiresSoon))) && t.CreatedAt.Time().Add(expiresSoon).Before(now):
-			warn("TOKEN_EXPIRY", "give its holder a new one", "the token %s expires at %s", t.Name, t.ExpiresAt)
+			warn(api.WarnTokenExpiry, "create a new one if it is still needed", "the token %s expired at %s", t.Name, t.ExpiresAt)
 		case t.Role == job.RoleSubmit:
 			warn("TOKEN_ROLE", SubmitCure, "the token %s is too strong for a program: %s", t.Name, SubmitRisk)
 		}

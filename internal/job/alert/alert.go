@@ -33,6 +33,8 @@ const (
 	DiskFull            Condition = "LancemasterDiskFull"
 	CertificateExpiring Condition = "LancemasterCertificateExpiring"
 	CertificateExpired  Condition = "LancemasterCertificateExpired"
+	TokenExpiring       Condition = "LancemasterTokenExpiring"
+	WorkerTokenExpired  Condition = "LancemasterWorkerTokenExpired"
 	ReloadFailed        Condition = "LancemasterConfigReloadFailed" // also of certificates and of the tokens file
 
 	// CutOff and Minor have no alert of their own.
@@ -42,7 +44,7 @@ const (
 
 var critical = []Condition{
 	TableDamaged, CatalogUnreadable, ClusterDown, NoLeader, QuorumAtRisk, Quarantined, DispatcherStuck, NoBackendUp, SlotsOnDeadBackend,
-	DiskFull, CertificateExpired, CutOff,
+	DiskFull, CertificateExpired, WorkerTokenExpired, CutOff,
 }
 
 // Critical reports whether somebody has to act now. Any other condition is a warning.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lancemaster/lancemaster/internal/job/expiry"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
@@ -50,6 +51,9 @@ func TestTheAlertsHaveTheLimitsOfDoctorAndStatus(t *testing.T) {
 	for c, want := range map[Condition]string{
 		DiskNearlyFull:               fmt.Sprintln("<", LittleDisk),
 		DiskFull:                     fmt.Sprintln("<", NoDisk),
+		CertificateExpiring:          fmt.Sprintln("<", expiry.SoonWithin.Hours()/24, "* 86400"),
+		CertificateExpired:           fmt.Sprintln("<", expiry.UrgentWithin.Seconds()),
+		WorkerTokenExpired:           fmt.Sprintln("<", expiry.UrgentWithin.Seconds()),
 		DispatcherStuck:              fmt.Sprintln(">", LongestRound.Seconds()),
 		OfTable(reason.TableDamaged): fmt.Sprintf("{reason=%q}", reason.TableDamaged),
 	} {

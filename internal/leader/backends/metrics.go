@@ -75,6 +75,7 @@ type collector struct {
 	m                 *Monitor
 	up, age, failures *prometheus.Desc
 	info, online      *prometheus.Desc
+	expiry            *prometheus.Desc
 }
 
 func newCollector(m *Monitor) *collector {
@@ -89,6 +90,8 @@ func newCollector(m *Monitor) *collector {
 			" In the series of all others: 1 while all of them do."),
 		age: d("heartbeat_age_seconds", "Time since the backend last answered a heartbeat of this term with OK; if it never has, since"+
 			" it was first asked. Only on the leader. In the series of all others: the longest."),
+		expiry: d("certificate_expiry_timestamp_seconds", "When the certificate that the backend showed at its newest heartbeat expires, or its CA if that is"+
+			" sooner, as seconds since 1970. Only on the leader. In the series of all others: the first."),
 		failures: d("heartbeat_failures_total", "Heartbeats of this term that the backend did not answer with OK. Only on the leader."),
 	}
 }
@@ -100,6 +103,7 @@ func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- c.online
 	ch <- c.age
 	ch <- c.failures
+	ch <- c.expiry
 	c.m.metrics.heartbeats.Describe(ch)
 }
 
@@ -112,7 +116,10 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	online := 0
 	now := time.Now()
-	type series struct{ up, age, failures float64 }
+	type series struct {
+		up, age, failures float64
+		expiry            time.Time
+	}
 	var order []string
 	byLabel := make(map[string]*series)
 	for i, s := range statuses {
@@ -140,6 +147,9 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		}
 		one.age = max(one.age, now.Sub(since).Seconds())
 		one.failures += float64(s.Failures)
+		if until := s.Certificate.Until; !until.IsZero() && (one.expiry.IsZero() || until.Before(one.expiry)) {
+			one.expiry = until
+		}
 	}
 	ch <- prometheus.MustNewConstMetric(c.online, prometheus.GaugeValue, float64(online))
 	for _, label := range order {
@@ -147,6 +157,9 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(c.up, prometheus.GaugeValue, s.up, label)
 		ch <- prometheus.MustNewConstMetric(c.age, prometheus.GaugeValue, s.age, label)
 		ch <- prometheus.MustNewConstMetric(c.failures, prometheus.CounterValue, s.failures, label)
+		if !s.expiry.IsZero() {
+			ch <- prometheus.MustNewConstMetric(c.expiry, prometheus.GaugeValue, float64(s.expiry.Unix()), label)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/expiry"
 )
 
 // Status is what the monitor knows of one backend in its term. Times carry the
@@ -21,8 +22,9 @@ type Status struct {
 	Version      string
 	LastError    string // of the newest answer, when that was not OK
 	LastErrorAt  time.Time
-	Listens      bool // the newest heartbeat failed although a process listens there
-	Refused      bool // that process says that a credential is refused
+	Listens      bool        // the newest heartbeat failed although a process listens there
+	Refused      bool        // that process says that a credential is refused
+	Certificate  expiry.Life // that it showed at the newest heartbeat; zero: none
 	Observations []Observation
 	Worker       *job.WorkerInfo // nil: it is none of our workers
 }

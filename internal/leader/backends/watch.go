@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/expiry"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -50,6 +51,7 @@ type probe struct {
 	lastLevel    slog.Level // at which lastError was logged
 	listens      bool
 	refused      bool
+	certificate  expiry.Life
 	observations []Observation
 	worker       *job.WorkerInfo
 	wake         chan struct{} // asks for a heartbeat at once
@@ -285,6 +287,7 @@ func (w *watch) record(
 	}
 	p.listens = result != resultOK && (err == nil || failedTLS(err))
 	p.refused = err == nil && reply.Status == job.StatusNotAuthorized
+	p.certificate = certificateOf(reply, err)
 	if result != resultOK {
 		p.failures++
 		message := failure(reply, err, result)
@@ -323,6 +326,14 @@ func failedTLS(err error) bool {
 	return ours || ok && op.Op == "remote error"
 }
 
+// certificateOf returns the life of a backend's certificate, also of one that was rejected: it may have expired.
+func certificateOf(reply job.HeartbeatReply, err error) expiry.Life {
+	if rejected, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return expiry.OfChains(rejected.UnverifiedCertificates)
+	}
+	return reply.Certificate
+}
+
 func failure(reply job.HeartbeatReply, err error, r result) string {
 	switch {
 	case err != nil:
@@ -357,7 +368,8 @@ func (p *probe) status(interval time.Duration) Status {
 		Backend: p.backend.ID, Term: p.term, Alive: p.alive(time.Now(), interval),
 		FirstAsked: p.firstAsked, LastOK: p.lastOK, OKAsked: p.okAsked, Failures: p.failures,
 		ProcessEpoch: p.epoch, RemoteAddr: p.remote, Version: p.version,
-		LastError: p.lastError, LastErrorAt: p.lastErrorAt, Listens: p.listens, Refused: p.refused, Worker: p.worker,
+		LastError: p.lastError, LastErrorAt: p.lastErrorAt, Listens: p.listens, Refused: p.refused,
+		Certificate: p.certificate, Worker: p.worker,
 		Observations: append([]Observation(nil), p.observations...),
 	}
 }

@@ -3,6 +3,11 @@
 package real
 
 import (
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -10,8 +15,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
+	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -83,21 +90,29 @@ func (s *secured) shows(pattern string, args ...string) {
 	})
 }
 
-// probe waits until a path of the worker has an answer.
-func (s *secured) probe(path string, status int, text string) {
+// get returns the status and the body of an answer, or the error's text.
+func (s *secured) get(url string, secure *tls.Config) (status int, text string) {
 	s.t.Helper()
-	request, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, "http://"+s.at[4]+path, nil)
+	request, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, url, nil)
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	c := http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: secure, DisableKeepAlives: true}}
+	answer, err := c.Do(request)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer func() { _ = answer.Body.Close() }()
+	body, _ := io.ReadAll(answer.Body)
+	return answer.StatusCode, string(body)
+}
+
+// probe waits until a path of the worker has an answer.
+func (s *secured) probe(path string, status int, text string) {
+	s.t.Helper()
 	programs.Eventually(s.t, patience, func() string {
-		answer, err := (&http.Client{Timeout: patience}).Do(request)
-		if err != nil {
-			return err.Error()
-		}
-		defer func() { _ = answer.Body.Close() }()
-		if body, _ := io.ReadAll(answer.Body); answer.StatusCode != status || !strings.Contains(string(body), text) {
-			return answer.Status + ": " + string(body)
+		if got, body := s.get("http://"+s.at[4]+path, nil); got != status || !strings.Contains(body, text) {
+			return fmt.Sprint(got, " ", body)
 		}
 		return ""
 	})
@@ -135,6 +150,71 @@ func TestARolloutOfWorkers(t *testing.T) {
 	worker.ExpectLine(`no master has called`)
 	s.probe("/readyz", http.StatusOK, "ok")
 	s.probe("/livez", http.StatusOK, "ok")
+}
+
+// The leader reports the certificate that a worker shows, until that is renewed.
+func TestAWorkersCertificateExpires(t *testing.T) {
+	t.Parallel()
+	s := newSecured(t)
+	s.issueEnding("worker", 10*time.Minute)
+	s.putToken(s.newToken("w", "worker"))
+	s.startWorker()
+	s.shows(`FAIL +the certificate of worker 1 .* expires at .*\[CERTIFICATE\]`, "doctor")
+	if left := s.workerCertificateLeft(); left <= 0 || left > 10*time.Minute {
+		t.Errorf("the metric leaves it %s", left)
+	}
+
+	s.issue("worker", "--role", "worker", "--host", "127.0.0.1")
+
+	programs.Eventually(t, patience, func() string {
+		if left := s.workerCertificateLeft(); left < time.Hour {
+			return "the metric leaves it " + left.String()
+		}
+		return ""
+	})
+	if out := s.succeeds("doctor"); strings.Contains(out, "CERTIFICATE") {
+		t.Errorf("after the renewal: %s", out)
+	}
+}
+
+// issueEnding gives a worker a certificate whose month is nearly over.
+func (s *secured) issueEnding(name string, left time.Duration) {
+	s.t.Helper()
+	ca, err := tls.LoadX509KeyPair(s.file("pki/ca.crt"), s.file("pki/ca.key"))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	path := s.file(name + "/" + name)
+	own, err := tls.LoadX509KeyPair(path+".crt", path+".key")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	own.Leaf.NotBefore = time.Now().AddDate(0, -1, 0)
+	own.Leaf.NotAfter = time.Now().Add(left)
+	der, err := x509.CreateCertificate(rand.Reader, own.Leaf, ca.Leaf, own.Leaf.PublicKey, ca.PrivateKey)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	if err := os.WriteFile(path+".crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// workerCertificateLeft is what the master's metric says; not positive without a series.
+func (s *secured) workerCertificateLeft() time.Duration {
+	s.t.Helper()
+	source, err := tlsconf.Open(tlsconf.Config{Uses: []tlsconf.Use{tlsconf.UseHTTP}, Interval: -1, Files: tlsconf.Files{
+		Cert: s.file("admin/admin.crt"), Key: s.file("admin/admin.key"), CA: s.file("pki/ca.crt"),
+	}})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer func() { _ = source.Close() }()
+	_, metrics := s.get("https://"+s.at[0]+"/metrics", source.Client(tlsconf.Expect{}))
+	_, series, _ := strings.Cut(metrics, `lancemaster_backend_certificate_expiry_timestamp_seconds{backend_id="1"} `)
+	var seconds float64
+	_, _ = fmt.Sscan(series, &seconds)
+	return time.Until(time.Unix(int64(seconds), 0))
 }
 
 func TestTheRoleBackupSavesSnapshots(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/expiry"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -150,7 +151,7 @@ func (b *BackendClient) Heartbeat(ctx context.Context, at job.Address, req job.H
 	return job.HeartbeatReply{
 		Status: status.Status, Messages: status.Messages, ProcessEpoch: info.GetBeStartTime(),
 		RemoteAddr: c.RemoteAddr(), BePort: info.BePort, Version: cleanText(info.GetVersion(), maxReplyVersion),
-		Worker: workerOf(info),
+		Certificate: expiry.OfChains(c.PeerChains()...), Worker: workerOf(info),
 	}, nil
 }
 

@@ -3,6 +3,7 @@ package thriftnet
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -122,6 +123,14 @@ func deadlineOf(ctx context.Context, timeout time.Duration) time.Time {
 
 // RemoteAddr returns the address connected to, resolved.
 func (c *Client) RemoteAddr() string { return c.transport.conn.RemoteAddr().String() }
+
+// PeerChains returns the verified chains of the server's certificate; none without TLS.
+func (c *Client) PeerChains() [][]*x509.Certificate {
+	if secure, ok := c.transport.conn.(*tls.Conn); ok {
+		return secure.ConnectionState().VerifiedChains
+	}
+	return nil
+}
 
 // Close closes the connection; a call under way fails.
 func (c *Client) Close() error { return c.transport.conn.Close() }
