@@ -36,10 +36,23 @@ func checkVersion(python, version string) error {
 // PythonCheck is Check or QuickCheck.
 type PythonCheck func(ctx context.Context, python string) error
 
+// installedFile marks a complete installation of the pinned pylance.
+var installedFile = "pylance-" + readers.Pylance
+
+// InstallFolder returns the place of the private Python below a folder. Each pin has its own, so that an upgrade does not
+// replace the pylance of a worker that is running.
+func InstallFolder(parent string) string {
+	unversioned := filepath.Join(parent, "python") // up to release 0.5.0
+	if _, err := os.Stat(filepath.Join(unversioned, installedFile)); err == nil {
+		return unversioned
+	}
+	return unversioned + "-" + readers.Pylance
+}
+
 // Installed returns the Python that Install has made in a folder, if it is there and passes a check.
 func Installed(ctx context.Context, folder string, check PythonCheck) (python string, ok bool) {
 	python = filepath.Join(folder, "bin", "python3")
-	_, err := os.Stat(filepath.Join(folder, "pylance-"+readers.Pylance))
+	_, err := os.Stat(filepath.Join(folder, installedFile))
 	return python, err == nil && check(ctx, python) == nil
 }
 
@@ -66,7 +79,7 @@ func Install(ctx context.Context, folder, named string) (string, error) {
 				ErrNoPylance, command[1:], err, text, readers.Pylance)
 		}
 	}
-	return python, os.WriteFile(filepath.Join(folder, "pylance-"+readers.Pylance), nil, 0o600)
+	return python, os.WriteFile(filepath.Join(folder, installedFile), nil, 0o600)
 }
 
 func recentPython(ctx context.Context, named string) (string, error) {

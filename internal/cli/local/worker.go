@@ -30,7 +30,7 @@ func (h *Host) findPython(ctx context.Context, named, folder string, check worke
 	if cache, err := cacheFolder(); err == nil && os.MkdirAll(filepath.Join(cache, "lancemaster"), 0o700) == nil {
 		folder = filepath.Join(cache, "lancemaster")
 	}
-	folder, err := filepath.Abs(filepath.Join(folder, "python"))
+	folder, err := filepath.Abs(worker.InstallFolder(folder))
 	if err != nil {
 		return "", err
 	}

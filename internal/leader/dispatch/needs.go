@@ -78,7 +78,7 @@ func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
 	case n.local && !w.LocalFiles:
 		return unseen
 	case n.writes && !mayWrite(w):
-		return fmt.Sprintf("has %s, and workers change tables only with pylance %s; install that", w.Engine, readers.Pylance)
+		return fmt.Sprintf("has %s, with which it only checks indexes; run it from this release, with pylance %s", w.Engine, readers.Pylance)
 	case n.beyondCleanup(w):
 		return "only cleans up"
 	case n.mutation != "" && !slices.Contains(w.Mutations, n.mutation):
@@ -112,8 +112,12 @@ func (n *needs) beyondCleanup(w *job.WorkerInfo) bool {
 	return n.mutation == "" && slices.Equal(w.Mutations, []string{mutation.Cleanup.String()})
 }
 
-// mayWrite reports whether a worker has a pylance whose jobs were measured. One that has not offers only checks, but
-// workers of earlier releases offer everything with an older pylance.
+// oldestSafeLance is the oldest Lance with which a release's workers were measured to write safely. It does not move with
+// the pin: masters are upgraded first, and the workers of earlier releases must keep writing.
+var oldestSafeLance = readers.Lance(15, 0)
+
+// mayWrite reports whether a worker has a pylance whose jobs were measured. One that has not the pylance of its own release
+// offers only checks, but the first workers offer everything with any pylance.
 func mayWrite(w *job.WorkerInfo) bool {
 	var major int32
 	if _, err := fmt.Sscanf(w.Engine, "pylance %d", &major); err != nil {
@@ -123,7 +127,8 @@ func mayWrite(w *job.WorkerInfo) bool {
 		kind, _ := mutation.Parse(name)
 		return !kind.Def().ReadOnly
 	})
-	return !onlyChecks && readers.Lance(major+1, 0) > readers.CurrentLance
+	oldest := min(oldestSafeLance, readers.CurrentLance) // `make qualify` may pin an older one
+	return !onlyChecks && readers.Lance(major+1, 0) > oldest
 }
 
 // unmetPlain is unmet for a backend that is no lancemaster worker.

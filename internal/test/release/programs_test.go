@@ -37,6 +37,15 @@ func (b build) path(t *testing.T, program string) string {
 	return running.Path(t, filepath.Join(string(b), program))
 }
 
+// python returns the flag that names a Python with the build's own pylance, since its worker writes with no other.
+func (b build) python(t *testing.T) string {
+	t.Helper()
+	if b == today {
+		return "--python=" + os.Getenv("LANCEMASTER_PYTHON")
+	}
+	return "--python=" + b.path(t, "python/bin/python3")
+}
+
 // start runs lancemaster beside the test.
 func (b build) start(t *testing.T, env []string, args ...string) *running.Process {
 	t.Helper()

@@ -4,7 +4,6 @@ package release
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -161,8 +160,8 @@ func roll(t *testing.T, old build, oldLevel int) {
 	lance(appendRows, "kept")
 	old.must(t, r.all(), "settings", "set", "admission.enabled=true", "admission.nullable_columns=allow", "backend.heartbeat_interval=1s")
 	old.must(t, r.all(), append([]string{"catalog", "create", "lake", s3.Bucket}, s3.Options()...)...)
-	worker := []string{"worker", "--python", os.Getenv("LANCEMASTER_PYTHON"), "--port", "0", "--heartbeat-port", "0", "--grace", "2s"}
-	oldWorker := old.start(t, r.all(), worker...)
+	worker := []string{"worker", "--port", "0", "--heartbeat-port", "0", "--grace", "2s"}
+	oldWorker := old.start(t, r.all(), append(worker, old.python(t))...)
 	r.lead(0)
 	r.works("all_old", 1)
 
@@ -211,7 +210,7 @@ func roll(t *testing.T, old build, oldLevel int) {
 		t.Errorf("after the old worker's maintenance the table has %s", got)
 	}
 	oldWorker.Terminate()
-	today.start(t, r.all(), worker...)
+	today.start(t, r.all(), append(worker, today.python(t))...)
 	r.works("new_worker", 1)
 	r.agree()
 

@@ -3,7 +3,6 @@
 package release
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -40,12 +39,12 @@ func continueRuns(t *testing.T, old build) {
 	t.Helper()
 	upgraded, fresh := t.TempDir(), t.TempDir()
 	write := func(dir, rows string) { pylance.Run(t, "-c", appendVectors, filepath.Join(dir, "items.lance"), rows) }
-	python := "--python=" + os.Getenv("LANCEMASTER_PYTHON")
+	python := today.python(t)
 	write(upgraded, "2000")
 	write(fresh, "2000")
 	for _, more := range []string{"--dry-run=true", "--dry-run=false"} {
 		var released, now any
-		old.decode(t, nil, &released, "run", upgraded, python, "--index", "vector", "--recall", "0.9", more)
+		old.decode(t, nil, &released, "run", upgraded, old.python(t), "--index", "vector", "--recall", "0.9", more)
 		today.decode(t, nil, &now, "run", fresh, python, "--index", "vector", "--recall", "0.9", more)
 		wantFields(t, "run "+more, released, now)
 	}
@@ -96,7 +95,7 @@ func TestProgramsReclaim(t *testing.T) {
 				pylance.Run(t, "-c", appendVectors, filepath.Join(dir, "items.lance"), "100")
 			}
 			var plan, report any
-			python := "--python=" + os.Getenv("LANCEMASTER_PYTHON")
+			python := b.python(t)
 			b.decode(t, nil, &plan, "reclaim", dir, python, "--dry-run")
 			b.decode(t, nil, &report, "reclaim", dir, python, "--yes")
 			reports[b] = map[string]any{"plan": plan, "report": report}
