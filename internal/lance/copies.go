@@ -60,7 +60,7 @@ func (r *Reader) isTable(ctx context.Context, locator string, options map[string
 	switch CodeOf(err) {
 	case DatasetMissing:
 		return false, nil
-	case ManifestDamaged, Unsupported:
+	case ManifestDamaged, Unsupported, TooNew:
 		return true, nil
 	default:
 		return err == nil, err

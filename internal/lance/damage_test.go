@@ -59,7 +59,7 @@ func checkOutcome(t testing.TB, d *Dataset, err error, version int64) {
 		switch {
 		case d != nil:
 			t.Fatalf("a dataset and an error: %v", err)
-		case CodeOf(err) != ManifestDamaged && CodeOf(err) != Unsupported:
+		case CodeOf(err) != ManifestDamaged && CodeOf(err) != Unsupported && CodeOf(err) != TooNew:
 			t.Fatalf("code %q: %v", CodeOf(err), err)
 		case len(err.Error()) > 2048 || !isPrintable(err.Error()):
 			t.Fatalf("an unfit message of %d bytes: %.200q", len(err.Error()), err.Error())
@@ -118,8 +118,8 @@ func TestDamage(t *testing.T) {
 		{"empty", nil, ManifestDamaged, "0 bytes long"},
 		{"foreign", append([]byte(strings.Repeat("row group ", 50)), "PAR1"...), ManifestDamaged, `ends in "PAR1"`},
 		{"foreign and binary", make([]byte, 1000), ManifestDamaged, `"\x00\x00\x00\x00"`},
-		{"newer major", withFooter(footer(0, 1, 2, "LANC")), Unsupported, "version 1.2; only 0.1 and 0.2"},
-		{"newer minor", withFooter(footer(0, 0, 3, "LANC")), Unsupported, "version 0.3; only 0.1 and 0.2"},
+		{"newer major", withFooter(footer(0, 1, 2, "LANC")), TooNew, "a manifest in the format 1.2"},
+		{"newer minor", withFooter(footer(0, 0, 3, "LANC")), TooNew, "a manifest in the format 0.3"},
 		{"older minor", withFooter(footer(0, 0, 0, "LANC")), Unsupported, "version 0.0; only 0.1 and 0.2"},
 		{"negative position", withFooter(footer(math.MaxUint64, 0, 2, "LANC")), ManifestDamaged, "position"},
 		{"position in the footer", withFooter(footer(uint64(len(body)), 0, 2, "LANC")), ManifestDamaged, "position"},
@@ -130,7 +130,7 @@ func TestDamage(t *testing.T) {
 		{"a version past i64", file(one().num(3, math.MaxUint64), nil), ManifestDamaged, "version: the number 18446744073709551615"},
 		{"version as text", file(one().text(3, "1"), nil), ManifestDamaged, "version: wire type 2"},
 		{"reader flags as text", file(one().text(9, "1"), nil), ManifestDamaged, "reader flags: wire type 2"},
-		{"features that change what is read", file(one().num(9, 1|1<<12|1<<13|1<<63), nil), Unsupported, "fragment trees, independent covering fields, feature flag 9223372036854775808,"},
+		{"features that change what is read", file(one().num(9, 1|1<<12|1<<13|1<<63), nil), TooNew, "feature flag 12, 63,"},
 		{"more covering fields than fields", file(one(), msg{}.raw(1, msg{}.int(2, 1).raw(11, []byte{1, 2}))), ManifestDamaged, "2 covering fields of 1"},
 		{"timestamp of nowhen", file(one().raw(7, msg{}.int(1, math.MaxInt64)), nil), ManifestDamaged, "timestamp"},
 		{"negative nanoseconds", file(one().raw(7, msg{}.int(2, -1)), nil), ManifestDamaged, "timestamp"},

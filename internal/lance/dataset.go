@@ -23,6 +23,7 @@ type Dataset struct {
 	Indexes      []Index   // in stored order, one entry per segment
 	ReaderFlags  uint64
 	WriterFlags  uint64
+	Writer       readers.LanceVersion // that has made this version, or 0
 	NamingScheme NamingScheme
 	ManifestPath string // relative to the dataset, with forward slashes
 	Transaction  string // id of the transaction that made this version; empty when the manifest does not say
@@ -32,10 +33,11 @@ type Dataset struct {
 	Definitions map[string]Definition // of the indexes, by name, as far as any of their segments tells
 	Stored      time.Time             // when the store wrote the manifest; see [Reader.Written]
 
-	blobFolders map[string]int // where blob files may be, and the place of their fragment; until their sizes are added
-	deadColumns bool           // some data file has a column that was dropped or rewritten
-	memWAL      []byte         // the details of that index; nil without one
-	reuse       []byte         // those of the ReuseIndex, until they are applied
+	blobFolders   map[string]int // where blob files may be, and the place of their fragment; until their sizes are added
+	deadColumns   bool           // some data file has a column that was dropped or rewritten
+	newDataFormat string         // a version of the file format that it uses, and the workers' Lance lacks
+	memWAL        []byte         // the details of that index; nil without one
+	reuse         []byte         // those of the ReuseIndex, until they are applied
 }
 
 // Fragment is one piece of the table.

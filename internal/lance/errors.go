@@ -19,6 +19,8 @@ const (
 	// Unsupported is well formed as far as it was read, but uses something
 	// this reader does not know, or goes past one of its limits.
 	Unsupported Code = "DATASET_UNSUPPORTED"
+	// TooNew says that the manifest needs a newer Lance, as its feature flags or its format show.
+	TooNew Code = "DATASET_TOO_NEW"
 	// Unreadable says that permission or input/output stood in the way; whether there is
 	// a dataset is not known.
 	Unreadable Code = "DATASET_UNREADABLE"

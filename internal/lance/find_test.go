@@ -72,7 +72,7 @@ func TestFind(t *testing.T) {
 	size := fmt.Sprintf("1, %d bytes", len(manifest))
 	want := map[string]string{
 		"/a.lance": fmt.Sprintf("1, %d bytes", len(manifest)+2000), "/deep/er/plain": size, "/%2541 b;'c.lance": size, "/deep/.hidden/x.lance": size,
-		"/deep/broken.lance": string(ManifestDamaged), "/deep/hollow.lance": string(DatasetMissing), "/tree.lance": string(Unsupported),
+		"/deep/broken.lance": string(ManifestDamaged), "/deep/hollow.lance": string(DatasetMissing), "/tree.lance": string(TooNew),
 	}
 	for _, locator := range []string{"s3://lake/lake", "file://" + root} {
 		if got, err := find(t, locator, s.options(), true); err != nil || !reflect.DeepEqual(got, want) {

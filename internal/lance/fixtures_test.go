@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
 func top(id int32, name, logicalType string) Field {
@@ -16,8 +17,8 @@ func top(id int32, name, logicalType string) Field {
 // files.
 var fixtureTable = map[string]*Dataset{
 	"casetwins.lance": {
-		Transaction: "f21d9250-e4b9-4ca0-b7dc-a33ce66ff383",
-		Version:     3, Rows: 2, NamingScheme: V2, ManifestPath: "_versions/18446744073709551612.manifest",
+		Transaction: "f21d9250-e4b9-4ca0-b7dc-a33ce66ff383", Writer: readers.Lance(8, 0),
+		Version: 3, Rows: 2, NamingScheme: V2, ManifestPath: "_versions/18446744073709551612.manifest",
 		Timestamp: time.Unix(1796158579, 166093682).UTC(),
 		Fields:    []Field{top(0, "id", "int64"), top(1, "entityId", "int64")},
 		Indexes: []Index{{
@@ -29,8 +30,8 @@ var fixtureTable = map[string]*Dataset{
 		}},
 	},
 	"indexed.lance": {
-		Transaction: "9101216c-9962-4e28-80f9-8ae63b799b7e",
-		Version:     4, Rows: 256, NamingScheme: V2, ManifestPath: "_versions/18446744073709551611.manifest",
+		Transaction: "9101216c-9962-4e28-80f9-8ae63b799b7e", Writer: readers.Lance(8, 0),
+		Version: 4, Rows: 256, NamingScheme: V2, ManifestPath: "_versions/18446744073709551611.manifest",
 		Timestamp: time.Unix(1796158579, 151235927).UTC(),
 		Fields:    []Field{top(0, "id", "int64"), top(1, "flag", "bool"), top(2, "vec", "fixed_size_list:float:8")},
 		Indexes: []Index{{
@@ -41,13 +42,13 @@ var fixtureTable = map[string]*Dataset{
 			Type: indextype.Bitmap, TypeURL: "/lance.table.BitmapIndexDetails", CreatedAt: time.UnixMilli(1796158579132).UTC(),
 		}, {
 			UUID: "337c26cc-09ba-4c26-a1db-4901cdcfda94", Name: "Vec_IvfPq", FieldIDs: []int32{2}, DatasetVersion: 3,
-			Type: indextype.IVFPQ, TypeURL: "/lance.index.pb.VectorIndexDetails", Metric: L2, NumBits: 8, NumSubVectors: 2,
+			Type: indextype.IVFPQ, TypeURL: "/lance.index.pb.VectorIndexDetails", Metric: L2, NumBits: 8, NumSubVectors: 2, FormatVersion: 1,
 			CreatedAt: time.UnixMilli(1796158579150).UTC(),
 		}},
 	},
 	"nested.lance": {
-		Transaction: "8be1da09-0f92-4ca4-a198-ce2153552792",
-		Version:     4, Rows: 280, NamingScheme: V2, ManifestPath: "_versions/18446744073709551611.manifest",
+		Transaction: "8be1da09-0f92-4ca4-a198-ce2153552792", Writer: readers.Lance(14, 0),
+		Version: 4, Rows: 280, NamingScheme: V2, ManifestPath: "_versions/18446744073709551611.manifest",
 		Timestamp: time.Unix(1797497084, 565244404).UTC(), ReaderFlags: 1, WriterFlags: 1,
 		Fields: []Field{
 			{ID: 0, ParentID: -1, Name: "id", LogicalType: "int64", Nullable: true},
@@ -62,7 +63,7 @@ var fixtureTable = map[string]*Dataset{
 			{ID: 9, ParentID: 8, Name: "sku", LogicalType: "string", Nullable: true},
 		},
 		Indexes: []Index{{
-			UUID: "6fc17488-493b-4385-89f6-e2b207d165fc", Name: "text_idx", FieldIDs: []int32{1}, DatasetVersion: 1,
+			UUID: "6fc17488-493b-4385-89f6-e2b207d165fc", Name: "text_idx", FieldIDs: []int32{1}, DatasetVersion: 1, FormatVersion: 2,
 			Type: indextype.Inverted, TypeURL: "/lance.table.InvertedIndexDetails", CreatedAt: time.UnixMilli(1797497084521).UTC(),
 		}, {
 			UUID: "46756766-5932-443a-a189-5f8af8d4b24b", Name: "meta.Source_idx", FieldIDs: []int32{3}, DatasetVersion: 2,
@@ -70,8 +71,8 @@ var fixtureTable = map[string]*Dataset{
 		}},
 	},
 	"typed.lance": {
-		Transaction: "87af1188-a5d0-4bb7-a170-ed45060c7ab6",
-		Version:     1, Rows: 256, NamingScheme: V2, ManifestPath: "_versions/18446744073709551614.manifest",
+		Transaction: "87af1188-a5d0-4bb7-a170-ed45060c7ab6", Writer: readers.Lance(8, 0),
+		Version: 1, Rows: 256, NamingScheme: V2, ManifestPath: "_versions/18446744073709551614.manifest",
 		Timestamp: time.Unix(1796158579, 91634870).UTC(),
 		Fields: []Field{
 			top(0, "id", "int64"), top(1, "entityId", "int64"), top(2, "title", "string"), top(3, "flag", "bool"),
@@ -85,8 +86,8 @@ var fixtureTable = map[string]*Dataset{
 		},
 	},
 	"v1names.lance": {
-		Transaction: "f868d279-192a-4965-8462-b37f95a391b7",
-		Version:     3, Rows: 3, NamingScheme: V1, ManifestPath: "_versions/3.manifest",
+		Transaction: "f868d279-192a-4965-8462-b37f95a391b7", Writer: readers.Lance(8, 0),
+		Version: 3, Rows: 3, NamingScheme: V1, ManifestPath: "_versions/3.manifest",
 		Timestamp: time.Unix(1796158579, 180248014).UTC(), ReaderFlags: 1, WriterFlags: 1,
 		Fields: []Field{top(0, "id", "int64"), top(1, "vec", "fixed_size_list:float:8")},
 		Indexes: []Index{{

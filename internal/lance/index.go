@@ -40,6 +40,7 @@ type Index struct {
 	DatasetVersion int64 // the version it was built from
 	Type           indextype.Type
 	TypeURL        string // of the details, as stored; "" when there are none
+	FormatVersion  int32
 
 	// Of vector indexes; 0 when the manifest does not say, or if there are no
 	// sub-vectors. A metric number this reader does not know reads metric(N).
@@ -76,7 +77,7 @@ func (d *decoder) indexMetadata(v value) (Index, error) {
 	var (
 		index   Index
 		details []byte
-		carried []int32 // columns whose values the index only holds; they end the field ids
+		carried []int32 // columns whose values the index only holds; they end the field ids, unless a flag says otherwise
 	)
 	b, err := v.message()
 	if err != nil {
@@ -97,6 +98,9 @@ func (d *decoder) indexMetadata(v value) (Index, error) {
 			return inPart("dataset version", err)
 		case 6:
 			return inPart("details", d.indexDetails(&index, &details, v))
+		case 7:
+			index.FormatVersion, err = v.int32()
+			return inPart("format version", err)
 		case 8:
 			index.CreatedAt, err = millis(v)
 			return inPart("creation time", err)
@@ -112,6 +116,9 @@ func (d *decoder) indexMetadata(v value) (Index, error) {
 	})
 	if err != nil {
 		return index, err
+	}
+	if d.dataset.ReaderFlags&(1<<independentCovering) != 0 {
+		carried = nil
 	}
 	if len(carried) > len(index.FieldIDs) {
 		return index, fmt.Errorf("%d covering fields of %d fields make no sense", len(carried), len(index.FieldIDs))

@@ -34,18 +34,15 @@ const (
 // A manifest names the features that its readers must know by bits. The understood ones change nothing of the fields,
 // rows and indexes that are read here, or are taken into account.
 const (
-	fragmentTree = 12
-	managedBlobs = 14
+	mixedFileFormats    = 8
+	fragmentTree        = 12
+	independentCovering = 13
+	managedBlobs        = 14
 
-	// From 16 on: zone seeds, object metadata, row address indexes, inline deletions, and deletion files with paths.
-	understood = 1<<fragmentTree - 1 | 1<<managedBlobs | 1<<16 | 1<<17 | 1<<18 | 1<<19 | 1<<21
+	// From 15 on: field ids that are not reused, zone seeds, object metadata, row address indexes, inline deletions, and at
+	// 21 deletion files with paths.
+	understood = (1<<20-1)&^(1<<fragmentTree) | 1<<21
 )
-
-// unreadFeatures are the features that change what is read here, by their bits.
-var unreadFeatures = map[int]string{
-	fragmentTree: "fragment trees",
-	13:           "independent covering fields",
-}
 
 // readManifest decodes one manifest file into a Dataset.
 func readManifest(ctx context.Context, object Object, name manifestName, whole bool) (*Dataset, error) {
@@ -63,7 +60,7 @@ func readManifest(ctx context.Context, object Object, name manifestName, whole b
 	if refusal, ok := errors.AsType[*Error](err); ok {
 		return nil, readError(ctx, refusal, name.name)
 	}
-	return nil, &Error{Code: ManifestDamaged, File: d.dataset.ManifestPath, Reason: err.Error()}
+	return nil, unlessNewer(ctx, object, &Error{Code: ManifestDamaged, File: d.dataset.ManifestPath, Reason: err.Error()})
 }
 
 // decoder builds a Dataset out of one file. Its errors are damage unless they
@@ -127,6 +124,11 @@ func (d *decoder) file(ctx context.Context, object Object, version int64) error 
 	if err := d.checkManifest(version); err != nil {
 		return err
 	}
+	if d.dataset.ReaderFlags&(1<<mixedFileFormats) != 0 {
+		if err := d.dataset.noteFileFormats(ctx, object); err != nil {
+			return inPart("the manifest", err)
+		}
+	}
 	if !d.hasIndex {
 		return nil
 	}
@@ -154,7 +156,10 @@ func parseFooter(b []byte) (position int64, err error) {
 		return 0, fmt.Errorf("the file ends in %q where a Lance manifest ends in %q", got, magic)
 	}
 	major, minor := binary.LittleEndian.Uint16(b[8:]), binary.LittleEndian.Uint16(b[10:])
-	if major != majorVersion || minor < oldMinorVersion || minor > minorVersion {
+	if major > majorVersion || minor > minorVersion {
+		return 0, tooNew(fmt.Sprintf("a manifest in the format %d.%d", major, minor), 0)
+	}
+	if minor < oldMinorVersion {
 		return 0, &Error{Code: Unsupported, Reason: fmt.Sprintf(
 			"the manifest has format version %d.%d; only 0.%d and 0.%d are known", major, minor, oldMinorVersion, minorVersion)}
 	}
@@ -164,7 +169,7 @@ func parseFooter(b []byte) (position int64, err error) {
 func (d *decoder) manifest(s *section) error {
 	wanted := func(field int32) bool {
 		switch field {
-		case 1, 2, 3, 6, 7, 9, 10, 12, 13:
+		case 1, 2, 3, 6, 7, 9, 10, 12, 13, 15:
 			return true
 		}
 		return false
@@ -200,6 +205,9 @@ func (d *decoder) manifest(s *section) error {
 			return inPart("transaction file", err)
 		case 13:
 			d.hasWriter = true
+			d.dataset.Writer = writerOf(v)
+		case 15:
+			d.dataset.noteDataFormat(new(outliner).fields(v).text(2))
 		}
 		return nil
 	})
@@ -217,7 +225,7 @@ func transactionID(file string) string {
 // checkManifest holds what the manifest says against itself and its file name.
 func (d *decoder) checkManifest(named int64) error {
 	if unread := d.dataset.ReaderFlags &^ understood; unread != 0 {
-		return &Error{Code: Unsupported, Reason: "the table uses " + featureNames(unread) + ", which cannot be read here yet"}
+		return tooNew(flagNames(unread), d.dataset.Writer)
 	}
 	if d.version != named {
 		return fmt.Errorf("the file name stands for version %d and the manifest in it for version %d", named, d.version)
@@ -335,22 +343,6 @@ func deletedRows(v value) (rows int64, err error) {
 		return err
 	})
 	return rows, err
-}
-
-// featureNames spells a set of flags.
-func featureNames(flags uint64) string {
-	var names []string
-	for bit := range 64 {
-		if flags&(1<<bit) == 0 {
-			continue
-		}
-		name := unreadFeatures[bit]
-		if name == "" {
-			name = fmt.Sprintf("feature flag %d", uint64(1)<<bit)
-		}
-		names = append(names, name)
-	}
-	return strings.Join(names, ", ")
 }
 
 func (d *decoder) timestamp(v value) error {

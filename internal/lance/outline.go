@@ -196,8 +196,7 @@ func (o *outliner) field(field int32, v value) bool {
 	case 12:
 		o.transaction = transactionsDir + string(v.bytes)
 	case 13:
-		f := o.fields(v)
-		_ = o.writer.UnmarshalText([]byte(f.text(1) + "-" + f.text(2))) // of another library nothing is known
+		o.writer = cmp.Or(writerOf(v), o.writer)
 	case 16:
 		key := o.fields(v).text(1)
 		o.autoCleanup = o.autoCleanup || strings.HasPrefix(key, "lance.auto_cleanup.") && strings.HasSuffix(key, "interval")

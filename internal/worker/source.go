@@ -27,6 +27,7 @@ func unpack(dir string, compiled bytecode) error {
 	}
 	write("engine/pylance.txt", []byte(readers.Pylance))
 	write("engine/safety/compatibility.json", []byte(readers.CompatibilityJSON))
+	write("engine/safety/formats.json", []byte(readers.FormatsJSON))
 	write("engine/safety/applications.json", []byte(application.FactsJSON))
 	for path, content := range compiled {
 		write(path, content)

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -137,7 +138,7 @@ func (b *Batch) submit(ctx context.Context, t *task) error {
 	protecting := b.rules.protecting(health)
 	request := t.request
 	skip := forbids(protecting, request.Mutation, b.Now())
-	if request.Mutation != mutation.Check {
+	if request.Mutation != mutation.Check && health.Blocker().Code != reason.LanceTooNew { // of that, admission knows what it allows
 		skip = cmp.Or(health.Blocked, skip)
 	}
 	if skip != "" {

@@ -164,7 +164,7 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 	if r.FindsByFolder() {
 		t.Table = local.Folder(health.Locator).String()
 	}
-	if health.Blocked != "" {
+	if health.Blocked != "" && health.Blocker().Code != reason.LanceTooNew { // of that, admission knows what it allows
 		t.fail(&exit.Error{Status: exit.NotCommitted, Why: r.Locate(health.Blocker(), health.Name, health.Locator)})
 		return nil
 	}

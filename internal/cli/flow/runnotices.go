@@ -35,7 +35,8 @@ func (r *runner) summarize() {
 		res.Advice = text.OpenHandles
 	}
 	warnings := res.Remainder.Notices.OrTexts(reason.Warning, slices.Concat(res.Warnings, res.Guessed))
-	res.Notices = slices.Concat(r.advice(), r.indexAdvice(), res.Writes.Notices(), measured, warnings)
+	newer := only(res.Remainder.Notices, func(n reason.Notice) bool { return n.Code == reason.NewerWriter })
+	res.Notices = slices.Concat(r.advice(), newer, r.indexAdvice(), res.Writes.Notices(), measured, warnings)
 	for _, s := range res.Skipped {
 		s.Why = r.Locate(s.Why, s.Table, s.Locator)
 		res.Notices = append(res.Notices, s.Notice())

@@ -23,9 +23,10 @@ type ScanResult struct {
 	Failures []ScanFailure    `json:"failures"`
 	Skipped  []report.Skipped `json:"skipped,omitzero"`
 	report.IndexAdvice
-	remedy.Step              // the run that does the maintenance, and builds the missing vector indexes
-	Space       *DeadSpace   `json:"space,omitzero"`
-	Writes      *WriteAdvice `json:"scanning_writes,omitzero"`
+	remedy.Step                // the run that does the maintenance, and builds the missing vector indexes
+	Space       *DeadSpace     `json:"space,omitzero"`
+	Writes      *WriteAdvice   `json:"scanning_writes,omitzero"`
+	Notices     reason.Notices `json:"notices,omitzero"`
 
 	Ailing int `json:"-"` // tables that need maintenance
 }
@@ -49,6 +50,7 @@ type scanner struct {
 	mu      sync.Mutex
 	bloated []lance.Found // tables that may be mostly dead space
 	large   []lance.Found // tables whose history is worth reading
+	newer   report.NewerWriters
 	result  ScanResult
 }
 
@@ -64,6 +66,7 @@ func Scan(ctx context.Context, s *Session, listing bool, progress func(*ScanResu
 	if _, maintained, _ := s.NearestJournal(s.Folder); maintained && result.Space != nil && !spaceMatters(result.Space.Dead, s.Folder) {
 		result.Space.Step = remedy.Step{} // its rules free that in time
 	}
+	result.Notices = scan.newer.Notices()
 	result.Writes = scan.findScanningWrites(ctx, &reader)
 	slices.SortFunc(result.Tables, func(a, b ScannedTable) int {
 		return cmp.Or(cmp.Compare(b.degree, a.degree), cmp.Compare(a.Table, b.Table))
@@ -74,9 +77,11 @@ func Scan(ctx context.Context, s *Session, listing bool, progress func(*ScanResu
 		return nil, ctx.Err()
 	}
 
-	var failed failures
+	failed := failures{status: exit.NeedsAttention}
 	for _, f := range result.Failures {
-		failed.status = exit.Failed
+		if f.Why.Code != reason.LanceTooNew {
+			failed.status = exit.Failed
+		}
 		failed.list = append(failed.list, f.Why)
 	}
 	switch {
@@ -118,6 +123,8 @@ func (s *scanner) add(ctx context.Context, found lance.Found) {
 			advice := lance.EmptyFolderAdvice(found.Locator)
 			why.Detail = Joined(why.Detail, advice.Detail)
 			why.Step = advice.Step
+		} else if why.Code == reason.LanceTooNew { // the verdict does not name the table
+			why.Detail = address + ": " + why.Detail
 		} else if why.Code != reason.TableDamaged { // the usual steps are about a master's catalog
 			why = why.Then(remedy.Step{})
 		}
@@ -127,6 +134,7 @@ func (s *scanner) add(ctx context.Context, found lance.Found) {
 	default:
 		s.result.Tables = append(s.result.Tables, t)
 		s.noteLarge(found, t)
+		s.newer.Add(address, t.newerWriter)
 		if len(t.Problems) > 0 {
 			s.result.Ailing++
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -34,6 +35,8 @@ type ScannedTable struct {
 	blocked  bool       // it gets no new index: it is damaged, or no type is safe for its application
 	rule     *rule.Rule // of the journal, or nil
 	refusals []planner.Chore
+
+	newerWriter readers.LanceVersion
 }
 
 // ScanProblem is what is wrong with a table, and the command that helps.
@@ -64,8 +67,13 @@ func examine(address string, found lance.Found, now time.Time) ScannedTable {
 		Table: address, Report: plan.Report, StoredBytes: found.Stored, Unchecked: found.Loss.Partial, Problems: []ScanProblem{}, MemWAL: found.MemWAL,
 		locator: found.Locator, blocked: plan.Blocked.Code != "" || health.NeedsRepair(plan.Problems),
 	}
-	if loss := planner.Lost(found.Loss, address, plan.Report); loss.Code != "" {
-		t.Problems = append(t.Problems, ScanProblem{Text: loss.Line(), Code: loss.Code, Step: loss.Step, Detail: loss.Detail})
+	t.newerWriter = plan.NewerWriter
+	urgent := planner.Lost(found.Loss, address, plan.Report)
+	if plan.Blocked.Code == reason.LanceTooNew {
+		urgent = plan.Blocked
+	}
+	if urgent.Code != "" {
+		t.Problems = append(t.Problems, ScanProblem{Text: urgent.Line(), Code: urgent.Code, Step: urgent.Step, Detail: urgent.Detail})
 		t.degree = math.Inf(1)
 	}
 	for _, p := range plan.Problems {

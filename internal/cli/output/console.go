@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
@@ -138,6 +139,9 @@ func (c *Console) Report(err error) int {
 	}
 	if problem, ok := errors.AsType[*api.Problem](err); ok {
 		c.Failure(problem.Reason())
+		if problem.Code == refuse.CodeLanceTooNew {
+			return exit.NeedsAttention
+		}
 		return exit.Failed
 	}
 	for _, part := range exit.Parts(err) {

@@ -44,7 +44,7 @@ func Scan(out *output.Page, r *flow.ScanResult) {
 	if more := len(notable) - len(shown); more > 0 {
 		out.Printf("%d of them are not shown; see all with -o wide\n", more)
 	}
-	gapsText(out, nil, r.Skipped)
+	gapsText(out, r.Notices, r.Skipped)
 	deadSpace(out, r.Space)
 	if r.Writes != nil {
 		section(out, "Writes without an index", r.Writes.Notices())

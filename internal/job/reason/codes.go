@@ -36,6 +36,8 @@ var (
 var (
 	ReaderTooOld = define("READER_TOO_OLD", "the application's Lance could not use the result",
 		"upgrade the application, or choose a safe index type")
+	LanceTooNew = define("LANCE_TOO_NEW", "the table needs a newer Lance than lancemaster has",
+		"upgrade lancemaster, and until then call the application's own optimize()")
 	WorkerOutdated = define("WORKER_OUTDATED", "the worker or its pylance cannot do this safely",
 		"upgrade the worker, with the pylance that it asks for")
 	UnsupportedLevel = define("UNSUPPORTED_LEVEL", "the cluster's feature level is too low",

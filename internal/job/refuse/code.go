@@ -53,6 +53,7 @@ const (
 	CodeRefreshFailed     Code = 40 // force release: the refresher failed
 	CodeReaderTooOld      Code = 41 // admission: the table's application could not use the result
 	CodeManagedVersions   Code = 42 // admission: a REST catalog manages the table's versions
+	CodeLanceTooNew       Code = 43 // admission: the table needs a newer Lance than the workers'
 )
 
 var codeNames = map[Code]string{
@@ -71,6 +72,7 @@ var codeNames = map[Code]string{
 	CodeUnavailable: "UNAVAILABLE", CodeOutcomeUnknown: "OUTCOME_UNKNOWN", CodeInternal: "INTERNAL",
 	CodeUnauthenticated: "UNAUTHENTICATED", CodePermission: "PERMISSION", CodeTimeout: "TIMEOUT",
 	CodeRefreshFailed: "REFRESH_FAILED", CodeReaderTooOld: "READER_TOO_OLD", CodeManagedVersions: "MANAGED_VERSIONS",
+	CodeLanceTooNew: "LANCE_TOO_NEW",
 }
 
 // String returns the code's name.

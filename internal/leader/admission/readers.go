@@ -55,6 +55,22 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 	return nil
 }
 
+// checkNovelty refuses a job that the workers' Lance cannot do. The dataset is nil if it was not read.
+func (p *plan) checkNovelty(d *lance.Dataset) *refuse.Refusal {
+	if d == nil || p.onlyOthers && !p.sub.Mutation.Upkeep() { // they have a Lance of their own
+		return nil
+	}
+	// Nobody can tell which removed values an unreadable index holds.
+	if n := d.Novelty(); !n.Allows(p.sub.Mutation) || n.Code != "" && p.sub.Erase {
+		return tooNew(n)
+	}
+	return nil
+}
+
+func tooNew(n lance.Novelty) *refuse.Refusal {
+	return refuse.New(refuse.CodeLanceTooNew, n.Detail, n.Step)
+}
+
 // checkFindings refuses what is measured to harm the reader. A worker with a choice needs only one safe type.
 func checkFindings(p *plan, d *lance.Dataset, reader readers.LanceVersion) *refuse.Refusal {
 	spec := p.spec

@@ -36,6 +36,9 @@ func (s *Service) takeSnapshot(ctx context.Context, p *plan) (noop string, err e
 		return "", s.guardReaders(ctx, p, nil)
 	}
 	d, err := s.tables.Open(ctx, p.target)
+	if refusal := p.checkNovelty(d); refusal != nil {
+		return "", refusal
+	}
 	if p.sub.Mutation.OnDamage() {
 		return "", s.integritySnapshot(ctx, p, d, err)
 	}
@@ -214,6 +217,8 @@ func DatasetRefusal(err error) error {
 	case lance.ManifestDamaged:
 		r.Code = refuse.CodeDatasetDamaged
 		r.Step = remedy.Run("repair it with", job.RepairCommand(tableOf(err)))
+	case lance.TooNew:
+		return tooNew(lance.NoveltyOf(err))
 	case lance.NotLocal:
 		r.Code = refuse.CodeDatasetUnreadable
 		r.Step = remedy.Do("look at it with Lance itself, and give --dataset-version and --schema-contract")

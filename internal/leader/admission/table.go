@@ -104,6 +104,9 @@ func (p *plan) unreadable(err error) error {
 	if lance.FromREST(err) { // to describe the table would not help
 		return DatasetRefusal(err)
 	}
+	if p.onlyOthers && !p.sub.Mutation.Upkeep() && lance.CodeOf(err) == lance.TooNew { // their Lance may be new enough
+		err = &lance.Error{Code: lance.Unsupported, Reason: err.Error()}
+	}
 	err = DatasetRefusal(err)
 	if r, refused := refuse.As(err); refused && r.Code == refuse.CodeDatasetUnreadable {
 		switch {

@@ -120,7 +120,7 @@ func (p *planner) withErasure(compactions []Chore) []Chore {
 
 // erasing has the cleanup of a plan erase, and adds one or brings it forward where the deadline needs that.
 func (p *planner) erasing(cleanups []Chore) []Chore {
-	if p.Rule.EraseWithin == 0 {
+	if p.Rule.EraseWithin == 0 || p.novelty.Code != "" { // an unreadable index may hold any value
 		return cleanups
 	}
 	keep := p.retention()

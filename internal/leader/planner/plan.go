@@ -71,9 +71,10 @@ type Plan struct {
 	Quality  []IndexQuality
 	// Tasks are in the order in which to do them: what is compacted first is indexed only once.
 	Tasks        []Chore
-	Blocked      reason.Reason // what is damaged; until a person has acted, at most the whole indexes are optimized
+	Blocked      reason.Reason // what is damaged or needs a newer Lance; most work stops until a person has acted
 	Damage       reason.Reason // Blocked, if a verification has found it
 	OldestReader readers.LanceVersion
+	NewerWriter  readers.LanceVersion // the application's, if the table can be maintained although that is newer than the workers'
 	// VerifyAt is when the next routine verification is due, or zero. It is among the tasks only from then on.
 	VerifyAt time.Time
 	Erasure  Deadline
@@ -115,6 +116,7 @@ type planner struct {
 	status  *job.PlannerStatus
 	reader  readers.LanceVersion
 	app     application.Application
+	novelty lance.Novelty
 	wanted  []rule.Index // of the rule, with the names that they have in the table
 	missing []missing
 	extra   []string // indexes that the rule does not ask for
@@ -130,6 +132,7 @@ func For(in Input) Plan {
 	p := &planner{Input: in, report: health.Of(in.Manifest), status: in.Status.Clone()}
 	p.reader = job.OldestReader(in.History.Recent(in.Record.SafetyFacts().Writers, in.Now), in.Rule)
 	p.app = in.Manifest.Application()
+	p.novelty = in.Manifest.Novelty()
 	p.compare()
 	appBuilds := p.appBuilds()
 	p.managed = p.appManaged(appBuilds)
@@ -146,6 +149,7 @@ func For(in Input) Plan {
 	}
 	out.Indexable = out.Blocked.Code == "" && p.mayChoose(indextype.IVFFlat)
 	out.Application = p.app
+	out.NewerWriter = p.newerWriter()
 	out.Warnings = slices.Concat(p.metricWarnings(), p.scaleWarnings(), p.unknownColumns(), p.guessedMetrics(), p.holderWarnings())
 	for i, q := range out.Quality {
 		out.Quality[i].MetricSource = p.metricOf(p.index(q.Index).Column, q.Index).Source
@@ -171,14 +175,14 @@ func (p *planner) tasks() []Chore {
 	list := slices.Concat(p.withErasure(p.compact(builds, optimizes)), builds, optimizes)
 	cleanup, overdue := p.cleanup()
 	cleanup = p.erasing(cleanup)
-	overdue = overdue || p.Rule.EraseWithin != 0 && cleanup[0].Due(p.Now)
+	overdue = overdue || len(cleanup) > 0 && cleanup[0].erase && cleanup[0].Due(p.Now)
 	cleanup = append(p.verify(cleanup), cleanup...)
 	if overdue {
 		list = slices.Concat(cleanup, list, p.measure(builds)) // or it would never have its turn while workers are busy
 	} else {
 		list = slices.Concat(list, cleanup, p.measure(builds))
 	}
-	if p.blocked().Code != "" {
+	if p.damaged().Code != "" {
 		list = p.despiteDamage(list)
 	}
 	for i := range list {
@@ -191,7 +195,7 @@ func (p *planner) tasks() []Chore {
 	for i := range first {
 		p.schedule(&first[i])
 	}
-	list = slices.Concat(first, p.withoutRepeatedAdvice(list))
+	list = p.despiteNovelty(slices.Concat(first, p.withoutRepeatedAdvice(list)))
 	for i, c := range list {
 		list[i].Wrong = c.Wrong && !c.Optional
 		list[i].Refused = (c.Refused || c.Wrong) && !c.Optional

@@ -16,8 +16,16 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
-// blocked says what a person has to repair, or nothing.
+// blocked says what a person has to see to, or nothing. What passes for damage in a table that needs a newer Lance may be none.
 func (p *planner) blocked() reason.Reason {
+	if !p.novelty.OnlyIndex {
+		return p.novelty.Or(p.damaged())
+	}
+	return p.damaged().Or(p.novelty.Reason)
+}
+
+// damaged says what a person has to repair, or nothing.
+func (p *planner) damaged() reason.Reason {
 	return p.damage().Or(p.contradiction()).Or(Lost(p.Loss, p.Table, p.report))
 }
 

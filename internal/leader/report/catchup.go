@@ -58,6 +58,7 @@ type Remainder struct {
 	FreshHandles bool           `json:"fresh_handles,omitzero" doc:"for every table, its rule or its recognized application says that open handles are refreshed"`
 
 	openHandles int // tables of which that is not known
+	newer       NewerWriters
 }
 
 // Progress is how far a catch-up has come with a table.
@@ -75,6 +76,7 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 	for _, warning := range t.Outlook.Warnings {
 		m.Warn(t.Name, warning.Reason)
 	}
+	m.newer.Add(t.Name, t.Outlook.NewerWriter)
 	poor := t.poorRecall()
 	undone := -1 // the task that Attention tells of
 	switch {
@@ -153,6 +155,7 @@ func (m *Remainder) Finish() {
 	m.Attention = m.Attention[:min(len(m.Attention), maxRemaining)]
 	m.Later = m.Later[:min(len(m.Later), maxRemaining)]
 	m.finishWarnings()
+	m.Notices = append(m.Notices, m.newer.Notices()...)
 	for _, u := range m.Attention {
 		m.Notices = append(m.Notices, u.Notice())
 	}

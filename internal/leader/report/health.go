@@ -28,7 +28,7 @@ type TableHealth struct {
 	Quality      []planner.IndexQuality  `json:"quality,omitzero" doc:"of the indexes that have a measurement or a target"`
 	Behind       map[string]times.Millis `json:"behind,omitzero" doc:"indexes that miss rows, and since when"`
 	Next         []planner.Chore         `json:"next" doc:"what will be done, in this order"`
-	Blocked      string                  `json:"blocked,omitzero" doc:"what a person has to repair; until then, at most the whole indexes are optimized"`
+	Blocked      string                  `json:"blocked,omitzero" doc:"what is damaged or needs a newer Lance; most work stops until a person has acted"`
 	LockOut      string                  `json:"lock_out,omitzero" doc:"why the table's application can no longer open or write it, and what to do"`
 	Halted       string                  `json:"halted,omitzero" doc:"why no work begins anywhere"`
 	Notes        []string                `json:"notes,omitzero" doc:"what others were seen to do, and what the rule does not redo after an undo"`
@@ -197,6 +197,9 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 		}
 	}
 	v.Notices = append(v.Notices, o.Warnings...)
+	if o.NewerWriter != 0 {
+		v = v.WithNote(newerWriter(o.NewerWriter))
+	}
 	if d.Record != nil && len(d.Record.Days) > 0 {
 		v.Done = d.Record
 	}

@@ -27,7 +27,7 @@ type Plan struct {
 
 	IgnoredFilters []string `json:"ignored_filters,omitzero" doc:"tables that lack a filter column, and get their index without it; at most 1000"`
 
-	Blocked []UnreadTable    `json:"blocked,omitzero" doc:"tables that a person has to repair before work goes on"`
+	Blocked []UnreadTable    `json:"blocked,omitzero" doc:"tables that are damaged or need a newer Lance"`
 	Lost    []LostProtection `json:"lost_protections,omitzero"`
 	// SelfCleaning are known only where the plan has the time to read histories.
 	SelfCleaning []string         `json:"self_cleaning,omitzero" doc:"tables whose rule keeps versions, and whose writers have Lance remove them; only in a plan of at most 100 tables"`

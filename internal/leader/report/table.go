@@ -41,6 +41,7 @@ type Outlook struct {
 	VerifyAt     time.Time
 	Erasure      planner.Deadline
 	OldestReader readers.LanceVersion
+	NewerWriter  readers.LanceVersion
 	Application  application.Application
 	Warnings     reason.Notices
 	StaleSince   time.Time // of the index that has waited longest for an optimize
@@ -51,7 +52,7 @@ type Outlook struct {
 func OutlookOf(p planner.Plan) Outlook {
 	return Outlook{
 		Report: p.Report, Problems: p.Problems, Quality: p.Quality, Tasks: p.Tasks, Blocked: p.Blocked, OldestReader: p.OldestReader, Revision: p.Status.Rev(),
-		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Warnings: p.Warnings,
+		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Warnings: p.Warnings, NewerWriter: p.NewerWriter,
 		StaleSince: StaleSince(p.Status, p.AppManaged), Indexable: p.Indexable, Erasure: p.Erasure,
 	}
 }

@@ -41,6 +41,8 @@ func (t Trouble) Subject() string { return cmp.Or(t.Table, "catalog "+t.Catalog)
 func ReasonOf(err error) reason.Reason {
 	code := reason.Unreadable
 	switch {
+	case lance.CodeOf(err) == lance.TooNew:
+		return lance.NoveltyOf(err).Reason
 	case lance.CodeOf(err) == lance.ManifestDamaged:
 		code = reason.TableDamaged
 	case lance.StoreDown(err), lance.TimedOut(err):

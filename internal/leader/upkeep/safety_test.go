@@ -187,7 +187,7 @@ func TestWhatAManifestDoesNotSayIsLeftToTheWorker(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
 		w.index(lance.Index{Name: "vec_idx", TypeURL: "/lance.table.VectorIndexDetails", FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)})
-		w.index(lance.Index{Name: "id_idx", TypeURL: "/lance.table.FutureIndexDetails", FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
+		w.index(lance.Index{Name: "id_idx", TypeURL: "/lance.index.pb.ListElementIndexDetails", FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
 		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec", Type: indextype.IVFPQ, Set: []string{"metric=cosine"}}}})
 		w.expect(hour, "replace t", 0)
 		replace := job.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: mutation.Replace, DryRun: true}

@@ -23,7 +23,7 @@ from engine.lancelib.conflicts import Conflicts
 from engine.lancelib.manifest import Flags
 from engine.message import Reason
 from engine.outcome import Failure, Outcome, Refusal
-from engine.safety import autocleanup, compatibility, flags, liveness, memwal, owner, readers, store
+from engine.safety import autocleanup, compatibility, flags, formats, memwal, owner, readers, store
 from engine.safety.liveness import Liveness
 
 COMPACTION_COMMITS = 2  # the first reserves the ids of the new fragments
@@ -32,6 +32,7 @@ MOVES_ROWS = "would point to wrong rows afterwards"
 
 class Guard(Enum):
     STORE = auto()
+    UNKNOWN_FLAGS = auto()
     HIDDEN_SEGMENTS = auto()
     FOREIGN_INDEXES = auto()
     LIVE_FILES = auto()
@@ -53,14 +54,17 @@ class Change:
     read: LanceDataset | None = None  # the version that the operation has read
 
 
-CLEANUP = Change(commits=0)
+def check_cleanup(job: Job, ds: LanceDataset) -> None:
+    """A cleanup keeps or deletes a segment without reading it. But no erasure can tell what a hidden one holds."""
+    check(job, ds, Change(commits=0), exempt=[Guard.HIDDEN_SEGMENTS] if job.erasure is None else [])
 
 
 def check(job: Job, ds: LanceDataset, change: Change, *, exempt: Collection[Guard] = ()) -> None:
     """Run the guards on the newest version. A job may also do so early, to spare work that would be refused."""
     guards: dict[Guard, Callable[[], None]] = {
         Guard.STORE: lambda: store.check(job),
-        Guard.HIDDEN_SEGMENTS: lambda: readers.check_segments(job, ds),
+        Guard.UNKNOWN_FLAGS: lambda: formats.check_flags(manifest.flags(ds)),
+        Guard.HIDDEN_SEGMENTS: lambda: formats.check_segments(job, ds),
         Guard.FOREIGN_INDEXES: lambda: readers.check_foreign_indexes(job, change.foreign_harm),
         Guard.LIVE_FILES: lambda: autocleanup.check_files(job, ds, change.commits, change.operation),
         Guard.AUTO_CLEANUP: lambda: autocleanup.check(job, ds, change.commits, change.operation),
@@ -164,11 +168,11 @@ def barrier(job: Job, ds: LanceDataset, needed: Conflicts) -> bool:
     table = job.table
     owner.check_creates(table.uri)
     path, head = manifest.stored(table, ds.version)
-    liveness.check_manifest(path, head)
+    formats.check_manifest(path, head)
     stored, transaction = conflicts.barrier(head, needed)
     if table.address != table.uri:
         return barrier_through_dynamodb(job, ds, transaction)
-    check(job, ds, CLEANUP)
+    check_cleanup(job, ds)
     named = f"_transactions/{stored.transaction_file}"
     with table.synced():
         table.files.write(named, transaction)
@@ -195,7 +199,7 @@ def barrier_through_dynamodb(job: Job, ds: LanceDataset, transaction: bytes) -> 
 
 def prepare_deletes(job: Job, live: Liveness) -> Callable[[list[str]], set[str]]:
     """Return the function that deletes dead files. That returns those for which it is denied."""
-    check(job, live.ds, CLEANUP)
+    check_cleanup(job, live.ds)
 
     def delete(paths: list[str]) -> set[str]:
         if needed := next(filter(live.is_alive, paths), None):

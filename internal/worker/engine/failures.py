@@ -10,6 +10,7 @@ from engine.lancelib.errors import DENIED, THROTTLED, UNREACHABLE, UNWRITABLE, b
 from engine.lancelib.table import Table
 from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome
+from engine.safety import formats
 
 
 def classify(error: BaseException, table: Table, index: str | None) -> Failure:
@@ -19,7 +20,9 @@ def classify(error: BaseException, table: Table, index: str | None) -> Failure:
     if failure := told(error, table):
         return failure
     if found := diagnosis.find(table, index, error):
-        return Failure(Outcome.DAMAGED, found)
+        return Failure(Outcome.REFUSED if found.code == Reason.LANCE_TOO_NEW else Outcome.DAMAGED, found)
+    if errors.says(error, errors.NEWER, UNWRITABLE):
+        return formats.too_new(brief(error))
     return Failure(Outcome.FAILED, brief(error), retry=True)
 
 
@@ -37,7 +40,7 @@ def told(error: BaseException, table: Table) -> Failure | None:
     if errors.says(error, errors.NO_VECTORS):
         why = "the column has no vectors to train on: all are null or NaN"
         return Failure(Outcome.FAILED, Message(Reason.TOO_FEW_ROWS, why, "fill it first"))
-    if errors.says(error, errors.NAME_TAKEN, UNWRITABLE):
+    if errors.says(error, errors.NAME_TAKEN):
         return Failure(Outcome.FAILED, cause)
     return None
 

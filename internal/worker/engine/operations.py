@@ -16,7 +16,7 @@ from engine.integrity.repair import repair
 from engine.integrity.undo import undo
 from engine.integrity.verify import verify
 from engine.job import Cluster, Job
-from engine.lancelib import disk
+from engine.lancelib import disk, manifest
 from engine.maintenance.cleanup import cleanup
 from engine.maintenance.erase import compact
 from engine.maintenance.optimize import optimize
@@ -24,7 +24,7 @@ from engine.message import Message, Reason, Severity
 from engine.outcome import Failure, LackOfMemory, Outcome, Refusal
 from engine.protocol import Request, Result, Supervisor, failure_result
 from engine.quality.check import check
-from engine.safety import compatibility, diskwatch, owner, readers
+from engine.safety import compatibility, diskwatch, formats, owner, readers
 from engine.settle import settle
 
 
@@ -85,7 +85,9 @@ def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None
 def perform(job: Job, operation: Operation) -> Result:
     """Run the job's operation, with the precautions that keep the application's own writes working."""
     if operation.read_only and not operation.on_damage and not job.request.get("settle"):
-        readers.check_segments(job, job.table.open())
+        ds = job.table.open()
+        formats.check_flags(manifest.flags(ds))
+        formats.check_segments(job, ds)
         return operation.run(job)
     if not compatibility.may_write():
         wanted = compatibility.pylance()
@@ -103,7 +105,10 @@ def perform(job: Job, operation: Operation) -> Result:
         if operation.idempotent:
             job.table.cache()
         ds = job.table.open()
-        commit.check(job, ds, Change(commits=0))
+        if operation.run is cleanup:
+            commit.check_cleanup(job, ds)
+        else:
+            commit.check(job, ds, Change(commits=0))
         readers.check_maintenance(job, ds)
         with contextlib.nullcontext() if operation.frees_space else diskwatch.watched(job.table.uri, job.admitted):
             return operation.run(job)

@@ -18,7 +18,7 @@ from engine.lancelib import errors
 from engine.lancelib.errors import brief
 from engine.lancelib.table import Table
 from engine.message import TABLE, Message, Reason, lancemaster
-from engine.outcome import Failure, Outcome
+from engine.outcome import Failure, Outcome, Refusal
 
 SEARCH_TIME = 30  # seconds, for each of the two searches
 
@@ -27,7 +27,7 @@ Found = tuple[File, Damage]
 
 
 def find(table: Table, index: str | None, error: BaseException) -> Message | None:
-    """Describe the damage behind an error, if there is any.
+    """Describe the damage behind an error, or the newer format that looks like damage.
 
     The job has read the data and this index. An empty name stands for all indexes, and None for the manifest alone.
     """
@@ -41,6 +41,8 @@ def find(table: Table, index: str | None, error: BaseException) -> Message | Non
             head = history.newest()
         except CorruptError as corrupt:
             return described(newest, corrupt.damage())
+        except Refusal as refusal:
+            return refusal.message if refusal.message.code == Reason.LANCE_TOO_NEW else None
         if index is None:
             return None
         suspects = files_read(head, index)

@@ -21,9 +21,8 @@ from engine.lancelib.manifest import NEWEST_FOOTER, ManifestFile, StoredSegment,
 from engine.lancelib.private import data_path
 from engine.lancelib.staging import Staged
 from engine.lancelib.table import Table
-from engine.message import Reason
-from engine.outcome import Failure, Refusal
-from engine.safety import compatibility
+from engine.outcome import Failure
+from engine.safety import compatibility, formats
 
 CACHE = 64 << 20  # bytes of metadata, and of indexes
 KEPT = 8  # open versions
@@ -107,6 +106,14 @@ class Version:
         self.segments = [self._segment(segment) for segment in stored.segments()]
         check_names(file.path for segment in self.segments for file in segment.listed)
         check_names([stored.transaction_file])
+
+    @functools.cached_property
+    def ignored(self) -> set[str]:
+        """Return the ids of the index segments whose format this pylance does not know."""
+        try:
+            return {segment.id for segment in self.segments} - formats.readable_segments(self.ds)
+        except (OSError, RuntimeError, ValueError):  # Lance reads the files of some to describe them
+            return set()
 
     def _locate(self, base: int | None, folder: str, name: str) -> tuple[str, str]:
         if base is None:
@@ -202,7 +209,7 @@ class History:
             with decoding():
                 if ds.version != number:
                     raise CorruptError(f"it holds version {ds.version}")
-                return Version(self, ds, ManifestFile(content))
+                version = Version(self, ds, ManifestFile(content))
         except (CorruptError, OSError, ValueError) as error:
             if re.search(NEWER, str(error)):
                 raise newer(self.manifests[number].path, "needs a newer Lance") from error
@@ -210,6 +217,8 @@ class History:
             if isinstance(error, CorruptError) and not error.proven:
                 raise unchecked(self.manifests[number].path, str(error)) from error
             raise
+        formats.check_flags(version.manifest.flags)
+        return version
 
     def fragments_of(self, ds: LanceDataset, stored: ManifestFile) -> dict[int, FragmentMetadata]:
         """Decode only the fragments that differ from the last version's. A history repeats most of them."""
@@ -315,8 +324,4 @@ def is_newer(writer: str) -> bool:
 
 
 def newer(path: str, what: str) -> Failure:
-    return Refusal(
-        Reason.WORKER_OUTDATED,
-        f"{path} could not be checked: it {what}, and this is pylance {lance.__version__}",
-        "upgrade lancemaster and its pylance",
-    )
+    return formats.too_new(f"{path} could not be checked: it {what}, and this is pylance {lance.__version__}")

@@ -105,7 +105,7 @@ def replaced(job: Job, ds: LanceDataset) -> Definition | None:
     if not index or not column or index.fields[0] != column.id():
         return None
     old = Definition(index.name, type_of(index))
-    if len(index.fields) > 1:
+    if len(index.fields) > 1 or any(segment.covering_fields for segment in index.segments):
         old.obstacle = "it holds further columns"
     if index.type_url.endswith("VectorIndexDetails") or is_vector(old.type):
         read_vector(old, job, ds, index)

@@ -91,6 +91,9 @@ class Survey:
             self._check_blobs(head)
             self._note_emptied(head)
             self._query_doubtful(head)
+            if ignored := sorted({segment.name for segment in head.segments if segment.id in head.ignored}):
+                what = f"{', '.join(ignored)}{of(head.history)}"
+                self._leave_out(f"{what} needs a newer Lance, so only the sizes and footers of its files were checked")
             if any(segment.name == "__lance_mem_wal" for segment in head.segments):
                 self._leave_out(f"the files of the MemWAL{of(head.history)}, in _mem_wal, were not checked")
         self._read()
@@ -362,7 +365,7 @@ class Survey:
                 units.setdefault(files, Unit(head, files, self._readers[history].size(f), fragment=f))
             for segment in head.segments:
                 *parts, folder = self.files_in(segment)
-                for file in [] if self.damaged([*parts, folder]) else parts:
+                for file in [] if self.damaged([*parts, folder]) or segment.id in head.ignored else parts:
                     size = file.size or self.roots[file.root].size(file.path) or 1
                     units.setdefault((file,), Unit(head, (file, folder), size, index=segment.name))
         return list(units.values())

@@ -31,7 +31,7 @@ from engine.message import Message, Reason, Severity, note
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Result
 from engine.report import counted
-from engine.safety import links, liveness, orphans
+from engine.safety import formats, links, liveness, orphans
 from engine.safety.liveness import Liveness, unit
 
 FOLDERS = ("_versions", "_transactions", "data", "_deletions", "_indices", "_blobs")
@@ -42,7 +42,7 @@ def cleanup(job: Job) -> Result:
     ds = job.table.open()
     retention = timedelta(milliseconds=job.request["older_than_ms"])
     files = job.table.files.inventory(ds)
-    references = References(job.table, files, liveness.check_manifest)
+    references = References(job.table, files, formats.check_manifest)
     references.read(ds)
     expired = expired_versions(references, datetime.now().astimezone() - retention)
     live = Liveness(job, files, unneeded(job, ds, expired), references)

@@ -12,7 +12,6 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from datetime import timedelta
 
-import lance
 from lance import LanceDataset
 
 from engine.job import Job
@@ -21,9 +20,9 @@ from engine.lancelib.files import Entry
 from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.references import References
 from engine.lancelib.table import Table
-from engine.message import TABLE, Reason, lancemaster
-from engine.outcome import Failure, Outcome, Refusal
-from engine.safety import compatibility
+from engine.message import TABLE, lancemaster
+from engine.outcome import Failure, Outcome
+from engine.safety.formats import check_flags, check_manifest
 
 # The files that manifests can name, and the temporary files that become such.
 OF_LANCE = re.compile(
@@ -205,23 +204,3 @@ def stored_units(table: Table, path: str) -> set[str]:
 def fragment_units(fragment: bytes) -> tuple[str, ...]:
     """Most fragments are the same in many manifests."""
     return tuple(map(unit, manifest.paths_of(fragment)))
-
-
-def check_manifest(path: str, stored: ManifestFile) -> None:
-    check_flags(stored.flags)
-    if manifest.FRAGMENT_TREE in stored.fields:
-        raise Refusal(Reason.WORKER_OUTDATED, f"{path} lists its fragments in other files", "upgrade lancemaster")
-
-
-@functools.lru_cache(maxsize=16)
-def is_known(flags: manifest.Flags) -> bool:
-    return compatibility.unknown_flags({}, flags) == manifest.Flags()
-
-
-def check_flags(flags: manifest.Flags) -> None:
-    if not is_known(flags):
-        raise Refusal(
-            Reason.WORKER_OUTDATED,
-            f"the table has features that pylance {lance.__version__} lacks, so it is not known which files it needs",
-            "upgrade lancemaster and its pylance",
-        )

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator
 
-import lance
 from lance import LanceDataset
 
 from engine.job import Job
@@ -92,17 +91,6 @@ def check_maintenance(job: Job, ds: LanceDataset) -> None:
         reasons += unreadable(job.request, ds).values()
     for why in filter(None, reasons):
         raise Failure(Outcome.REFUSED, why)
-
-
-def check_segments(job: Job, ds: LanceDataset) -> None:
-    """Refuse a table with index segments that this pylance ignores. A commit beside one can make searches fail."""
-    seen = {segment.uuid for index in ds.describe_indices() for segment in index.segments} | job.damaged
-    if hidden := sorted({name for uid, name in job.stored_segments(ds).items() if uid not in seen}):
-        raise Refusal(
-            Reason.WORKER_OUTDATED,
-            f"pylance {lance.__version__} cannot read all of {', '.join(hidden)}, which a newer Lance may have written",
-            "upgrade lancemaster and its pylance, or drop that index with the library that made it",
-        )
 
 
 def check_foreign_indexes(job: Job, harm: str) -> None:

@@ -152,7 +152,7 @@ def test_a_silent_store_is_unreachable(uri, monkeypatch):
     [
         (["403 Forbidden"], Outcome.DENIED),
         ([os.strerror(errno.EROFS)], Outcome.DENIED),
-        (["This dataset cannot be written by this version of Lance"], Outcome.FAILED),
+        (["This dataset cannot be written by this version of Lance"], Outcome.REFUSED),
         (["error sending request", "403 Forbidden"], Outcome.UNKNOWN),
         (["after 1 retries - 403 Forbidden"] * 3, Outcome.UNKNOWN),
         (["error sending request"] * 3, Outcome.UNKNOWN),

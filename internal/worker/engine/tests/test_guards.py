@@ -15,7 +15,7 @@ from engine.commit import Guard
 from engine.lancelib import manifest
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
-from engine.safety import autocleanup, flags, memwal, readers, store
+from engine.safety import autocleanup, flags, formats, memwal, readers, store
 from engine.tests.conftest import rows
 from engine.tests.damages import (
     accepted,
@@ -31,7 +31,8 @@ from engine.tests.damages import (
 
 GUARDS = {
     Guard.STORE: (store, "check"),
-    Guard.HIDDEN_SEGMENTS: (readers, "check_segments"),
+    Guard.UNKNOWN_FLAGS: (formats, "check_flags"),
+    Guard.HIDDEN_SEGMENTS: (formats, "check_segments"),
     Guard.FOREIGN_INDEXES: (readers, "check_foreign_indexes"),
     Guard.LIVE_FILES: (autocleanup, "check_files"),
     Guard.AUTO_CLEANUP: (autocleanup, "check"),
@@ -40,7 +41,7 @@ GUARDS = {
     Guard.FEATURE_FLAGS: (flags, "check"),
     "sync": (Table, "synced"),
 }
-EXEMPT = {("CREATE settle", Guard.AUTO_CLEANUP), ("REPAIR", Guard.FOREIGN_INDEXES)}
+EXEMPT = {("CLEANUP", Guard.HIDDEN_SEGMENTS), ("CREATE settle", Guard.AUTO_CLEANUP), ("REPAIR", Guard.FOREIGN_INDEXES)}
 
 
 def asked(uri: str, mutation: str, index: str = "", **more) -> dict:
@@ -106,7 +107,7 @@ def test_each_guard_stops_each_kind_of_job(tmp_path, monkeypatch, kind):
         assert (manifests(uri) == before, "the guard objects" in message) == (stopped, stopped), (guard, message)
 
 
-@pytest.mark.parametrize("kind", ["OPTIMIZE", "COMPACT", "CLEANUP"])
+@pytest.mark.parametrize("kind", ["OPTIMIZE", "COMPACT"])
 def test_the_guards_of_all_steps_share_one_reading_of_the_segments(uri, monkeypatch, kind):
     lance.dataset(uri).create_scalar_index("id", "BTREE", name="idx")
     lance.write_dataset(rows(10), uri, mode="append")

@@ -19,7 +19,7 @@ from engine.lancelib.table import Table
 from engine.maintenance import cleanup, tiers
 from engine.outcome import Outcome, size
 from engine.protocol import Supervisor
-from engine.safety import liveness
+from engine.safety import formats
 from engine.tests.conftest import ROWS, rows
 from engine.tests.test_engine import append, coverage, request, run
 
@@ -166,7 +166,7 @@ def test_cleanup_keeps_what_was_the_newest_within_the_time(uri, monkeypatch):
     ds = lance.dataset(uri)
     written = [v["timestamp"].astimezone() for v in ds.versions()]
     expired = cleanup.expired_versions
-    read = References(Table(uri, None), {}, liveness.check_manifest)
+    read = References(Table(uri, None), {}, formats.check_manifest)
     read.read(ds)
     assert expired(read, written[2]) == {1, 2}
     assert expired(read, written[2] - timedelta(microseconds=1)) == {1}

@@ -233,12 +233,6 @@ def test_no_optimize_adds_a_flag_that_the_reader_lacks(stable, findings):
     done(stable, "DROP", "12.0.0")
 
 
-@pytest.mark.parametrize("mutation", ["CREATE", "DROP", "OPTIMIZE", "COMPACT", "CLEANUP", "CHECK"])
-def test_no_job_runs_beside_a_segment_that_pylance_ignores(uri, mutation):
-    recommit(uri, name="future", index_version=99)
-    assert "cannot read all of future" in refusal(uri, mutation, None)
-
-
 def test_the_segments_of_a_table_with_the_first_naming_scheme_are_read(tmp_path):
     uri = str(tmp_path)
     lance.write_dataset(rows(ROWS), uri, enable_v2_manifest_paths=False)

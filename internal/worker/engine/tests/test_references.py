@@ -18,7 +18,7 @@ from engine.lancelib.files import LocalStore
 from engine.lancelib.references import References
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
-from engine.safety import liveness
+from engine.safety import formats
 from engine.safety.liveness import unit
 from engine.tests.conftest import rows
 from engine.tests.test_engine import append
@@ -30,7 +30,7 @@ FIXTURES = Path(__file__).parents[4] / "testdata" / "lance"
 def ours(uri: str) -> dict[int, tuple]:
     table = Table(uri, None)
     ds = table.open()
-    read = References(table, table.files.inventory(ds), liveness.check_manifest)
+    read = References(table, table.files.inventory(ds), formats.check_manifest)
     read.read(ds)
     found = {}
     for version, time in read.committed.items():

@@ -1,0 +1,24 @@
+"""Makes a table look as if a newer Lance had written it: newer.py NOVELTY PATH."""
+
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).parents[2] / "worker"))
+
+from engine.lancelib import manifest, protobuf
+from engine.lancelib.manifest import Flags, ManifestFile
+
+UNKNOWN = 1 << 40
+NOVELTIES = {
+    "reader flag": lambda stored: stored.with_flags(Flags(UNKNOWN, UNKNOWN)),
+    "writer flag": lambda stored: stored.with_flags(Flags(writer=UNKNOWN)),
+    "index": lambda stored: stored.with_index_entries(
+        [protobuf.replaced(entry, {manifest.SEGMENT_VERSION: 99}) for entry in stored.index_entries()]
+    ),
+    "writer": lambda stored: stored.with_fields(
+        {manifest.WRITER: protobuf.delimited(1, b"lance") + protobuf.delimited(2, b"99.1.0")}
+    ),
+}
+
+newest = min(Path(sys.argv[2], "_versions").glob("*.manifest"))
+newest.write_bytes(NOVELTIES[sys.argv[1]](ManifestFile(newest.read_bytes())).content)
