@@ -15,9 +15,7 @@ func newerTable(t *testing.T, novelty string) *table {
 	t.Helper()
 	tb := newTable(t, 2000, nil)
 	resultOf(t, tb.launchRun(nil, "--index", "id"), 0)
-	for range 3 {
-		tb.lance("append", "1000")
-	}
+	tb.lance("append", "3")
 	script, err := filepath.Abs("newer.py")
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +55,7 @@ func TestATableOfANewerLanceGetsOneVerdictAndNoJob(t *testing.T) {
 			}
 			tb.up()
 			tb.expect(3, code, "index", "create", tb.name, "kind")
-			tb.expect(3, code, "index", "drop", tb.name, "id_idx", "--yes")
+			tb.expect(3, code, "index", "drop", tb.name, "id_idx")
 			tb.expect(3, code, "table", "optimize", tb.name)
 			tb.expect(3, code, "table", "compact", tb.name)
 		})
