@@ -612,7 +612,7 @@ suite: ## Run one of them; SUITE=name
 	@bash .ci/nightly "^$${SUITE:?name one of .ci/suites, as in SUITE=race}$$"
 
 .PHONY: release-check
-release-check: ## Run the gate and every suite that has not passed on this code; STATUS=1 only prints the verdicts (root on Debian 12)
+release-check: ## Run the gate and every suite whose inputs have changed since it passed; STATUS=1 only prints the verdicts (root on Debian 12)
 	@bash .ci/release-check $(if $(STATUS),--status)
 
 .PHONY: suite-times
