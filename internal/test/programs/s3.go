@@ -32,18 +32,23 @@ const s3KeyID, s3Key = "tester", "not-a-secret"
 // LaunchS3 starts an S3 server that keeps its objects in a temporary folder.
 func LaunchS3(t testing.TB) *S3 {
 	t.Helper()
-	return launchS3(t)
+	return launchS3(t, "bucket", "posix")
 }
 
 // LaunchVersionedS3 starts one whose bucket keeps the earlier versions of its objects.
 func LaunchVersionedS3(t testing.TB) *S3 {
 	t.Helper()
-	s := launchS3(t, "--versioning-dir", t.TempDir())
+	return launchVersionedS3(t, "bucket")
+}
+
+func launchVersionedS3(t testing.TB, bucket string, flags ...string) *S3 {
+	t.Helper()
+	s := launchS3(t, bucket, append(flags, "posix", "--versioning-dir", t.TempDir())...)
 	client := s3.New(s3.Options{
 		BaseEndpoint: &s.Endpoint, UsePathStyle: true, Region: "us-east-1", Credentials: credentials.NewStaticCredentialsProvider(s3KeyID, s3Key, ""),
 	})
 	_, err := client.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
-		Bucket: new("bucket"), VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
+		Bucket: &bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -51,18 +56,18 @@ func LaunchVersionedS3(t testing.TB) *S3 {
 	return s
 }
 
-func launchS3(t testing.TB, flags ...string) *S3 {
+func launchS3(t testing.TB, bucket string, args ...string) *S3 {
 	t.Helper()
 	root, keyFile := t.TempDir(), filepath.Join(t.TempDir(), "key")
-	if err := os.Mkdir(filepath.Join(root, "bucket"), 0o700); err != nil { // each folder is a bucket
+	if err := os.Mkdir(filepath.Join(root, bucket), 0o700); err != nil { // each folder is a bucket
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(keyFile, []byte(s3Key), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	address := FreeAddresses(t, 1)[0]
-	s := &S3{Bucket: "s3://bucket", Endpoint: "http://" + address, Folder: filepath.Join(root, "bucket"), keyFile: keyFile, address: address}
-	s.args = slices.Concat([]string{"--port", address, "posix"}, flags, []string{root})
+	s := &S3{Bucket: "s3://" + bucket, Endpoint: "http://" + address, Folder: filepath.Join(root, bucket), keyFile: keyFile, address: address}
+	s.args = slices.Concat([]string{"--port", address}, args, []string{root})
 	s.Restart(t)
 	return s
 }
@@ -70,17 +75,24 @@ func launchS3(t testing.TB, flags ...string) *S3 {
 // Restart starts the server, which is not running, with the objects that it had.
 func (s *S3) Restart(t testing.TB) {
 	t.Helper()
+	s.Process = launchGateway(t, "s3", s.address, s.args...)
+}
+
+// launchGateway starts one of versitygw's servers, and waits until it listens.
+func launchGateway(t testing.TB, name, address string, args ...string) *Process {
+	t.Helper()
 	env := []string{"ROOT_ACCESS_KEY=" + s3KeyID, "ROOT_SECRET_KEY=" + s3Key}
-	s.Process = Launch(t, "s3", env, Path(t, "tools/versitygw"), s.args...)
-	t.Cleanup(s.Kill) // its orderly stop waits for idle connections
+	p := Launch(t, name, env, Path(t, "tools/versitygw"), args...)
+	t.Cleanup(p.Kill) // its orderly stop waits for idle connections
 	Eventually(t, patience, func() string {
-		c, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", s.address)
+		c, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", address)
 		if err != nil {
 			return err.Error()
 		}
 		_ = c.Close()
 		return ""
 	})
+	return p
 }
 
 // Options are the flags with which a catalog opens the bucket.

@@ -80,10 +80,10 @@ func (s *secured) startWorker(flags ...string) *programs.Process {
 }
 
 // shows waits until a command prints something that matches a pattern.
-func (s *secured) shows(pattern string, args ...string) {
-	s.t.Helper()
-	programs.Eventually(s.t, patience, func() string {
-		if r := programs.Run(s.t, s.env, programs.Path(s.t, "lancemaster"), args...); !regexp.MustCompile(pattern).MatchString(r.Stdout) {
+func (tb *table) shows(pattern string, args ...string) {
+	tb.t.Helper()
+	programs.Eventually(tb.t, patience, func() string {
+		if r := programs.Run(tb.t, tb.env, programs.Path(tb.t, "lancemaster"), args...); !regexp.MustCompile(pattern).MatchString(r.Stdout) {
 			return r.String()
 		}
 		return ""
