@@ -6,6 +6,7 @@ import (
 	"crypto/md5" //nolint:gosec // the stores' checksum of a transfer
 	"encoding/base64"
 	"errors"
+	"io"
 	"io/fs"
 	"net/http"
 	"strings"
@@ -32,7 +33,7 @@ type NewObject struct {
 
 // creator is an [objectStore] with a conditional put.
 type creator interface {
-	create(ctx context.Context, key string, content []byte, options storage.Options) error
+	create(ctx context.Context, key string, content *io.SectionReader, options storage.Options) error
 }
 
 // Create writes an object with a conditional put, as Lance commits a manifest. It returns fs.ErrExist if another writer
@@ -55,7 +56,8 @@ func (r *Reader) Create(ctx context.Context, object NewObject, given map[string]
 		if !ok {
 			return none, errors.New("the store has no conditional put")
 		}
-		return none, store.create(ctx, keyOf(at, object.File), object.Content, options)
+		content := io.NewSectionReader(bytes.NewReader(object.Content), 0, int64(len(object.Content)))
+		return none, store.create(ctx, keyOf(at, object.File), content, options)
 	})
 	return err
 }
@@ -65,18 +67,21 @@ func keyOf(table storage.Location, file string) string {
 	return (uri.UnescapePath(table.Path) + "/" + file)[1:]
 }
 
-func (b *s3Store) create(ctx context.Context, key string, content []byte, options storage.Options) error {
-	sum := md5.Sum(content) //nolint:gosec // a bucket with Object Lock asks for it
+func (b *s3Store) create(ctx context.Context, key string, content *io.SectionReader, options storage.Options) error {
+	sum := md5.New() //nolint:gosec // a bucket with Object Lock asks for it
+	if _, err := io.Copy(sum, content); err != nil {
+		return err
+	}
 	in := &s3.PutObjectInput{
 		Bucket: &b.name, Key: &key, IfNoneMatch: aws.String("*"), RequestPayer: b.payer,
 		SSECustomerAlgorithm: b.key.algorithm, SSECustomerKey: b.key.key, SSECustomerKeyMD5: b.key.md5,
 	}
 	if !strings.HasSuffix(b.name, directoryBucket) { // which refuses it
-		in.ContentMD5 = aws.String(base64.StdEncoding.EncodeToString(sum[:]))
+		in.ContentMD5 = aws.String(base64.StdEncoding.EncodeToString(sum.Sum(nil)))
 	}
 	encrypt(in, options)
 	put := func(ctx context.Context, in *s3.PutObjectInput, more ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
-		in.Body = bytes.NewReader(content) // for each region that is tried
+		in.Body = io.NewSectionReader(content, 0, content.Size()) // for each region that is tried
 		return b.client.PutObject(ctx, in, append(more, withoutTrailer)...)
 	}
 	_, err := inRegion(ctx, b.region, put, in)
@@ -124,9 +129,9 @@ func asGoogleCondition(r *http.Request) {
 	r.Header.Set("X-Goog-If-Generation-Match", "0")
 }
 
-func (a *azureStore) create(ctx context.Context, key string, content []byte, _ storage.Options) error {
+func (a *azureStore) create(ctx context.Context, key string, content *io.SectionReader, _ storage.Options) error {
 	absent := &blob.AccessConditions{ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfNoneMatch: new(azcore.ETagAny)}}
-	body := streaming.NopCloser(bytes.NewReader(content))
+	body := streaming.NopCloser(content)
 	_, err := a.client.NewBlockBlobClient(key).Upload(ctx, body, &blockblob.UploadOptions{AccessConditions: absent, CPKInfo: a.key})
 	if bloberror.HasCode(err, bloberror.BlobAlreadyExists, bloberror.ConditionNotMet) {
 		return fs.ErrExist

@@ -47,8 +47,8 @@ func stamp(dir string) string {
 	}
 }
 
-// replace takes the unfinished content into use.
-func replace(dir, stamp string) error {
+// commit makes the unfinished content count. Settle puts it in place.
+func commit(dir, stamp string) error {
 	unfinished := filepath.Join(dir, unfinishedDir)
 	if err := syncTree(unfinished); err != nil {
 		return err
@@ -58,10 +58,7 @@ func replace(dir, stamp string) error {
 		return err
 	}
 	step("move begun")
-	if err := datadir.Sync(dir); err != nil {
-		return err
-	}
-	return Settle(dir)
+	return datadir.Sync(dir)
 }
 
 // Settle finishes a move that a crash has interrupted, and removes what was not finished. The caller holds

@@ -38,6 +38,8 @@ type Options struct {
 	ClusterID int32
 	// Incarnation is the one that begins; 0 means the next after the highest that is found.
 	Incarnation int64
+	// After is an incarnation that is known to have been, besides those in the data.
+	After int64
 	// Confirm is shown what will happen before anything is changed. Its error is the operation's.
 	Confirm func(Plan) error
 	Logger  *slog.Logger
@@ -82,8 +84,31 @@ func Restore(ctx context.Context, o Options, path string, replace bool) (Plan, e
 			return Plan{}, err
 		}
 	}
-	cause := fmt.Sprintf("restored from the snapshot that node %.100q made at %s, sha256 %x", f.NodeID, f.CreatedAt, f.sum[:8])
-	return o.renew(cause, replace, func(dir string) error { return f.unpack(ctx, dir) })
+	return o.renew(f.cause(), replace, func(dir string) error { return f.unpack(ctx, dir) })
+}
+
+// Stage is Restore for a running node that holds the directory's lock and belongs to no cluster. The files that the node
+// has open stay where they are; its next start puts the new content in their place.
+func Stage(ctx context.Context, o Options, path string) (Plan, error) {
+	f, err := open(path)
+	if err != nil {
+		return Plan{}, err
+	}
+	defer f.Close() // it was only read
+	p, err := o.make(datadir.Identity{}, f.cause(), func(dir string) error { return f.unpack(ctx, dir) })
+	if err == nil {
+		return p, nil
+	}
+	// A commit that failed halfway goes too: it would replace whatever cluster the node has at its next start.
+	left, _ := fs.Glob(os.DirFS(o.DataDir), newPrefix+"*") // the pattern is valid
+	for _, name := range append(left, unfinishedDir) {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(o.DataDir, name)))
+	}
+	return p, err
+}
+
+func (f *file) cause() string {
+	return fmt.Sprintf("restored from the snapshot that node %.100q made at %s, sha256 %x", f.NodeID, f.CreatedAt, f.sum[:8])
 }
 
 // Recover restores a node from its own disk when its cluster has lost its quorum for good. Everything in this node's
@@ -129,14 +154,11 @@ func (o Options) renew(cause string, allowed bool, build func(dir string) error)
 			o.DataDir, o.NodeID)
 	}
 	p, err = o.make(old, cause, build)
-	if err != nil {
-		// Before the move has begun this takes the room back; after it, it finishes the move.
-		err = errors.Join(err, Settle(o.DataDir))
-	}
-	return p, err
+	// Before the commit this takes the room back; after it, it does the move.
+	return p, errors.Join(err, Settle(o.DataDir))
 }
 
-// make makes the new content, has it confirmed, and takes it into use.
+// make makes the new content, has it confirmed, and commits it.
 func (o Options) make(old datadir.Identity, cause string, build func(dir string) error) (p Plan, err error) {
 	dir := filepath.Join(o.DataDir, unfinishedDir)
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -154,7 +176,7 @@ func (o Options) make(old datadir.Identity, cause string, build func(dir string)
 	if p, err = o.describe(dir); err != nil {
 		return p, err
 	}
-	if p.Incarnation, err = o.next(max(old.Incarnation, p.OldIncarnation)); err != nil {
+	if p.Incarnation, err = o.next(max(old.Incarnation, p.OldIncarnation, o.After)); err != nil {
 		return p, err
 	}
 	p.InstanceID, p.Cause = datadir.NewInstanceID(), cause
@@ -172,7 +194,7 @@ func (o Options) make(old datadir.Identity, cause string, build func(dir string)
 	if err != nil {
 		return p, err
 	}
-	return p, replace(o.DataDir, moment)
+	return p, commit(o.DataDir, moment)
 }
 
 // look returns whose content a directory has, with its cluster and the highest incarnation found. It returns zero for
