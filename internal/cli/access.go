@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
@@ -76,7 +77,7 @@ func (a *cli) token() (string, error) {
 		if token == "" {
 			return "", exit.Usagef("%s is empty; put a token into it, as lancemaster token create prints it", source)
 		}
-		if info, err := os.Stat(x.tokenFile); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o044 != 0 {
+		if info, err := os.Stat(x.tokenFile); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o044 != 0 && tlsconf.OpenToOthers(x.tokenFile) {
 			a.Note("warning: others can read your access token; next: %v", remedy.Command{"chmod", "600", x.tokenFile})
 		}
 	}

@@ -23,6 +23,9 @@ func (k keyMode) openToOthers() bool {
 	return k.mode&^allowed != 0
 }
 
+// OpenToOthers judges the file of any secret as that of a key.
+func OpenToOthers(path string) bool { return lookAtKey(path).openToOthers() }
+
 // lookAtKey returns nothing if the file is gone: reading it reports that.
 func lookAtKey(path string) keyMode {
 	info, err := os.Stat(path)

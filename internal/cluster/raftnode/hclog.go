@@ -55,7 +55,7 @@ func level(of hclog.Level, msg string) slog.Level {
 	if chatter[msg] {
 		return slog.LevelDebug
 	}
-	if msg == "heartbeat timeout reached, starting election" {
+	if msg == "heartbeat timeout reached, starting election" || msg == "no known peers, aborting election" {
 		return slog.LevelInfo // at every start, too; that a leader is missing is said elsewhere
 	}
 	switch of {
