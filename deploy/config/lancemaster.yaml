@@ -15,6 +15,10 @@
 ## directory of the journal and the state; created with mode 0700.
 # data_dir: lancemaster-data
 
+## absolute path of a Unix socket on which `lancemaster cluster init` and `lancemaster cluster
+## prepare-stop` reach this node; only its user may connect; empty: none.
+# control_socket: ""
+
 ## true: only machines that you trust can reach this one; raft.listen and http.listen may then be
 ## open to them without TLS. Whoever reaches raft.listen can write to the journal.
 # trusted_network: false
@@ -98,6 +102,10 @@
 ## true: this node has an empty disk and waits to be added to the cluster named by cluster.id with
 ## `lancemaster cluster add`.
 #   join: false
+
+## true: members with empty disks do not form a cluster until `lancemaster cluster init` founds or
+## restores one, so that the loss of all disks cannot pass for a first start.
+#   await_init: false
 
 # backend:
 ## the token shared with backends, by reference: file:/absolute/path or env:NAME; empty: none.

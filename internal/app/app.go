@@ -49,6 +49,9 @@ type Options struct {
 	Logger *slog.Logger // default: discard
 	// LogLevel is the logger's level, which a reload changes; may be nil.
 	LogLevel *slog.LevelVar
+	// Restart asks the process to stop this App and start another on the same data directory. It must not block.
+	// A node with a control socket needs it.
+	Restart func()
 	// WallOffset is how far the wall clock seems ahead of the system's. SinceBoot is a clock that counts suspend
 	// (default the system's). Dial and Listen replace the network. All but Listen are only for tests.
 	WallOffset func() time.Duration
@@ -203,7 +206,7 @@ func (a *App) Start(ctx context.Context) error {
 	if a.stopped {
 		return errStopped
 	}
-	for _, step := range []func(context.Context) error{a.startServers, a.startLeading, a.startMembers} {
+	for _, step := range []func(context.Context) error{a.startServers, a.startLeading, a.startMembers, a.startControl} {
 		if err := ctx.Err(); err != nil {
 			return err
 		}

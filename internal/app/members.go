@@ -113,7 +113,7 @@ func (a *App) knowMembers() (err error) {
 	}
 	a.members, err = members.New(members.Config{
 		NodeID: a.cfg.NodeID, InstanceID: a.identity.get().InstanceID, Address: a.endpoint.Addr(),
-		Founders: founders, Join: a.cfg.Join, ClusterID: a.cfg.ClusterID,
+		Founders: founders, Join: a.cfg.Join, AwaitInit: a.cfg.AwaitInit, ClusterID: a.cfg.ClusterID,
 		Version: config.BuildInfo().Version, MaxLevel: journal.MaxLevel, LevelDefaults: settings.LevelDefaults,
 		AddressOf: func(id string) (string, bool) { return a.current.Load().MemberAddress(id) },
 		Raft:      a.node, State: a.machine, Journal: a.journal, Disk: a.identity, Report: a.selfReport, Now: a.clock,

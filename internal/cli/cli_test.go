@@ -36,7 +36,7 @@ const everyCommand = `
 worker drain,worker list,worker remove,worker undrain,
 apply,backend,backend add,backend drain,backend list,backend remove,backend undrain,
 catalog,catalog create,catalog list,catalog remove,catalog show,catalog tables,catalog update,
-cluster,cluster add,cluster recover,cluster remove,cluster reopen,cluster replace,cluster status,cluster transfer-leader,
+cluster,cluster add,cluster init,cluster prepare-stop,cluster recover,cluster remove,cluster reopen,cluster replace,cluster status,cluster transfer-leader,
 completion,config,config check,config show,doctor,health,help,index,index check,index create,index drop,index list,
 job,job cancel,job explain,job force-release,job history,job list,job release-slot,job retry,job show,job wait,job watch,
 keep,plan,rule,rule history,rule list,rule remove,run,scan,status,serve,settings,settings get,settings history,settings list,settings reset,settings set,

@@ -25,7 +25,7 @@ do: three masters tolerate the loss of one, five of two.`,
 		Example: `  lancemaster cluster status
   lancemaster cluster add master-4 10.0.0.4:9010`,
 	}, a.clusterStatusCmd(), a.clusterAddCmd(), a.clusterRemoveCmd(), a.clusterReplaceCmd(), a.clusterTransferLeaderCmd(),
-		a.clusterReopenCmd(), a.clusterRecoverCmd())
+		a.clusterReopenCmd(), a.clusterRecoverCmd(), a.clusterInitCmd(), a.clusterPrepareStopCmd())
 }
 
 func (a *cli) clusterStatusCmd() *cobra.Command {

@@ -15,6 +15,8 @@ import (
 type Config struct {
 	NodeID  string // names this member in the Raft configuration; never changes
 	DataDir string
+	// ControlSocket is the path of a Unix socket for commands on this machine; empty: there is none.
+	ControlSocket string
 
 	ReportListen    string // backends report here
 	ReportAdvertise string // host:port told to backends; empty: the bound address
@@ -42,6 +44,7 @@ type Config struct {
 	ClusterID int32    // chosen at formation when 0
 	Members   []Member // by id; empty: a cluster of one
 	Join      bool     // wait to be added instead of forming a cluster
+	AwaitInit bool     // form a cluster only when asked through ControlSocket
 
 	BackendTokenRef string // file:PATH or env:NAME of the token shared with backends
 	BackendProtocol Protocol

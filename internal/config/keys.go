@@ -29,6 +29,7 @@ func keys() []key {
 	return []key{
 		{"node_id", "master-1", "name of this member in the cluster; it never changes once the node has data", text(func(c *Config) *string { return &c.NodeID })},
 		{"data_dir", "lancemaster-data", "directory of the journal and the state; created with mode 0700", path(func(c *Config) *string { return &c.DataDir })},
+		{"control_socket", "", "absolute path of a Unix socket on which `lancemaster cluster init` and `lancemaster cluster prepare-stop` reach this node; only its user may connect; empty: none", path(func(c *Config) *string { return &c.ControlSocket })},
 		{"trusted_network", "false", "true: only machines that you trust can reach this one; raft.listen and http.listen may then be open to them without TLS. Whoever reaches raft.listen can write to the journal", truth(func(c *Config) *bool { return &c.TrustedNetwork })},
 		{"report.listen", "127.0.0.1:9020", "host:port on which backends report results", text(func(c *Config) *string { return &c.ReportListen })},
 		{"report.advertise", "", "host:port of the report service as backends reach it; default: the bound address", text(func(c *Config) *string { return &c.ReportAdvertise })},
@@ -52,6 +53,7 @@ func keys() []key {
 		{"cluster.id", "0", "positive 31-bit id of the cluster, told to backends; 0 chooses one at formation", clusterID},
 		{"cluster.members", "", "the founding members as id=host:port,id=host:port (or a mapping in the file), the same on each of them; it forms the cluster on empty disks, and later says where members are reached; empty: a cluster of one", members},
 		{"cluster.join", "false", "true: this node has an empty disk and waits to be added to the cluster named by cluster.id with `lancemaster cluster add`", truth(func(c *Config) *bool { return &c.Join })},
+		{"cluster.await_init", "false", "true: members with empty disks do not form a cluster until `lancemaster cluster init` founds or restores one, so that the loss of all disks cannot pass for a first start", truth(func(c *Config) *bool { return &c.AwaitInit })},
 		{"backend.token", "", "the token shared with backends, by reference: file:/absolute/path or env:NAME; empty: none", text(func(c *Config) *string { return &c.BackendTokenRef })},
 		{"backend.protocol", "binary", "Thrift protocol towards backends: binary, compact, binary-framed or compact-framed", protocol(func(c *Config) *Protocol { return &c.BackendProtocol })},
 		{"backend.tls", "off", "TLS towards backends: off, server (they are verified), or mutual (this master shows its certificate too)", word(func(c *Config) *string { return &c.BackendTLS }, tlsModes...)},

@@ -30,6 +30,7 @@ func (c *Config) faults(bad map[string]bool, place func(key string) string) (fau
 		fault(on("data_dir"), "is empty; name a directory that only this node uses")
 	}
 	c.validateMembers(fault)
+	c.validateControl(fault)
 	c.validateListeners(fault)
 	if c.ElectionTimeout < c.HeartbeatTimeout {
 		fault(on("raft.election_timeout", "raft.heartbeat_timeout"), "%s is shorter than raft.heartbeat_timeout, %s", c.ElectionTimeout, c.HeartbeatTimeout)
@@ -156,6 +157,16 @@ func (c *Config) validateMembers(fault faulter) {
 	}
 	if c.RaftAdvertise != "" && !Loopback(c.RaftAdvertise) && Loopback(c.RaftListen) {
 		fault(on("raft.listen", "raft.advertise", key, "node_id"), "%s is reached from this machine only, but others are told %s; listen on an address that they can reach, such as 0.0.0.0:9010", c.RaftListen, c.RaftAdvertise)
+	}
+}
+
+// validateControl checks the control socket, and what needs it.
+func (c *Config) validateControl(fault faulter) {
+	if c.ControlSocket != "" && !filepath.IsAbs(c.ControlSocket) {
+		fault(on("control_socket"), "%q is not an absolute path", c.ControlSocket)
+	}
+	if c.AwaitInit && !c.Join && (c.ControlSocket == "" || len(c.Members) == 0) {
+		fault(on("cluster.await_init", "control_socket", "cluster.members"), "needs control_socket, on which `lancemaster cluster init` reaches this node, and cluster.members, even for a cluster of one")
 	}
 }
 

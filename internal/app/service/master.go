@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"os"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
@@ -22,22 +23,52 @@ func Master(ctx context.Context, cfg config.Config, stderr io.Writer, load func(
 	defer end()
 	hangups, endHangups := reloadSignals()
 	defer endHangups()
-	manager := newSystemd(log)
+	m := master{cfg: cfg, load: load, log: log, level: level, signals: signals, hangups: hangups, manager: newSystemd(log)}
+	for {
+		if again, err := m.run(ctx); err != nil || !again {
+			return err
+		}
+	}
+}
+
+// master is what outlasts a restart of the node within its process.
+type master struct {
+	cfg              config.Config
+	load             func() (config.Config, error)
+	log              *slog.Logger
+	level            *slog.LevelVar
+	signals, hangups <-chan os.Signal
+	manager          *systemd
+}
+
+var errRestart = errors.New("the node restarts")
+
+// run runs the node once, and says whether it has stopped in order to start again.
+func (m master) run(ctx context.Context) (again bool, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	var n *app.App
 	running := false // n is there for good, and not being made
-	return Run(ctx, Lifecycle{
-		Signals:  signals,
-		Reloads:  hangups,
-		Stopping: manager.Stopping,
+	err = Run(ctx, Lifecycle{
+		Signals: m.signals,
+		Reloads: m.hangups,
+		Stopping: func() {
+			again = errors.Is(context.Cause(ctx), errRestart)
+			if again {
+				m.manager.unwatch()
+			} else {
+				m.manager.Stopping()
+			}
+		},
 		StopTimeout: func() time.Duration {
 			if running {
 				return n.ShutdownTimeout()
 			}
-			return cfg.ShutdownTimeout
+			return m.cfg.ShutdownTimeout
 		},
 		Start: func(ctx context.Context) (_ Node, err error) {
 			app.LimitHeapGrowth()
-			n, err = app.New(cfg, app.Options{Logger: log, LogLevel: level})
+			n, err = app.New(m.cfg, app.Options{Logger: m.log, LogLevel: m.level, Restart: func() { cancel(errRestart) }})
 			if err != nil {
 				return nil, err
 			}
@@ -53,13 +84,13 @@ func Master(ctx context.Context, cfg config.Config, stderr io.Writer, load func(
 			if at.Admin != "" {
 				listens = append([]any{"admin", at.Admin}, listens...)
 			}
-			log.Info("started", append([]any{"version", config.BuildInfo().Version, "node", cfg.NodeID}, listens...)...)
-			manager.Ready(n.Healthy)
+			m.log.Info("started", append([]any{"version", config.BuildInfo().Version, "node", m.cfg.NodeID}, listens...)...)
+			m.manager.Ready(n.Healthy)
 			return nil
 		},
 		Reload: func(ctx context.Context) {
-			manager.Reloading(func() {
-				next, err := load()
+			m.manager.Reloading(func() {
+				next, err := m.load()
 				if ctx.Err() == nil { // else the node stops, and it does not matter any more
 					n.Reload(next, err)
 				}
@@ -67,7 +98,8 @@ func Master(ctx context.Context, cfg config.Config, stderr io.Writer, load func(
 		},
 		ReloadIsSlow: func() {
 			n.ReloadIsSlow(slowReload)
-			manager.Notify(daemon.SdNotifyReady) // as before, for all that anybody can tell
+			m.manager.Notify(daemon.SdNotifyReady) // as before, for all that anybody can tell
 		},
 	})
+	return again, err
 }

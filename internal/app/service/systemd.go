@@ -82,6 +82,11 @@ func (s *systemd) Reloading(reload func()) {
 // Stopping says that the node stops, and ends the watchdog's goroutine.
 func (s *systemd) Stopping() {
 	s.Notify(daemon.SdNotifyStopping)
+	s.unwatch()
+}
+
+// unwatch ends the watchdog's goroutine, until the next Ready.
+func (s *systemd) unwatch() {
 	if s.cancel != nil {
 		s.cancel()
 	}

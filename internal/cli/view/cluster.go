@@ -10,8 +10,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/app/backup"
+	"github.com/lancemaster/lancemaster/internal/app/control"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
+	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
@@ -105,6 +107,22 @@ With third-party backends the cluster is in quarantine. Then also:
   4. restart every backend, 10 seconds or more after the last of the old masters stopped
   5. lancemaster cluster reopen --note "what happened"
 `, again)
+}
+
+// Initialized shows a cluster that was founded, or restored from a source.
+func Initialized(out *output.Page, done control.Initialized, source string, members []config.Member) {
+	p := done.Restored
+	if p == nil {
+		out.Printf("founded cluster %d\nnext: let it accept jobs: %v\n", done.ClusterID, remedy.Lancemaster("settings", "set", "admission.enabled=true"))
+		return
+	}
+	out.Printf("restored cluster %d from %s, as incarnation %d\n", p.ClusterID, source, p.Incarnation)
+	out.Line("Keep the workers stopped until you have checked the rules and tokens: changes that are newer than this state are lost.")
+	for _, m := range members {
+		if m.ID != p.NodeID {
+			out.Printf("next: %v\n", remedy.Lancemaster("cluster", "add", m.ID, m.Address))
+		}
+	}
 }
 
 // Masters shows which are ready.

@@ -102,6 +102,7 @@ type Config struct {
 	// empty disk; none is a cluster of one.
 	Founders  []Member
 	Join      bool  // wait to be added; Founders do not count
+	AwaitInit bool  // the Founders form the cluster only when Found is called
 	ClusterID int32 // 0: chosen at formation, or whatever the cluster has
 	Version   string
 	MaxLevel  int32
@@ -140,13 +141,17 @@ type Cluster struct {
 	// written says that the disk holds a log, a snapshot or a vote. It never becomes false again.
 	written atomic.Bool
 
+	// inits carries the calls of Found to the formation, which answers whether it has formed the cluster.
+	inits chan chan bool
+
 	mu      sync.Mutex
 	caller  Caller        // nil until Start
 	raft    raftPhase     // whether Raft may have written
 	waiting reason.Reason // what formation or joining waits for
 	// objection is why this founder does not agree to form the cluster.
-	objection string
-	accepted  chan struct{} // closed when a plan or an invitation was stored
+	objection    string
+	accepted     chan struct{} // closed when a plan or an invitation was stored
+	leavingUntil time.Time     // see PrepareStop
 
 	cancel context.CancelFunc
 	done   sync.WaitGroup
@@ -166,7 +171,7 @@ func New(cfg Config) (*Cluster, error) {
 	}
 	c := &Cluster{
 		cfg: cfg, log: cfg.Logger, lookup: net.DefaultResolver.LookupIPAddr, start: rand.Text(),
-		verbs: make(chan struct{}, 1), accepted: make(chan struct{}),
+		verbs: make(chan struct{}, 1), accepted: make(chan struct{}), inits: make(chan chan bool),
 	}
 	c.peers = newPeers(c)
 	// Before anybody can ask: a disk taken for empty could be given to another cluster.

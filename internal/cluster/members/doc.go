@@ -18,6 +18,9 @@
 // to no cluster, so that it can talk to founders with other plans. A crash between any two steps leads back to one of
 // the three states.
 //
+// Empty disks cannot tell a first start from the loss of all disks. With AwaitInit, the coordinator plans only during an
+// operator's call of Found. The call is not stored, so it never applies to later disks.
+//
 // When in doubt, a disk counts as not empty. A node answers nobody before it has looked at its disk. It says that its
 // disk is not empty while Raft starts or has stopped.
 //

@@ -78,6 +78,9 @@ func (c *Cluster) agree(ctx context.Context) (bool, error) {
 		changed := c.peers.next()
 		if _, why := c.obstacles(); why.Detail != "" {
 			c.object(why)
+		} else if c.cfg.AwaitInit {
+			c.object(reason.Reason{})
+			c.setWaiting(c.waitForInit())
 		} else if !c.coordinates() {
 			c.object(reason.Reason{})
 			c.setWaiting(waitf("for member %s, which has the smallest id, to form the cluster", c.cfg.Founders[0].ID))
@@ -90,6 +93,12 @@ func (c *Cluster) agree(ctx context.Context) (bool, error) {
 		case <-c.accepted:
 			c.object(reason.Reason{})
 			return true, nil
+		case answer := <-c.inits:
+			formed, err := c.found(ctx)
+			answer <- formed
+			if formed || err != nil {
+				return formed, err
+			}
 		case <-changed:
 		case <-tick.C:
 		}

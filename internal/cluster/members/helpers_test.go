@@ -50,7 +50,7 @@ type node struct {
 	w                     *world
 	id, instance, address string
 	founders              []Member
-	join                  bool
+	join, awaitInit       bool
 	clusterID, maxLevel   int32
 	ready, stopping       bool
 	configured            map[string]string // addresses by its own configuration
@@ -135,7 +135,7 @@ func (n *node) config() Config {
 		address = n.told
 	}
 	return Config{
-		NodeID: n.id, InstanceID: n.instance, Address: address, Founders: n.founders, Join: n.join, ClusterID: n.clusterID,
+		NodeID: n.id, InstanceID: n.instance, Address: address, Founders: n.founders, Join: n.join, AwaitInit: n.awaitInit, ClusterID: n.clusterID,
 		Version: "v1", MaxLevel: n.maxLevel, LevelDefaults: levelDefaults,
 		AddressOf: func(id string) (string, bool) {
 			n.w.mu.Lock()
@@ -235,7 +235,7 @@ func (n *node) rebooted() *node {
 	defer n.w.mu.Unlock()
 	again := &node{
 		w: n.w, id: n.id, instance: n.instance, address: n.address, founders: n.founders, join: n.join, clusterID: n.clusterID,
-		maxLevel: n.maxLevel, ready: true, configured: n.configured,
+		maxLevel: n.maxLevel, awaitInit: n.awaitInit, ready: true, configured: n.configured,
 		standing: n.standing, servers: n.servers, voted: n.voted, committed: n.committed,
 	}
 	n.w.nodes[n.id] = again

@@ -35,6 +35,7 @@ type status struct {
 	Commit     uint64        `json:"commit"`
 	LastLog    uint64        `json:"last_log,omitempty"` // the newest entry on its disk
 	WallMillis int64         `json:"wall_ms"`
+	Leaving    bool          `json:"leaving,omitempty"` // see Cluster.PrepareStop
 
 	// For formation and joining.
 	Empty     bool     `json:"empty"`
@@ -60,6 +61,7 @@ func (c *Cluster) status() status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.Objection = c.objection
+	s.Leaving = time.Now().Before(c.leavingUntil)
 	return s
 }
 

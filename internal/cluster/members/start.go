@@ -19,7 +19,7 @@ const (
 
 // alone says whether this node needs nobody's word to start Raft.
 func (c *Cluster) alone() bool {
-	return c.written.Load() || !c.cfg.Join && len(c.cfg.Founders) <= 1 && c.cfg.Disk.Standing().ClusterID == 0
+	return c.written.Load() || !c.cfg.Join && !c.cfg.AwaitInit && len(c.cfg.Founders) <= 1 && c.cfg.Disk.Standing().ClusterID == 0
 }
 
 // checkStanding refuses to go on with a disk that is another cluster's than the configured one. A
