@@ -584,10 +584,10 @@ alerts-test: ## The Prometheus alerts and the Grafana dashboard (promtool)
 	@bash internal/test/deploy/alerts.sh
 
 .PHONY: kubernetes-test
-kubernetes-test: build pylance $(KUBE)/done ## The Helm chart and the manifests on a real API server; ONLY=regexp (conda-forge, full git history)
+kubernetes-test: build pylance $(KUBE)/done $(BIN)/tools/versitygw ## The Helm chart and the manifests on a real API server; ONLY=regexp (conda-forge, full git history)
 	@PATH='$(KUBE)/bin':"$$PATH" bash .make/manifests.sh check $(VERSION)
-	PATH='$(BIN):$(KUBE)/bin':"$$PATH" LANCEMASTER_RELEASES='$(foreach release,$(RELEASES),$(COMMIT_$(release)))' \
-		$(GO) -C internal/test/k8stest test -tags programs -count=1 -timeout 15m -run '$(ONLY)' ./chart/
+	PATH='$(BIN):$(BIN)/tools:$(KUBE)/bin':"$$PATH" LANCEMASTER_RELEASES='$(foreach release,$(RELEASES),$(COMMIT_$(release)))' \
+		$(GO) -C internal/test/k8stest test -tags programs -count=1 -timeout 20m -run '$(ONLY)' ./chart/
 
 .PHONY: alerts
 alerts: build pylance $(BIN)/tools/versitygw ## Damage, outages and failovers of a real cluster, under a real Prometheus (prometheus)

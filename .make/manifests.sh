@@ -40,6 +40,8 @@ sed -E "s/^(version|appVersion): .*/\1: $version/" "$chart/Chart.yaml" >"$work/n
 keep "$chart/Chart.yaml"
 manifest lancemaster.yaml master 'Three masters with TLS.'
 manifest worker.yaml worker 'Workers with an autoscaler, beside the masters of lancemaster.yaml.' --set worker.autoscaling.enabled=true
+manifest backup.yaml backup 'An hourly backup of the masters of lancemaster.yaml. Put your folder into its args.' \
+  --set backup.enabled=true,backup.to=s3://backups/lancemaster
 # Installed CronJobs have their cloud role through the default ServiceAccount, and share it with no master.
 manifest cronjob.yaml run 'lancemaster run once an hour, without masters and workers. Put your URI and flags into its args.' \
   --set 'run.enabled=true,run.args={s3://lake/db,--index=vector},run.serviceAccount.create=false,run.serviceAccount.name=default'

@@ -61,6 +61,7 @@ spec:
                   memory: 8Gi
                 requests:
                   cpu: "2"
+                  ephemeral-storage: 10Gi
                   memory: 8Gi
               securityContext:
                 allowPrivilegeEscalation: false

@@ -24,6 +24,11 @@ spec:
       ports:
         - {port: report}
         - {port: http}
+    - from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: lancemaster-backup}
+      ports:
+        - {port: http}
     - from: # backends
         - namespaceSelector:
             matchLabels:
@@ -91,7 +96,7 @@ data:
       tls: mutual
     report:
       listen: 0.0.0.0:9020
-      tls: server
+      tls: mutual
     tls:
       ca_file: /etc/lancemaster/tls/ca.crt
 ---
@@ -134,7 +139,7 @@ metadata:
 spec:
   serviceName: lancemaster
   replicas: 3
-  # All at once: a founding member waits for the others.
+  # All at once: no master is ready without a quorum, so with OrderedReady the first would wait for the others forever.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
   selector:
@@ -144,7 +149,7 @@ spec:
       labels:
         app.kubernetes.io/name: lancemaster
       annotations:
-        checksum/config: 09b5cf58252bf2d0b61230ca81dbe2484aa550b72101d7c96b5b5b6a55a97952
+        checksum/config: 24118663cf7eb6ca631cbad1e1a35502d547f5bcc87fbec77c6c0e7cec375883
     spec:
       serviceAccountName: "lancemaster"
       # No pod calls Kubernetes. Workload identity mounts a token of its own.
@@ -172,8 +177,8 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
-      # Longer than shutdown_timeout, which is 10s by default.
-      terminationGracePeriodSeconds: 30
+      # For preStop, and then for shutdown_timeout, which is 10s by default.
+      terminationGracePeriodSeconds: 86430
       containers:
         - name: lancemaster
           image: "lancemaster:local"
@@ -202,20 +207,32 @@ spec:
               value: /etc/lancemaster/tls/$(LANCEMASTER_NODE_ID).crt
             - name: LANCEMASTER_TLS_KEY_FILE
               value: /etc/lancemaster/tls/$(LANCEMASTER_NODE_ID).key
+            # These are not in the file, since pods of an older release read that too, and refuse unknown keys.
+            - name: LANCEMASTER_CONTROL_SOCKET
+              value: /run/lancemaster/control.sock
+            - name: LANCEMASTER_CLUSTER_AWAIT_INIT
+              value: "true"
           ports:
             - {name: raft, containerPort: 9010}
             - {name: report, containerPort: 9020}
             - {name: http, containerPort: 8030}
+          # A rolling update deletes a pod even while another is not ready. This one then serves on until that is back.
+          lifecycle:
+            preStop:
+              exec:
+                command: [/usr/bin/lancemaster, cluster, prepare-stop, --config, /etc/lancemaster/lancemaster.yaml, --timeout=86400s]
           # Alive without a quorum; a restart does not bring one back.
           livenessProbe:
             httpGet: {path: /livez, port: http, scheme: HTTPS}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 30 # a master that hangs is not waited for
           startupProbe:
             httpGet: {path: /livez, port: http, scheme: HTTPS}
             periodSeconds: 2
             failureThreshold: 60
+            terminationGracePeriodSeconds: 30
           # A follower forwards, so it is ready too. A rolling update waits for this: the next pod goes
           # only when this one follows a leader, has heard from it how long the log is, and has all of it
           # but the newest 1000 entries.
@@ -225,9 +242,12 @@ spec:
             timeoutSeconds: 3
           volumeMounts:
             - {name: data, mountPath: /var/lib/lancemaster}
+            - {name: control, mountPath: /run/lancemaster}
             - {name: config, mountPath: /etc/lancemaster/lancemaster.yaml, subPath: lancemaster.yaml, readOnly: true}
             - {name: tls, mountPath: /etc/lancemaster/tls, readOnly: true}
       volumes:
+        - name: control
+          emptyDir: {}
         - name: config
           configMap: {name: lancemaster}
         - name: tls

@@ -20,6 +20,19 @@ spec:
         - {port: jobs}
         - {port: heartbeats}
 ---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: lanceworker
+  labels:
+    app.kubernetes.io/name: lanceworker
+spec:
+  maxUnavailable: 1
+  # Workers that never became ready must not keep a node from being drained.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels: {app.kubernetes.io/name: lanceworker}
+---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -28,7 +41,7 @@ metadata:
     app.kubernetes.io/name: lanceworker
 automountServiceAccountToken: false
 ---
-# The workers' DNS names, by which masters call them.
+# The workers' DNS names, by which masters call them. A worker is ready only after such a call.
 apiVersion: v1
 kind: Service
 metadata:
@@ -108,6 +121,7 @@ spec:
               memory: 8Gi
             requests:
               cpu: "2"
+              ephemeral-storage: 10Gi
               memory: 8Gi
           securityContext:
             allowPrivilegeEscalation: false
@@ -128,9 +142,19 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            # Not as a flag, which the image of an older release would refuse.
+            - name: LANCEMASTER_HEALTH_PORT
+              value: "9040"
           ports:
             - {name: jobs, containerPort: 9060}
             - {name: heartbeats, containerPort: 9050}
+            - {name: health, containerPort: 9040}
+          # Ready once the masters have accepted and reached it, so a rollout with a wrong token stalls at its first pod.
+          # There is no liveness probe: a restart would end its builds, and masters reassign the jobs of a silent worker.
+          readinessProbe:
+            httpGet: {path: /readyz, port: health}
+            periodSeconds: 5
+            timeoutSeconds: 5
           volumeMounts:
             - {name: work, mountPath: /tmp}
             - {name: secrets, mountPath: /etc/lanceworker, readOnly: true}

@@ -14,10 +14,15 @@ podSecurityContext:
 
 master:
   enabled: true
-  # 1, 3 or 5 founding members. Another number does not change the members of a cluster that exists.
+  # 1, 3 or 5 founding members. Another number does not change the members of a cluster that exists. 1 also needs
+  # config: {cluster: {members: {lancemaster-0: "lancemaster-0.lancemaster:9010"}}}
   replicas: 3
   # Has ca.crt, and POD.crt and POD.key of each member.
   tlsSecret: lancemaster-tls
+  # In place of that, a Secret for each member in turn, with tls.crt, tls.key and ca.crt, as cert-manager writes them.
+  certificateSecrets: []
+  # How long a master puts off its stop while the quorum depends on it.
+  graceSeconds: 86400
   # Keys of docs/reference/configuration.md, such as {log: {level: debug}}. A change restarts the masters one at a time.
   config: {}
   # Kubernetes cannot change these after the installation.
@@ -32,7 +37,7 @@ master:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 1Gi}
 
-  # worker and run have the following keys, too.
+  # worker, backup and run have the following keys, too.
   image: lancemaster:local
   serviceAccount:
     create: true
@@ -78,21 +83,56 @@ worker:
       scaleDown: {stabilizationWindowSeconds: 600}
   # Has ca.crt, worker.crt, worker.key and token.
   secret: lanceworker
+  # Has tls.crt, tls.key and ca.crt, as cert-manager writes them. With it, the Secret above needs only the token.
+  certificateSecret: ""
   # How long a stopping worker may go on with its jobs. After that another one resumes them.
   graceSeconds: 3600
   # More flags of lancemaster worker, such as [--slots=2].
   args: []
   # Temporary files can be as large as an index.
   tmpSize: 50Gi
-  # See docs/indexes.md#memory-and-slots.
+  # See docs/indexes.md#memory-and-slots. Raise ephemeral-storage to the size of your largest index.
   resources:
-    requests: {cpu: "2", memory: 8Gi}
+    requests: {cpu: "2", memory: 8Gi, ephemeral-storage: 10Gi}
     limits: {memory: 8Gi}
 
   image: lanceworker:local
   serviceAccount:
     create: true
     name: lanceworker
+    annotations: {}
+  storeSecret: lancemaster-store
+  env: []
+  volumes: []
+  volumeMounts: []
+  podLabels: {}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  affinity: {}
+  topologySpreadConstraints: []
+
+# A CronJob that saves snapshots of the masters' state.
+backup:
+  enabled: false
+  # At least daily, or the alert LancemasterBackupStopped may fire.
+  schedule: "43 * * * *"
+  # A folder in an object store, such as s3://backups/lancemaster, or a directory on one of volumeMounts.
+  to: ""
+  # Older snapshots are deleted once a new one is stored. 0 keeps all.
+  keep: 72
+  # Has a token of the role backup.
+  secret: lancemaster-backup
+  # A snapshot is unpacked for its check, which takes twice its size in ephemeral storage.
+  resources:
+    requests: {cpu: 100m, memory: 128Mi, ephemeral-storage: 1Gi}
+    limits: {memory: 1Gi}
+
+  image: "" # empty: that of the masters
+  serviceAccount:
+    create: true
+    name: lancemaster-backup
     annotations: {}
   storeSecret: lancemaster-store
   env: []
@@ -119,7 +159,7 @@ run:
     className: ""
   tmpSize: 50Gi
   resources:
-    requests: {cpu: "2", memory: 8Gi}
+    requests: {cpu: "2", memory: 8Gi, ephemeral-storage: 10Gi}
     limits: {memory: 8Gi}
 
   image: lanceworker:local
@@ -139,7 +179,7 @@ run:
   affinity: {}
   topologySpreadConstraints: []
 
-# Who may connect to the masters besides masters and workers. Each list has peers of a NetworkPolicy; an empty one admits nobody.
+# Who may connect to the masters besides the chart's own pods. Each list has peers of a NetworkPolicy; an empty one admits nobody.
 networkPolicy:
   enabled: true
   # Applications, to the API.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -186,6 +187,16 @@ func TestWorkers(t *testing.T) {
 	}
 	if pod.Containers[0].Resources.Limits.Memory().IsZero() {
 		t.Error("one job may take all memory of a node")
+	}
+	run := named[*batchv1.CronJob](t, all, "CronJob lancemaster-run").Spec.JobTemplate.Spec.Template.Spec
+	for _, c := range []corev1.Container{pod.Containers[0], run.Containers[0]} {
+		if c.Resources.Requests.StorageEphemeral().IsZero() {
+			t.Errorf("%s may be put on a node without room for temporary files", c.Name)
+		}
+	}
+	budget := named[*policyv1.PodDisruptionBudget](t, all, "PodDisruptionBudget lanceworker").Spec
+	if budget.MaxUnavailable.IntValue() != 1 || !maps.Equal(budget.Selector.MatchLabels, set.Spec.Selector.MatchLabels) {
+		t.Error("a drain may take several workers at once")
 	}
 }
 

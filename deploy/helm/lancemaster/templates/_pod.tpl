@@ -1,4 +1,4 @@
-{{/* What the pods of master, worker and run share. "part" is that section of the values. */}}
+{{/* What the pods of master, worker, backup and run share. "part" is that section of the values. */}}
 
 {{- define "lancemaster.podSpec" -}}
 serviceAccountName: {{ .part.serviceAccount.name | quote }}
@@ -48,4 +48,9 @@ storageClassName: {{ quote . }}
 {{- end }}
 resources:
   requests: {storage: {{ .size }}}
+{{- end }}
+
+{{/* The API of every master, with commas. */}}
+{{- define "lancemaster.masters" -}}
+{{- range until (int .Values.master.replicas) }}{{ if . }},{{ end }}lancemaster-{{ . }}.lancemaster:8030{{ end }}
 {{- end }}

@@ -13,10 +13,6 @@
 {{- if gt (int $scaling.minReplicas) (int $scaling.maxReplicas) }}
 {{- fail "worker.autoscaling.minReplicas exceeds maxReplicas: lower it, or raise maxReplicas" }}
 {{- end }}
-{{- if and $master.enabled (not (dig "cluster" "members" "" $master.config)) }}
-{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace "lancemaster" | dig "data" "lancemaster.yaml" "" | fromYaml }}
-{{- $members := dig "cluster" "members" "" $installed }}
-{{- if and (kindIs "map" $members) (ne (len $members) (int $master.replicas)) }}
-{{- fail (printf "the cluster has %d members, and master.replicas does not change them: set it back, or see docs/reference/kubernetes.md#members" (len $members)) }}
-{{- end }}
+{{- if and (.Values.backup).enabled (not $master.enabled) }}
+{{- fail "only masters are backed up: set backup.enabled=false" }}
 {{- end }}

@@ -41,7 +41,7 @@ func controlPlane(t *testing.T) shell {
 		"--service-account-signing-key-file", dir+"/server.key")
 	s.until("ok", "kubectl", "get", "--raw=/readyz")
 	s.start("kube-controller-manager", "--kubeconfig", config, "--secure-port=0", "--leader-elect=false",
-		"--controllers=statefulset,job,serviceaccount,horizontalpodautoscaling", "--horizontal-pod-autoscaler-sync-period=1s")
+		"--controllers=statefulset,job,serviceaccount,pvc-protection,horizontalpodautoscaling", "--horizontal-pod-autoscaler-sync-period=1s")
 	s.run("kubectl", "apply", "-f", "testdata/crds.yaml")
 	s.until("", "kubectl", "get", "servicemonitors,prometheusrules")
 	return s

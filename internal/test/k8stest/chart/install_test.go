@@ -23,11 +23,13 @@ func TestEveryOptionInstallsUnderRestricted(t *testing.T) {
 	}
 	s.run("kubectl", "-n=jobs", "create", "job", "first", "--from=cronjob/lancemaster-run")
 	s.until("first-", "kubectl", "-n=jobs", "get", "pods")
+	s.run("kubectl", "-n=jobs", "create", "job", "backup", "--from=cronjob/lancemaster-backup")
+	s.until("backup-", "kubectl", "-n=jobs", "get", "pods")
 
 	get[corev1.ServiceAccount](s, "jobs", "serviceaccount/default")
 	s.refused("violates PodSecurity", "kubectl", "-n=jobs", "run", "unrestricted", "--image=lancemaster:local")
 
-	shrink := []string{"upgrade", "test", chartDir, "-n=jobs", everything, "--set=master.replicas=1"}
+	shrink := []string{"upgrade", "test", chartDir, "-n=jobs", everything, "--set=master.replicas=1,master.certificateSecrets={a}"}
 	s.refused("the cluster has 5 members", "helm", shrink...)
 	s.run("helm", append(shrink, "--set=master.config.cluster.members.lancemaster-0=lancemaster-0.lancemaster:9010")...)
 
@@ -72,5 +74,29 @@ func TestReleasedManifestsUpgradeAndMoveToHelm(t *testing.T) {
 		if after.UID != before.UID || after.Spec.Template.Spec.Containers[0].Image != "lancemaster:new" {
 			t.Errorf("the masters of %s were not upgraded in place", commit)
 		}
+	}
+}
+
+func TestReleasedChartsUpgradeWithTheirValues(t *testing.T) {
+	s := controlPlane(t)
+	git := shell{t: t, dir: repository}
+	upgraded := 0
+	for _, commit := range strings.Fields(os.Getenv("LANCEMASTER_RELEASES")) {
+		if git.run("git", "ls-tree", commit, "deploy/helm/lancemaster") == "" {
+			continue
+		}
+		dir := t.TempDir()
+		git.run("git", "archive", "--output", dir+"/deploy.tar", commit, "deploy")
+		s.run("tar", "-C", dir, "-xf", dir+"/deploy.tar")
+		for _, replicas := range []string{"1", "3"} {
+			namespace := "-n=of-" + replicas + "-from-" + commit
+			s.run("helm", "install", "test", dir+"/deploy/helm/lancemaster", namespace, "--create-namespace", "--set=master.replicas="+replicas)
+			s.run("helm", "upgrade", "test", chartDir, namespace, "--reuse-values") // without the new defaults
+			s.run("helm", "upgrade", "test", chartDir, namespace, "--reset-then-reuse-values", "--set=backup.enabled=true,backup.to=s3://backups")
+			upgraded++
+		}
+	}
+	if upgraded == 0 {
+		t.Fatal("no release in LANCEMASTER_RELEASES has a chart; run: make kubernetes-test")
 	}
 }

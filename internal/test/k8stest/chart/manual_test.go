@@ -19,14 +19,22 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-const apiHost = "lancemaster-api.lancemaster.svc"
+const (
+	apiHost = "lancemaster-api.lancemaster.svc"
+	manual  = "/docs/reference/kubernetes.md"
+)
 
 var shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
 
-// example returns the commands of docs/reference/kubernetes.md that have a text.
+// example returns the commands of the manual that have a text.
 func example(t *testing.T, text string) string {
 	t.Helper()
-	for _, block := range shellBlock.FindAllStringSubmatch(read(t, repository+"/docs/reference/kubernetes.md"), -1) {
+	return exampleOf(t, manual, text)
+}
+
+func exampleOf(t *testing.T, page, text string) string {
+	t.Helper()
+	for _, block := range shellBlock.FindAllStringSubmatch(read(t, repository+page), -1) {
 		if strings.Contains(block[1], text) {
 			return block[1]
 		}
@@ -56,11 +64,12 @@ func (s shell) script(commands string) {
 func TestTheDocumentedInstallationRunsTheProgram(t *testing.T) {
 	s := readerShell(t)
 	s.script(example(t, "tls ca") + example(t, "master.image="))
+	node := connect(s)
 	var master container
 	var pod corev1.Pod
 	for n := range 3 {
 		pod = get[corev1.Pod](s, "lancemaster", fmt.Sprint("pod/lancemaster-", n))
-		master = unpack(s, pod)
+		master = node.container(pod)
 		master.run("lancemaster", append([]string{"config", "check"}, master.args[1:]...)...)
 		report, _, _ := strings.Cut(master.value("LANCEMASTER_REPORT_ADVERTISE"), ":")
 		checkHosts(t, master.value("LANCEMASTER_TLS_CERT_FILE"), master.value("LANCEMASTER_TLS_KEY_FILE"), pod.Name+"."+pod.Spec.Subdomain, report, apiHost)
@@ -72,16 +81,17 @@ func TestTheDocumentedInstallationRunsTheProgram(t *testing.T) {
 	report := "127.0.0.1:" + ports[2]
 	master.start("lancemaster", append(master.args, "--http-listen", api, "--raft-listen", raft, "--cluster-members", pod.Name+"="+raft,
 		"--report-listen", report, "--report-advertise", report, "--http-auth=required")...) // as it is beyond loopback
+	master.run("lancemaster", append([]string{"cluster", "init"}, master.args[1:]...)...)
 	s = s.with("LANCEMASTER_ADDR=" + api)
 	admin := s.with("LANCEMASTER_TLS_CA=admin/ca.crt", "LANCEMASTER_TLS_CERT=admin/admin.crt", "LANCEMASTER_TLS_KEY=admin/admin.key",
 		"LANCEMASTER_TLS_SERVER_NAME="+apiHost)
 	admin.until("", "lancemaster", "health")
 	s.script(example(t, "token create worker") + example(t, "token create prometheus"))
 
-	worker := unpack(s, get[corev1.Pod](s, "lancemaster", "pod/lanceworker-1"))
+	worker := node.container(get[corev1.Pod](s, "lancemaster", "pod/lanceworker-1"))
 	checkHosts(t, worker.value("--tls-cert"), worker.value("--tls-key"), worker.value("--advertise"))
 	s.run("lancemaster", "tls", "cert", "--ca=pki", "--role=worker", "--name=worker", "--host=127.0.0.1", "--force", "--out", filepath.Dir(worker.value("--tls-cert")))
-	worker.start("lancemaster", append(worker.args, "--master", api, "--tls-server-name", apiHost, "--advertise=127.0.0.1", "--port=0", "--heartbeat-port=0",
+	worker.with("LANCEMASTER_HEALTH_PORT=").start("lancemaster", append(worker.args, "--master", api, "--tls-server-name", apiHost, "--advertise=127.0.0.1", "--port=0", "--heartbeat-port=0",
 		"--python", os.Getenv("LANCEMASTER_PYTHON"))...)
 	admin.until("online", "lancemaster", "worker", "list")
 
@@ -103,7 +113,7 @@ func TestTheDocumentedCronJobBuildsAnIndex(t *testing.T) {
 	s := readerShell(t)
 	s.script(example(t, "run.enabled"))
 	s.until("first-", "kubectl", "-n=maintenance", "get", "pods")
-	job := unpack(s, get[corev1.PodList](s, "maintenance", "pods").Items[0])
+	job := connect(s).container(get[corev1.PodList](s, "maintenance", "pods").Items[0])
 	tables := t.TempDir()
 	job.args[slices.Index(job.args, "s3://lake/db")] = tables
 	python := os.Getenv("LANCEMASTER_PYTHON")

@@ -12,6 +12,7 @@ import (
 
 	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -37,14 +38,19 @@ func TestHelmLintPasses(t *testing.T) {
 
 func TestWrongValuesAreRefused(t *testing.T) {
 	for value, message := range map[string]string{
-		"master.replicas=2":                    "/master/replicas",
-		"worker.replicaCount=2":                "replicaCount",
-		"master.storage.size=10GB":             "/master/storage/size",
-		"master.config.http.tls=off":           "/master/config/http/tls",
-		"networkPolicy.clients[0].namespace=a": "/networkPolicy/clients/0",
-		"worker.autoscaling.minReplicas=11":    "exceeds maxReplicas",
-		"master.enabled=false":                 "workers need masters",
-		"run.enabled=true":                     "run.args is empty",
+		"master.replicas=2": "/master/replicas",
+		"master.replicas=1": "leaves a cluster of 3 or 5 without a leader",
+		"master.config.cluster.members.lancemaster-4=a:1": "leaves the member lancemaster-4 without a pod",
+		"master.certificateSecrets={one}":                 "one for each of the 3 masters",
+		"backup.enabled=true":                             "backup.to must outlast the pod",
+		"backup.enabled=true,backup.to=/tmp/backups":      "backup.to must outlast the pod",
+		"worker.replicaCount=2":                           "replicaCount",
+		"master.storage.size=10GB":                        "/master/storage/size",
+		"master.config.http.tls=off":                      "/master/config/http/tls",
+		"networkPolicy.clients[0].namespace=a":            "/networkPolicy/clients/0",
+		"worker.autoscaling.minReplicas=11":               "exceeds maxReplicas",
+		"master.enabled=false":                            "workers need masters",
+		"run.enabled=true":                                "run.args is empty",
 	} {
 		newShell(t).refused(message, "helm", "template", "test", chartDir, "--set", value)
 	}
@@ -105,6 +111,19 @@ func TestAChangedConfigurationRestartsTheMasters(t *testing.T) {
 	}
 }
 
+func TestMastersAwaitAnInitUnlessTheirConfigurationSaysOtherwise(t *testing.T) {
+	for values, want := range map[string]bool{
+		"master.config.cluster.id=7": true,
+		"master.replicas=1,master.config.cluster.members.lancemaster-0=lancemaster-0.lancemaster:9010": true,
+		"master.config.cluster.await_init=false":                                                       false,
+	} {
+		env := render[appsv1.StatefulSet](t, chartDir, "master/statefulset", "--set", values).Spec.Template.Spec.Containers[0].Env
+		if got := slices.Contains(env, corev1.EnvVar{Name: "LANCEMASTER_CLUSTER_AWAIT_INIT", Value: "true"}); got != want {
+			t.Errorf("with %s, the variable is set: %t", values, got)
+		}
+	}
+}
+
 func TestNullRemovesADefault(t *testing.T) {
 	set := render[appsv1.StatefulSet](t, chartDir, "master/statefulset", "--set=master.affinity=null,podSecurityContext.runAsUser=null")
 	if pod := set.Spec.Template.Spec; pod.Affinity != nil || pod.SecurityContext.RunAsUser != nil {
@@ -122,6 +141,7 @@ func TestThePolicyAdmitsOnlyChosenPeers(t *testing.T) {
 	}{
 		"a master":                 {pod: labels.Set{"app.kubernetes.io/name": "lancemaster"}, ports: "raft"},
 		"a worker":                 {pod: labels.Set{"app.kubernetes.io/name": "lanceworker"}, ports: "report http"},
+		"the backup":               {pod: render[batchv1.CronJob](t, chartDir, "backup/cronjob", everything).Spec.JobTemplate.Spec.Template.Labels, ports: "http"},
 		"a labeled pod":            {pod: client, ports: "http"},
 		"a labeled namespace":      {namespace: client, ports: "http"},
 		"Prometheus":               {namespace: labels.Set{"lancemaster.example.com/monitoring": "true"}, ports: "http"},

@@ -1,6 +1,6 @@
 {{- define "lancemaster.defaultConfig" -}}
 data_dir: /var/lib/lancemaster/data
-report: {listen: "0.0.0.0:9020", tls: server}
+report: {listen: "0.0.0.0:9020", tls: mutual}
 http: {listen: "0.0.0.0:8030", tls: server}
 raft: {listen: "0.0.0.0:9010", tls: mutual}
 backend: {tls: mutual}

@@ -18,6 +18,11 @@ spec:
       ports:
         - {port: report}
         - {port: http}
+    - from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: lancemaster-backup}
+      ports:
+        - {port: http}
     {{- range $peers, $port := dict "backends" "report" "clients" "http" "monitoring" "http" }}
     {{- /* A rule without peers would admit everybody. */}}
     {{- with get $.Values.networkPolicy $peers }}

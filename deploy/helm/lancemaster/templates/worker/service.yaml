@@ -1,5 +1,5 @@
 {{- if .Values.worker.enabled -}}
-# The workers' DNS names, by which masters call them.
+# The workers' DNS names, by which masters call them. A worker is ready only after such a call.
 apiVersion: v1
 kind: Service
 {{ include "lancemaster.metadata" (dict "root" $ "name" "lanceworker") }}

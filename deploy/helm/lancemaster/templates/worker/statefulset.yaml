@@ -22,13 +22,9 @@ spec:
       containers:
         - name: lanceworker
           {{- include "lancemaster.container" .Values.worker | nindent 10 }}
-          {{- $masters := list }}
-          {{- range until (int .Values.master.replicas) }}
-          {{- $masters = append $masters (printf "lancemaster-%d.lancemaster:8030" .) }}
-          {{- end }}
           args:
             - worker
-            - --master={{ join "," $masters }}
+            - --master={{ include "lancemaster.masters" . }}
             - --advertise=$(POD).lanceworker.$(NAMESPACE).svc
             - --grace={{ int .Values.worker.graceSeconds }}s
             - --token-file=/etc/lanceworker/token
@@ -44,12 +40,22 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            # Not as a flag, which the image of an older release would refuse.
+            - name: LANCEMASTER_HEALTH_PORT
+              value: "9040"
             {{- with .Values.worker.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
           ports:
             - {name: jobs, containerPort: 9060}
             - {name: heartbeats, containerPort: 9050}
+            - {name: health, containerPort: 9040}
+          # Ready once the masters have accepted and reached it, so a rollout with a wrong token stalls at its first pod.
+          # There is no liveness probe: a restart would end its builds, and masters reassign the jobs of a silent worker.
+          readinessProbe:
+            httpGet: {path: /readyz, port: health}
+            periodSeconds: 5
+            timeoutSeconds: 5
           volumeMounts:
             - {name: work, mountPath: /tmp}
             - {name: secrets, mountPath: /etc/lanceworker, readOnly: true}
@@ -61,7 +67,23 @@ spec:
         - name: work
           emptyDir: {sizeLimit: {{ .Values.worker.tmpSize }}}
         - name: secrets
+          {{- with .Values.worker.certificateSecret }}
+          projected:
+            defaultMode: 0400
+            sources:
+              - secret:
+                  name: {{ quote . }}
+                  items:
+                    - {key: tls.crt, path: worker.crt}
+                    - {key: tls.key, path: worker.key}
+                    - {key: ca.crt, path: ca.crt}
+              - secret:
+                  name: {{ quote $.Values.worker.secret }}
+                  items:
+                    - {key: token, path: token}
+          {{- else }}
           secret: {secretName: {{ quote .Values.worker.secret }}, defaultMode: 0400}
+          {{- end }}
         {{- with .Values.worker.volumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

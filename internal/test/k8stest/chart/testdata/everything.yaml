@@ -2,6 +2,8 @@
 imagePullSecrets: [{name: registry}]
 master:
   replicas: 5
+  certificateSecrets: [a, b, c, d, e]
+  graceSeconds: 2000000
   config:
     log: {level: debug}
     cluster: {id: 1234567890}
@@ -22,10 +24,15 @@ master:
 worker:
   <<: *pod
   args: [--slots=2]
+  certificateSecret: w
   graceSeconds: 2000000 # Helm prints such a number as 2e+06
   autoscaling: {enabled: true}
   serviceAccount:
     annotations: {example.com/role: writer}
+backup:
+  <<: *pod
+  enabled: true
+  to: /extra/backups
 run:
   <<: *pod
   enabled: true
