@@ -37,6 +37,8 @@ func TestEveryOptionInstallsUnderRestricted(t *testing.T) {
 	if get[corev1.PersistentVolumeClaim](s, "jobs", "pvc/lancemaster-run").DeletionTimestamp != nil {
 		t.Error("the CronJob's journal is deleted with the release")
 	}
+	s.refused("without a leader", "helm", "install", "test", chartDir, "-n=jobs", "--set=master.replicas=1") // on the volumes of five
+	s.run("helm", "install", "test", chartDir, "-n=single", "--create-namespace", "--set=master.replicas=1")
 }
 
 func TestReleasedManifestsUpgradeAndMoveToHelm(t *testing.T) {
@@ -93,6 +95,9 @@ func TestReleasedChartsUpgradeWithTheirValues(t *testing.T) {
 			s.run("helm", "install", "test", dir+"/deploy/helm/lancemaster", namespace, "--create-namespace", "--set=master.replicas="+replicas)
 			s.run("helm", "upgrade", "test", chartDir, namespace, "--reuse-values") // without the new defaults
 			s.run("helm", "upgrade", "test", chartDir, namespace, "--reset-then-reuse-values", "--set=backup.enabled=true,backup.to=s3://backups")
+			if config := s.run("kubectl", namespace, "get", "configmap/lancemaster", "-o=jsonpath={.data}"); !strings.Contains(config, `9020\n  tls: server`) {
+				t.Errorf("the upgrade from %s locks out backends that report without a certificate: %s", commit, config)
+			}
 			upgraded++
 		}
 	}

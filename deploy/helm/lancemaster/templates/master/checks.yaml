@@ -9,15 +9,17 @@
     {{- end }}
   {{- end }}
 {{- else }}
-  {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace "lancemaster" | dig "data" "lancemaster.yaml" "" | fromYaml }}
-  {{- $members := dig "cluster" "members" "" $installed }}
+  {{- $members := include "lancemaster.installedConfig" . | fromYaml | dig "cluster" "members" "" }}
   {{- if kindIs "map" $members }}
     {{- if ne (len $members) $replicas }}
       {{- fail (printf "the cluster has %d members, and master.replicas does not change them: set it back, or %s" (len $members) $help) }}
     {{- end }}
   {{- else if eq $replicas 1 }}
-    {{- /* helm template cannot see what is installed. Of 1, 3 and 5, only 1 is less than a quorum of another. */}}
-    {{- fail (printf "master.replicas=1 leaves a cluster of 3 or 5 without a leader. For a cluster of one, also set master.config.cluster.members.lancemaster-0=lancemaster-0.lancemaster:9010; %s" $help) }}
+    {{- /* Of 1, 3 and 5, only 1 is less than a quorum of another. Under helm template, not even an empty list is found. */}}
+    {{- $claims := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" }}
+    {{- if or (not $claims) (regexMatch "data-lancemaster-[1-9]" (toJson $claims)) }}
+      {{- fail (printf "master.replicas=1 leaves a cluster of 3 or 5 without a leader. For a cluster of one, also set master.config.cluster.members.lancemaster-0=lancemaster-0.lancemaster:9010; %s" $help) }}
+    {{- end }}
   {{- end }}
 {{- end }}
 {{- with .Values.master.certificateSecrets }}
