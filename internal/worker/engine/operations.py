@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 import lance
 
-from engine import commit, failures
+from engine import commit, failures, pin
 from engine.commit import Change
 from engine.indexes.create import abandon, create
 from engine.indexes.drop import drop
@@ -90,8 +90,7 @@ def perform(job: Job, operation: Operation) -> Result:
         formats.check_segments(job, ds)
         return operation.run(job)
     if not compatibility.may_write():
-        wanted = compatibility.pylance()
-        why = f"this worker has pylance {lance.__version__}, and changes tables only with {wanted}"
+        why = f"this worker has pylance {lance.__version__}, and changes tables only with {pin.PYLANCE}"
         raise Failure(Outcome.FAILED, Message(Reason.WORKER_OUTDATED, why, "install that"), retry=True)
     if operation.read_only and not job.request.get("settle"):  # another pylance could take a whole file for damaged
         return operation.run(job)

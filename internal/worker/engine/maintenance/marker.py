@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Collection, Iterator
 
+from engine import pin
 from engine.job import Job
 from engine.safety import compatibility
 
@@ -38,7 +39,7 @@ def update(job: Job, files: Collection[str], replaced: int) -> None:
     present = {path for path in files if path.startswith((OLDEST_READER, COLUMNS_REPLACED))}
     wanted = {f"{COLUMNS_REPLACED}{replaced}"} if replaced else set()
     reader = compatibility.reader(job.request)
-    if reader < compatibility.version(compatibility.pylance()):
+    if reader < compatibility.version(pin.PYLANCE):
         wanted.add(f"{OLDEST_READER}lance-{reader[0]}.{reader[1]}")
     for path in wanted - present:
         job.table.files.write(path, b"")

@@ -61,17 +61,12 @@ def name(release: dict[str, Any]) -> str:
     return f"Lance {release['lance'].removeprefix('lance-')} ({', '.join(clients)})"
 
 
-def pylance() -> str:
-    """Return the pinned pylance, whose jobs were measured."""
-    return pin.PYLANCE
-
-
 def may_write() -> bool:
     return pin.major(lance.__version__) == pin.major(pin.PYLANCE)
 
 
 def reader(request: Request) -> Version:
-    return version(request.get("oldest_reader") or pylance())
+    return version(request.get("oldest_reader") or pin.PYLANCE)
 
 
 def findings(request: Request, job: str, index_type: str) -> Iterator[Finding]:

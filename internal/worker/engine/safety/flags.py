@@ -11,6 +11,7 @@ from collections.abc import Callable
 from lance import LanceDataset, LanceOperation, Transaction
 from lance.fragment import FragmentMetadata, LanceFragment
 
+from engine import pin
 from engine.job import Job
 from engine.lancelib import manifest, reuse
 from engine.lancelib.clone import previewed
@@ -27,7 +28,7 @@ LARGE = 64 << 20  # bytes of an index that a trial does not remap
 
 def check(job: Job, added: Callable[[], Flags]) -> None:
     """Refuse a change whose trial adds a flag that the oldest reader lacks."""
-    if compatibility.reader(job.request) >= compatibility.version(compatibility.pylance()):
+    if compatibility.reader(job.request) >= compatibility.version(pin.PYLANCE):
         return
     if found := lockout(job, added()):
         who, harm, flag = found
