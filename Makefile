@@ -110,9 +110,11 @@ docs-generate: build ## Regenerate the reference of commands and configuration k
 	$(GO) test ./internal/job -run TestSettingsPage -count=1 -rewrite
 
 .PHONY: repin
-repin: ## Regenerate all that follows from the pinned pylance; LANCEDB_PYTHON=release adds the LanceDB that has its Lance (npm)
+repin: pytest ## Regenerate all that follows from the pinned pylance; LANCEDB_PYTHON=release adds the LanceDB that has its Lance (npm)
+	REWRITE=1 '$(LANCEMASTER_PYTHON)' -B -m pytest -q -p no:cacheprovider internal/worker/engine/tests/test_formats.py
 	$(MAKE) compatibility
 	$(MAKE) docs-generate
+	$(GO) test -short ./internal/cli ./internal/cli/flow -run TestGolden -count=1 -rewrite
 
 .PHONY: manifests
 manifests: $(KUBE)/done ## Regenerate deploy/kubernetes from the Helm chart (conda-forge)
@@ -296,6 +298,11 @@ compatibility-sample: ## Check that two releases still give the findings of that
 		ONLY='0.37.1 (BTREE|IVF_SQ|repair|undo|handles|plans)|0.15.0 guards (BTREE|INVERTED)|node-0.15.0 (TABLE|IVF_FLAT)$$$$'
 	git diff --exit-code -- '*/compatibility.json' '*/plans.json'
 
+.PHONY: compatibility-clients
+compatibility-clients: ## Check that guarded jobs do the newest clients no harm, and that their plan logs are read (npm)
+	$(MAKE) compatibility MEASURED='$(BIN)/twins/lancedb-$(LANCEDB_PYTHON) $(BIN)/twins/node-$(LANCEDB_NODE)' IDENTIFIED= \
+		ONLY='guards|handles|plans'
+
 $(BIN)/twins/lancedb-%/done:
 	@echo 'Installing lancedb $* into $(@D:$(CURDIR)/%=%) (once)'
 	python3 -m venv --clear '$(@D)'
@@ -420,6 +427,16 @@ interop: build ## Thrift interoperability with Python (thrift-compiler, python3-
 .PHONY: contracts
 contracts: ## Kubernetes and Compose files against their schemas; the Doris refresher against a MySQL listener
 	for module in k8stest doristest; do $(GO) -C internal/test/$$module test -count=1 ./...; done
+
+##@ New releases of Lance
+
+.PHONY: qualify
+qualify: pylance ## Check whether a pylance can become the pinned one; PYLANCE=version (default: the newest), STEPS=regexp (Linux, git, npm)
+	@version=$(or $(PYLANCE),$$(bash .make/newest.sh pylance)); bash .ci/qualify pylance "$$version"
+
+.PHONY: qualify-lancedb
+qualify-lancedb: pylance ## Check the newest LanceDB clients against the pinned pylance; STEPS=regexp (Linux, git, npm)
+	@python=$$(bash .make/newest.sh lancedb); node=$$(npm view @lancedb/lancedb version); bash .ci/qualify lancedb "$$python" "$$node"
 
 ##@ Fault injection
 

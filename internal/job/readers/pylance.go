@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// pinFile is the only place that names the shipped pylance. The engine, the wheel and the scripts read it too.
-// After a change, run `make repin`.
+// pinFile is the only place that names the shipped pylance. The engine, the wheel and the scripts read it too, and
+// docs/contributing/lance.md says how to move it.
 //
 //go:embed pylance.txt
 var pinFile string

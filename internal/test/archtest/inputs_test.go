@@ -31,7 +31,7 @@ func rows(t *testing.T, name string) map[string][]string {
 // A misspelled input would never change, and tests that no suite names would outdate none.
 func TestTheInputsOfTheSuitesExist(t *testing.T) {
 	inputs, suites := rows(t, "inputs"), rows(t, "suites")
-	named := []string{"internal/test/archtest"} // part of the unit tests
+	named := []string{"internal/test/archtest", "internal/test/qualify"} // of the unit tests, and of the weekly workflow
 	for name, list := range inputs {
 		if suites[name] == nil && name[0] != '@' {
 			t.Errorf(".ci/suites has no %s", name)
