@@ -176,6 +176,9 @@ func (s *Server) submitted(ctx context.Context, outcome job.SubmissionOutcome) S
 		if j.Spec.Mutation == mutation.Cleanup && outcome.Kind == job.SubmissionDryRun {
 			if err := s.forecast(ctx, outcome.Job, &out); err != nil {
 				out.Detail = err.Error()
+				if n := lance.NoveltyOf(err); n.Code != "" { // of an old version or a branch
+					out.Notices = append(out.Notices, n.As(reason.Failure))
+				}
 			}
 		}
 	}

@@ -134,7 +134,7 @@ func readClone(ctx context.Context, p place) (Clone, error) {
 		return c, err
 	}
 	if latest.partial {
-		return Clone{}, &Error{Code: Unsupported, Reason: "it is a clone with fragment trees, which cannot be read here yet"}
+		return Clone{}, &Error{Code: TooNew, Reason: "it is a clone with fragment trees, which need a newer Lance"}
 	}
 	files, err := listFiles(ctx, p, versionsDir+"/", branchesDir)
 	if err != nil {

@@ -204,7 +204,7 @@ func TestLeniency(t *testing.T) {
 			{ID: 1, ParentID: 0, Name: "child", LogicalType: "int8"},
 		},
 		Indexes: []Index{{
-			UUID: "30313233-3435-3637-3839-616263646566", Name: "x", FieldIDs: []int32{3, 4, 5, -1},
+			UUID: "30313233-3435-3637-3839-616263646566", Name: "x", FieldIDs: []int32{3, 4, 5, -1}, Covering: true,
 			Type: indextype.IVFPQ, TypeURL: "type.googleapis.com/lance.table.VECTORINDEXDETAILS", Metric: Dot, NumBits: 2, NumSubVectors: 16,
 		}},
 	}

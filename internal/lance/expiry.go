@@ -51,7 +51,9 @@ func (s *inventory) unitsOf(ctx context.Context, lists ...[]manifest) (map[strin
 		some = append(some, sample(list, expirySamples)...)
 	}
 	units := map[string]bool{}
-	return units, eachOutline(ctx, s.folder, some, true, func(o *outline) {
+	var unknown error
+	err := eachOutline(ctx, s.folder, some, true, func(o *outline) {
+		unknown = cmp.Or(unknown, o.novelty())
 		units[unit(o.transaction)] = true
 		for _, s := range o.segments {
 			units[indicesDir+s.uuid] = true
@@ -60,4 +62,5 @@ func (s *inventory) unitsOf(ctx context.Context, lists ...[]manifest) (map[strin
 			units[unit(r.path)] = true
 		}
 	})
+	return units, cmp.Or(err, unknown)
 }

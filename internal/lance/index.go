@@ -41,6 +41,7 @@ type Index struct {
 	Type           indextype.Type
 	TypeURL        string // of the details, as stored; "" when there are none
 	FormatVersion  int32
+	Covering       bool // it also holds the values of other columns
 
 	// Of vector indexes; 0 when the manifest does not say, or if there are no
 	// sub-vectors. A metric number this reader does not know reads metric(N).
@@ -117,6 +118,7 @@ func (d *decoder) indexMetadata(v value) (Index, error) {
 	if err != nil {
 		return index, err
 	}
+	index.Covering = len(carried) > 0
 	if d.dataset.ReaderFlags&(1<<independentCovering) != 0 {
 		carried = nil
 	}

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -38,15 +38,15 @@ func (d *Dataset) Novelty() Novelty {
 	for _, x := range d.Indexes {
 		if what := x.novelty(); what != "" {
 			why := reason.LanceTooNew.With(lacks(fmt.Sprintf("index %s in %s", clip(x.Name), what), d.Writer) + "; only cleanups go on")
-			return Novelty{Reason: why.Then(remedy.Do(why.Next + ", or drop that index")), OnlyIndex: true}
+			return Novelty{Reason: why.Then(remedy.Do(why.Next + ", or drop that index with the application")), OnlyIndex: true}
 		}
 	}
 	return Novelty{}
 }
 
-// novelty names the format of a segment that pylance ignores. Lance's own indexes announce a new one by a feature flag.
+// novelty names the format of a segment that pylance ignores.
 func (x Index) novelty() string {
-	if x.TypeURL == "" || strings.HasPrefix(x.Name, indextype.ReservedPrefix) {
+	if x.TypeURL == "" || x.Name == ReuseIndex || x.Name == memWALIndex { // pylance has readers of their own for those
 		return ""
 	}
 	newest, known := readers.NewestIndex(x.details())
@@ -55,6 +55,8 @@ func (x Index) novelty() string {
 		return "the format " + clip(x.details())
 	case x.FormatVersion > newest:
 		return fmt.Sprintf("version %d of its format", x.FormatVersion)
+	case slices.ContainsFunc(x.FieldIDs, func(id int32) bool { return id < 0 }):
+		return "a format with reserved columns"
 	}
 	return ""
 }
@@ -81,6 +83,14 @@ func flagNames(flags uint64) string {
 // tooNew is the error for a manifest that only a newer Lance can read.
 func tooNew(what string, writer readers.LanceVersion) error {
 	return &Error{Code: TooNew, Reason: lacks(what, writer)}
+}
+
+// novelty returns an error if it is not known which files a version needs.
+func (o *outline) novelty() error {
+	if o.unknownFlags == 0 {
+		return nil
+	}
+	return tooNew(flagNames(o.unknownFlags)+" in "+clip(o.path), o.writer)
 }
 
 // NoveltyOf returns the verdict on a table that did not open, or the zero value if the error has another cause.

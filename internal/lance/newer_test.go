@@ -36,6 +36,7 @@ func TestNovelty(t *testing.T) {
 		"one file in a new format": {manifest: dataFile(9, 9, 1<<mixedFileFormats), says: "file format 9.9"},
 		"index version":            {manifest: index("x", "/lance.table.BTreeIndexDetails", uint64(newestTree)+1), says: "index x in version", cleans: true},
 		"index type":               {manifest: index("x", "/lance.table.OtherIndexDetails", 0), says: "index x in the format OtherIndexDetails", cleans: true},
+		"new index of Lance's own": {manifest: index("__lance_x", "/lance.table.OtherIndexDetails", 0), says: "index __lance_x", cleans: true},
 
 		"all flags of pylance":  {manifest: file(one().num(9, readers.AcceptedFlags()).num(10, readers.AcceptedFlags()), nil)},
 		"only a newer writer":   {manifest: file(writtenBy(one(), nextLance), nil)},
@@ -68,7 +69,7 @@ func TestUnknownFlagsAloneExcuseNoDamage(t *testing.T) {
 func TestCoveringFields(t *testing.T) {
 	for flags, keys := range map[uint64][]int32{1 << 7: {3}, 1<<7 | 1<<independentCovering: {3, 4}} {
 		d, err := openBytes(t, file(one().num(9, flags), msg{}.raw(1, msg{}.raw(2, []byte{3, 4}).raw(11, []byte{4}))))
-		if err != nil || !slices.Equal(d.Indexes[0].FieldIDs, keys) {
+		if err != nil || !slices.Equal(d.Indexes[0].FieldIDs, keys) || !d.Indexes[0].Covering {
 			t.Errorf("with the flags %b: %+v, %v", flags, d, err)
 		}
 	}

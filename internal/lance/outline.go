@@ -30,6 +30,7 @@ type outline struct {
 	autoCleanup  bool // Lance cleans up within commits
 	partial      bool // the fragments are listed elsewhere
 	managedBlobs bool
+	unknownFlags uint64            // that the workers' Lance lacks
 	metadata     map[string]string // of the schema
 	columns      []byte            // their names, ids, parents, types and nullability; read with the refs
 	keyed        bool              // one of them is a primary key
@@ -148,6 +149,7 @@ func (o *outliner) file(ctx context.Context, object Object, withRefs bool) error
 	})
 	o.version, o.partial = signed(numbers.number(3)), numbers.number(9)&(1<<fragmentTree) != 0
 	o.managedBlobs = numbers.number(9)&(1<<managedBlobs) != 0
+	o.unknownFlags = (numbers.number(9) | numbers.number(10)) &^ readers.AcceptedFlags()
 	section := func(at int32, wanted func(int32) bool, visit visitor) {
 		var s *section
 		if err == nil && numbers[at] != nil {

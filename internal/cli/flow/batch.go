@@ -178,11 +178,15 @@ func (b *Batch) verdict(tables []TableOutcome) error {
 		}},
 		{exit.Unknown, "the outcome is unknown", ended(job.StateUnknown)},
 		{exit.NotCommitted, "the job was not committed", ended(job.StateNotCommitted)},
-		{exit.Failed, "no job was started", func(t TableOutcome) bool { return t.Outcome == outcomeRefused }},
+		{exit.Failed, "no job was started", func(t TableOutcome) bool { return t.Outcome == outcomeRefused && t.Code != refuse.CodeLanceTooNew }},
 	} {
 		if found := only(tables, bad.is); len(found) > 0 {
 			return exit.With(bad.status, "%s for %s; %s: %s", bad.what, text.Counted(len(found), "table"), found[0].Table, found[0].Text())
 		}
+	}
+	if found := only(tables, func(t TableOutcome) bool { return t.Code == refuse.CodeLanceTooNew }); len(found) > 0 {
+		why := reason.LanceTooNew.Withf("no job was started for %s; %s: %s", text.Counted(len(found), "table"), found[0].Table, found[0].Text())
+		return &exit.Error{Status: exit.NeedsAttention, Why: why}
 	}
 	return nil
 }

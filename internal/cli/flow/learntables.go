@@ -2,6 +2,7 @@ package flow
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -62,7 +64,9 @@ func (l *learner) readTables(ctx context.Context) error {
 func (l *learner) eachTable(read func(*watchedTable) error) {
 	inParallel(len(l.tables), readsAtOnce, func(i int) { l.tables[i].problem = read(l.tables[i]) })
 	l.tables = slices.DeleteFunc(l.tables, func(t *watchedTable) bool {
-		if t.problem != nil {
+		if p, refused := errors.AsType[*api.Problem](t.problem); refused && p.Code == refuse.CodeLanceTooNew {
+			l.warn(t.name, reason.LanceTooNew.With(p.Detail))
+		} else if t.problem != nil {
 			l.warn(t.name, reason.Unreadable.With("it was not read: "+t.problem.Error()))
 		}
 		return t.problem != nil
@@ -148,6 +152,9 @@ func (l *learner) describe(ctx context.Context, t *watchedTable, rules []rule.Ru
 	health, err := l.Master.TableHealth(ctx, t.name)
 	if err != nil {
 		return err
+	}
+	if why := health.Blocker(); why.Code == reason.LanceTooNew { // none of the indexes would be built
+		return &api.Problem{Code: refuse.CodeLanceTooNew, Detail: why.Detail}
 	}
 	t.rule = rule.Find(rules, health.Rule)
 	t.seen = learn.NewTable(health.Name, t.content, health.OldestReader)

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -109,9 +110,13 @@ func clearlyLess(freed, planned, stored int64) bool {
 func (s *Session) space(ctx context.Context, cleanup job.Submission) (lance.Space, error) {
 	cleanup.DryRun = true
 	answer, err := s.Master.Submit(ctx, cleanup)
+	tooNew := slices.IndexFunc(answer.Notices, func(n reason.Notice) bool { return n.Code == reason.LanceTooNew })
 	switch {
 	case err != nil:
 		return lance.Space{}, err
+	case tooNew >= 0:
+		why := answer.Notices[tooNew]
+		return lance.Space{}, &api.Problem{Code: refuse.CodeLanceTooNew, Detail: why.Detail, Step: why.Step}
 	case answer.Space == nil:
 		return lance.Space{}, errors.New(cmp.Or(answer.Detail, "the master does not count space; upgrade it"))
 	}

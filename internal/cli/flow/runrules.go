@@ -135,8 +135,12 @@ func Preview(ctx context.Context, s *Session, o RunOptions) (result *PlanResult,
 		}
 		s.adapt(&edited.Plan)
 		result = new(NewPlanResult(edited, r.edits, r.protectCommand))
-		if len(result.Failed) > 0 {
+		tooNew := func(t report.UnreadTable) bool { return t.Why.Code == reason.LanceTooNew }
+		switch {
+		case len(only(result.Failed, tooNew)) < len(result.Failed):
 			return exit.Silently(exit.Failed)
+		case slices.ContainsFunc(slices.Concat(result.Failed, result.Blocked), tooNew):
+			return exit.Silently(exit.NeedsAttention)
 		}
 		return nil
 	})

@@ -68,13 +68,15 @@ func examine(address string, found lance.Found, now time.Time) ScannedTable {
 		locator: found.Locator, blocked: plan.Blocked.Code != "" || health.NeedsRepair(plan.Problems),
 	}
 	t.newerWriter = plan.NewerWriter
-	urgent := planner.Lost(found.Loss, address, plan.Report)
-	if plan.Blocked.Code == reason.LanceTooNew {
-		urgent = plan.Blocked
+	loss := planner.Lost(found.Loss, address, plan.Report)
+	if plan.TooNew.Code != "" && loss.Code != "" {
+		loss = plan.Blocked
 	}
-	if urgent.Code != "" {
-		t.Problems = append(t.Problems, ScanProblem{Text: urgent.Line(), Code: urgent.Code, Step: urgent.Step, Detail: urgent.Detail})
-		t.degree = math.Inf(1)
+	for _, urgent := range slices.CompactFunc([]reason.Reason{loss, plan.TooNew}, func(a, b reason.Reason) bool { return a.Code == b.Code }) {
+		if urgent.Code != "" {
+			t.Problems = append(t.Problems, ScanProblem{Text: urgent.Line(), Code: urgent.Code, Step: urgent.Step, Detail: urgent.Detail})
+			t.degree = math.Inf(1)
+		}
 	}
 	for _, p := range plan.Problems {
 		why := p.For(address)

@@ -224,6 +224,9 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 	if v.ErasedUntil != 0 {
 		c.Add("erased", "all that was removed before "+v.ErasedUntil.Time().UTC().Format(time.RFC3339))
 	}
+	if why := v.Blocker(); why.Code == reason.LanceTooNew { // damage is among the failures
+		c.Reason("problem", why)
+	}
 	for _, n := range v.Failures() {
 		c.Reason("problem", n.Reason)
 	}

@@ -103,7 +103,7 @@ func (p *planner) writtenByOthers() bool {
 // nextVerification is when the routine one is due, or zero. The default waits for one interval, so that a first run only
 // does what was asked for.
 func (p *planner) nextVerification() time.Time {
-	if !p.verifies() || !p.Rule.Allows(mutation.Verify) || p.blocked().Code != "" {
+	if !p.verifies() || !p.Rule.Allows(mutation.Verify) || p.damaged().Code != "" || !p.novelty.Allows(mutation.Verify) {
 		return time.Time{}
 	}
 	last := p.status.Integrity.ReadAt.Time()

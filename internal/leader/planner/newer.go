@@ -3,13 +3,17 @@ package planner
 import (
 	"slices"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // newerWriter returns the table's application if its Lance is newer than the workers', and that is all. Else it returns 0.
 func (p *planner) newerWriter() readers.LanceVersion {
 	writer := max(p.Manifest.Writer, p.History.LastWriter(p.Record.SafetyFacts().Writers).Version)
-	if p.novelty.Code != "" || !writer.IsNewer() {
+	refused := slices.ContainsFunc(p.status.Backoffs, func(b job.Backoff) bool { return b.Code == reason.LanceTooNew })
+	if p.novelty.Code != "" || refused || !writer.IsNewer() {
 		return 0
 	}
 	return writer
@@ -18,4 +22,9 @@ func (p *planner) newerWriter() readers.LanceVersion {
 // despiteNovelty returns the tasks that the workers' Lance can do.
 func (p *planner) despiteNovelty(tasks []Chore) []Chore {
 	return slices.DeleteFunc(tasks, func(c Chore) bool { return !p.novelty.Allows(c.Mutation) })
+}
+
+// coversColumns reports whether an index holds the values of further columns. pylance reads such an index, and cannot write it.
+func (p *planner) coversColumns(index string) bool {
+	return slices.ContainsFunc(p.Manifest.Indexes, func(x lance.Index) bool { return x.Name == index && x.Covering })
 }

@@ -72,6 +72,7 @@ type Plan struct {
 	// Tasks are in the order in which to do them: what is compacted first is indexed only once.
 	Tasks        []Chore
 	Blocked      reason.Reason // what is damaged or needs a newer Lance; most work stops until a person has acted
+	TooNew       reason.Reason // Blocked, unless damage comes first
 	Damage       reason.Reason // Blocked, if a verification has found it
 	OldestReader readers.LanceVersion
 	NewerWriter  readers.LanceVersion // the application's, if the table can be maintained although that is newer than the workers'
@@ -149,6 +150,7 @@ func For(in Input) Plan {
 	}
 	out.Indexable = out.Blocked.Code == "" && p.mayChoose(indextype.IVFFlat)
 	out.Application = p.app
+	out.TooNew = p.novelty.Reason
 	out.NewerWriter = p.newerWriter()
 	out.Warnings = slices.Concat(p.metricWarnings(), p.scaleWarnings(), p.unknownColumns(), p.guessedMetrics(), p.holderWarnings())
 	for i, q := range out.Quality {

@@ -21,7 +21,10 @@ func (p *planner) blocked() reason.Reason {
 	if !p.novelty.OnlyIndex {
 		return p.novelty.Or(p.damaged())
 	}
-	return p.damaged().Or(p.novelty.Reason)
+	if damage := p.damaged(); damage.Code != "" { // no rebuild would be admitted
+		return damage.Then(repairStep(p.Table))
+	}
+	return p.novelty.Reason
 }
 
 // damaged says what a person has to repair, or nothing.
@@ -66,6 +69,10 @@ func (p *planner) despiteDamage(tasks []Chore) []Chore {
 // check stops a task that could leave the table worse off, or that admission would refuse.
 func (p *planner) check(c *Chore) {
 	if c.Mutation.Def().ReadOnly {
+		return
+	}
+	if c.Mutation != mutation.Drop && p.coversColumns(c.Index) {
+		c.Escalate(reason.LanceTooNew.Withf("index %s holds further columns, which lancemaster's Lance cannot write", c.Index))
 		return
 	}
 	if err := p.nameable(c.Index); err != nil && c.Mutation != mutation.Optimize {

@@ -80,7 +80,11 @@ func (g *Guard) clones(ctx context.Context, table job.Target, fresh freshness) (
 		}
 		found := g.search(ctx, c, g.surveys.get(c, all), fresh)
 		if found.Doubt != nil && catalog.StoreFor(c, c.Root) == table.Store {
-			err = fmt.Errorf("catalog %s may have a clone of this table in a place that cannot be read: %w; let the master read it, move it out of the catalog, or remove the catalog", c.Name, found.Doubt)
+			cure := "let the master read it"
+			if lance.CodeOf(found.Doubt) == lance.TooNew {
+				cure = "upgrade lancemaster"
+			}
+			err = fmt.Errorf("catalog %s may have a clone of this table in a place that cannot be read: %w; %s, move it out of the catalog, or remove the catalog", c.Name, found.Doubt, cure)
 		}
 		clones = append(clones, found.Clones...)
 	}

@@ -55,6 +55,18 @@ func TestOnlyCleanupsGoOnBesideAnUnreadableIndex(t *testing.T) {
 	}
 }
 
+func TestAnIndexWithFurtherColumnsStopsOnlyItsOwnOptimize(t *testing.T) {
+	play(t, func(w *world) {
+		w.lagging()
+		w.index(lance.Index{Name: "b", Covering: true, Covers: roaring.BitmapOf(0)})
+		w.keep(rule.Rule{Tables: "lake/t"})
+		w.wait(2 * time.Hour)
+		if v := w.show("t"); v.Why().Code != reason.LanceTooNew || len(v.Behind) != 1 || v.Behind["b"] == 0 {
+			t.Errorf("the table is shown with %+v, and %v are behind", v.Why(), v.Behind)
+		}
+	})
+}
+
 func TestANewerWriterGetsOneNote(t *testing.T) {
 	next := readers.CurrentLance + readers.Lance(1, 0)
 	play(t, func(w *world) {

@@ -12,6 +12,7 @@ UNKNOWN = 1 << 40
 NOVELTIES = {
     "reader flag": lambda stored: stored.with_flags(Flags(UNKNOWN, UNKNOWN)),
     "writer flag": lambda stored: stored.with_flags(Flags(writer=UNKNOWN)),
+    "old version": lambda stored: stored.with_flags(Flags(writer=UNKNOWN)),
     "index": lambda stored: stored.with_index_entries(
         [protobuf.replaced(entry, {manifest.SEGMENT_VERSION: 99}) for entry in stored.index_entries()]
     ),
@@ -20,5 +21,6 @@ NOVELTIES = {
     ),
 }
 
-newest = min(Path(sys.argv[2], "_versions").glob("*.manifest"))
-newest.write_bytes(NOVELTIES[sys.argv[1]](ManifestFile(newest.read_bytes())).content)
+novelty, table = sys.argv[1:]
+file = sorted(Path(table, "_versions").glob("*.manifest"))[novelty == "old version"]  # the newest is the first
+file.write_bytes(NOVELTIES[novelty](ManifestFile(file.read_bytes())).content)

@@ -4,6 +4,7 @@ package real
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -45,6 +46,7 @@ func TestATableOfANewerLanceGetsOneVerdictAndNoJob(t *testing.T) {
 			if r := resultOf(t, p, 3); len(r.Jobs) > 0 || !strings.Contains(p.Out(), code) {
 				t.Errorf("the run says %s", p.Out())
 			}
+			tb.expect(3, code, "run", tb.folder, "--dry-run")
 			tb.expect(3, code, "scan", tb.folder, "-o", "json")
 			tb.expect(3, code, "reclaim", tb.folder, "--erase", "--yes", "--python", python)
 			if novelty == "index" {
@@ -57,8 +59,21 @@ func TestATableOfANewerLanceGetsOneVerdictAndNoJob(t *testing.T) {
 			tb.expect(3, code, "index", "create", tb.name, "kind")
 			tb.expect(3, code, "index", "drop", tb.name, "id_idx")
 			tb.expect(3, code, "table", "optimize", tb.name)
-			tb.expect(3, code, "table", "compact", tb.name)
+			tb.expect(3, code, "table", "compact", "local/**")
+			if novelty != "reader flag" {
+				tb.expect(0, code, "table", "show", tb.name)
+			}
 		})
+	}
+}
+
+func TestReclaimLeavesATableWhoseOldVersionNeedsANewerLance(t *testing.T) {
+	t.Parallel()
+	tb := newerTable(t, "old version")
+	before, _ := filepath.Glob(filepath.Join(tb.address, "*", "*"))
+	tb.expect(3, "LANCE_TOO_NEW", "reclaim", tb.folder, "--yes", "--python", python)
+	if after, _ := filepath.Glob(filepath.Join(tb.address, "*", "*")); !slices.Equal(before, after) {
+		t.Errorf("the files were %v, and are %v", before, after)
 	}
 }
 

@@ -14,7 +14,7 @@ from lance import LanceDataset, Transaction
 from lance.fragment import DeletionFile, FragmentMetadata, LanceFragment
 
 from engine.damage.structure import CorruptError, File, decoding, unchecked
-from engine.lancelib import disk
+from engine.lancelib import disk, protobuf
 from engine.lancelib.errors import NEWER, SENSELESS, UNDECODABLE
 from engine.lancelib.files import Store, open_store
 from engine.lancelib.manifest import NEWEST_FOOTER, ManifestFile, StoredSegment, format_of, hinted, version_of
@@ -217,7 +217,7 @@ class History:
             if isinstance(error, CorruptError) and not error.proven:
                 raise unchecked(self.manifests[number].path, str(error)) from error
             raise
-        formats.check_flags(version.manifest.flags)
+        formats.check_flags(version.manifest.flags, self.manifests[number].path)
         return version
 
     def fragments_of(self, ds: LanceDataset, stored: ManifestFile) -> dict[int, FragmentMetadata]:
@@ -311,7 +311,11 @@ def check_format(path: str, content: bytes) -> None:
 def check_writer(path: str, content: bytes) -> None:
     """What a newer Lance wrote may be whole although this one cannot decode it."""
     try:
-        writer = ManifestFile(content).writer
+        stored = ManifestFile(content)
+        writer = stored.writer
+        for message in stored.index_entries() + stored.fragments():
+            if isinstance(message, bytes):  # no writer breaks protobuf's wire format
+                dict(protobuf.fields(message))
     except (AttributeError, LookupError, TypeError, ValueError):
         return
     if is_newer(writer):

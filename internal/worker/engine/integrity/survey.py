@@ -91,9 +91,7 @@ class Survey:
             self._check_blobs(head)
             self._note_emptied(head)
             self._query_doubtful(head)
-            if ignored := sorted({segment.name for segment in head.segments if segment.id in head.ignored}):
-                what = f"{', '.join(ignored)}{of(head.history)}"
-                self._leave_out(f"{what} needs a newer Lance, so only the sizes and footers of its files were checked")
+            self._spare_ignored(head)
             if any(segment.name == "__lance_mem_wal" for segment in head.segments):
                 self._leave_out(f"the files of the MemWAL{of(head.history)}, in _mem_wal, were not checked")
         self._read()
@@ -292,6 +290,14 @@ class Survey:
                 size = self.roots[file.root].size(file.path) or 0
                 offsets = frozenset(offset for offset, end in blobs[file] if end > size)
                 self.damages[file] = replace(self.damages[file], offsets=offsets)
+
+    def _spare_ignored(self, head: Version) -> None:
+        """Of an index in a newer format, only files that are missing, cut off or zeroed prove damage."""
+        for segment in (s for s in head.segments if s.id in head.ignored):
+            for file in self.damaged(self.files_in(segment)):
+                if self.damages[file].problem == "corrupt":
+                    del self.damages[file]
+            self._leave_out(f"{segment.name}{of(head.history)} needs a newer Lance, so its files were not decoded")
 
     def _note_emptied(self, head: Version) -> None:
         """Take an index for damaged if the replay of a compaction has cut it off from its rows."""

@@ -139,7 +139,7 @@ def check_fits(name: str, before: Version, later: list[Version]) -> None:
         if any(f.id in covered for group in groups for f in group.old_fragments):
             raise refused(f"the compaction in version {version.number} has moved the rows of the old {name}", *again)
     index = next((d for d in before.ds.describe_indices() if d.name == name), None)
-    fields = set(index.fields if index else [])
+    fields = {field for segment in segments(before, name).values() for field in segment.fields}
     for column in index.field_names if index else []:
         then, now = before.ds.lance_schema.field(column), head.ds.lance_schema.field(column)
         if not then or not now or then.id() != now.id():

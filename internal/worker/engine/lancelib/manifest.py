@@ -68,6 +68,7 @@ SEGMENT_DETAILS = 6
 SEGMENT_VERSION = 7
 SEGMENT_BASE = 9
 SEGMENT_FILES = 10
+SEGMENT_COVERING = 11
 
 LENGTH = 4  # bytes before each message of the file
 SECTIONS = 3  # of a file: the indexes, the transaction and the manifest
@@ -194,7 +195,7 @@ class StoredSegment:
     name: str
     base: int | None
     read_version: int
-    fields: tuple[int, ...]
+    fields: tuple[int, ...]  # of which it holds values, its key first
     fragments: frozenset[int]
     files: dict[str, int]  # with their sizes; old writers list none
 
@@ -208,7 +209,7 @@ class StoredSegment:
             name=found.get(SEGMENT_NAME, b"").decode(),
             base=found.get(SEGMENT_BASE),
             read_version=found.get(SEGMENT_READ_VERSION, 0),
-            fields=tuple(numbers(found.get(SEGMENT_FIELDS, b""))),
+            fields=tuple(dict.fromkeys(numbers(found.get(SEGMENT_FIELDS, b"") + found.get(SEGMENT_COVERING, b"")))),
             fragments=frozenset(bitmap(found[SEGMENT_COVERAGE]) if found.get(SEGMENT_COVERAGE) else []),
             files=sizes or external_details(found.get(SEGMENT_DETAILS, b"")),
         )

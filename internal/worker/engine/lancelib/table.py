@@ -17,7 +17,8 @@ from engine import budget
 from engine.lancelib import disk, durability, errors
 from engine.lancelib.errors import brief
 from engine.lancelib.files import ConditionalPut, Store, open_store
-from engine.outcome import Failure, Outcome
+from engine.message import Reason
+from engine.outcome import Failure, Outcome, Refusal
 
 OPEN_TIMEOUT = 60  # seconds; Lance itself would ask a silent store for a quarter of an hour
 DYNAMODB = "s3+ddb://"
@@ -112,6 +113,8 @@ class Table:
             # Without the folder around it, a disk may be missing.
             if errors.says(error, errors.NO_TABLE) and (not path or listable(path)):
                 raise Failure(Outcome.STALE, f"the table is gone: {brief(error)}") from error
+            if errors.says(error, errors.NEWER):
+                raise Refusal(Reason.LANCE_TOO_NEW, brief(error)) from error
             raise
         if session is self._session:
             SESSIONS.last = ds

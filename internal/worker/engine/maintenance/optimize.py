@@ -16,7 +16,7 @@ from engine.maintenance.segments import Index
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result, Skipped, done_result, line_of
 from engine.report import counted
-from engine.safety import readers
+from engine.safety import formats, readers
 
 SYSTEM = "__lance"  # begins the names of Lance's own indexes
 
@@ -28,7 +28,7 @@ def optimize(job: Job) -> Result:
     if job.index and job.index not in there:
         raise Failure(Outcome.STALE, f"the table has no index {job.index!r}")
     names = [job.index] if job.index else sorted(there)
-    unsafe = spoiled(ds) | readers.unreadable(job.request, ds)
+    unsafe = spoiled(ds) | formats.unwritable(ds) | readers.unreadable(job.request, ds)
     skipped = [replace(unsafe[name], subject=name) for name in names if name in unsafe]
     names = [name for name in names if name not in unsafe]
     done: list[str] = []

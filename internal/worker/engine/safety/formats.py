@@ -12,7 +12,7 @@ from lance import LanceDataset
 from engine.job import Job
 from engine.lancelib import manifest
 from engine.lancelib.manifest import Flags, ManifestFile
-from engine.message import Reason
+from engine.message import Message, Reason
 from engine.outcome import Refusal
 
 
@@ -27,18 +27,24 @@ def accepted_flags() -> int:
     return sum(1 << bit for bit in json.loads(Path(__file__).with_suffix(".json").read_text())["flags"])
 
 
-def check_flags(flags: Flags) -> None:
+def check_flags(flags: Flags, where: str = "the table") -> None:
     """Lance looks at the writer flags only when it commits, and cleanups and repairs also work without that."""
     if unknown := (flags.reader | flags.writer) & ~accepted_flags():
         bits = ", ".join(str(bit) for bit in range(unknown.bit_length()) if unknown >> bit & 1)
-        raise too_new(f"the table has feature flag {bits}, which pylance {lance.__version__} lacks")
+        raise too_new(f"{where} has feature flag {bits}, which pylance {lance.__version__} lacks")
 
 
 def check_manifest(path: str, stored: ManifestFile) -> None:
     """Refuse a version of which it is not known which files it needs."""
-    check_flags(stored.flags)
+    check_flags(stored.flags, path)
     if manifest.FRAGMENT_TREE in stored.fields:
         raise too_new(f"{path} lists its fragments in other files")
+
+
+def unwritable(ds: LanceDataset) -> dict[str, Message]:
+    """Return the indexes that this pylance reads, but cannot write."""
+    why = too_new(f"it holds further columns, which pylance {lance.__version__} cannot write").message
+    return {d.name: why for d in ds.describe_indices() if any(segment.covering_fields for segment in d.segments)}
 
 
 def readable_segments(ds: LanceDataset) -> set[str]:

@@ -8,9 +8,10 @@ from datetime import timedelta
 from pathlib import Path
 
 import lance
+import pyarrow as pa
 import pytest
 
-from engine import pin
+from engine import commit, pin
 from engine.lancelib import manifest, protobuf
 from engine.lancelib.manifest import Flags, ManifestFile
 from engine.message import Reason
@@ -27,6 +28,7 @@ from engine.tests.damages import (
     manifests,
     plain,
     run,
+    undo,
     verify,
 )
 
@@ -153,8 +155,7 @@ def test_a_cleanup_beside_an_index_that_pylance_ignores_keeps_it_whole(tmp_path,
 
 def test_an_index_that_pylance_ignores_is_not_decoded_and_the_report_says_so(indexed):
     for file in index_files(indexed, "idx"):
-        whole = file.read_bytes()
-        file.write_bytes(bytes(len(whole) - manifest.FOOTER) + whole[-manifest.FOOTER :])
+        file.write_bytes(b"x" * file.stat().st_size)
     assert found(verify(indexed, read_share=1))
     shift_format(indexed, FUTURE)
     report = verify(indexed, read_share=1)
@@ -164,14 +165,55 @@ def test_an_index_that_pylance_ignores_is_not_decoded_and_the_report_says_so(ind
     assert found(verify(indexed))
 
 
-def test_a_table_whose_indexes_name_their_further_columns_apart(indexed):
-    """Such an index has only its keys in `fields`."""
+def test_garbage_is_damage_whoever_wrote_the_manifest(indexed):
+    edit(manifests(indexed), lambda stored: stored.with_fields({manifest.WRITER: NEWER}))
+    edit(manifests(indexed)[:1], lambda stored: stored.with_index_entries([b"\xff" * 40]))
+    assert found(verify(indexed))
+
+
+def test_an_old_version_that_needs_a_newer_lance_stops_a_cleanup(indexed):
+    edit(manifests(indexed)[1:2], NOVELTIES["writer flag"])
+    assert_refused(indexed, "CLEANUP")
+    assert manifests(indexed)[1].name in ended(indexed, "CLEANUP")["message"]
+
+
+def test_a_build_that_a_newer_lance_overtakes_leaves_no_file(indexed, monkeypatch):
+    before, prepare = digests(indexed).keys(), commit.prepare
+
+    def overtaken(*args, **options):
+        edit(manifests(indexed)[:1], NOVELTIES["reader flag"])
+        return prepare(*args, **options)
+
+    monkeypatch.setattr(commit, "prepare", overtaken)
+    assert (ended(indexed, "CREATE")["reason"], digests(indexed).keys()) == (Reason.LANCE_TOO_NEW, before)
+
+
+@pytest.fixture
+def covering(indexed) -> str:
+    """Let idx hold the column text, too. With flag 13, its `fields` do not say so."""
     flags = Flags(1 << 7 | 1 << 13, 1 << 7 | 1 << 13)
-    covering = protobuf.delimited(11, protobuf.encoded(1))
-    edit(manifests(indexed)[:1], lambda m: m.with_index_entries([m.index_entries()[0] + covering]).with_flags(flags))
-    before = content(indexed)
-    assert ended(indexed, "REPLACE")["reason"] == Reason.INDEX_IRREPRODUCIBLE
-    assert ended(indexed, "CREATE")["outcome"] == Outcome.DONE
-    assert ended(indexed, "CLEANUP")["outcome"] == Outcome.DONE
-    (index,) = (d for d in lance.dataset(indexed).describe_indices() if d.name == "idx")
-    assert (index.segments[0].covering_fields, content(indexed)) == ([1], before)
+    text = protobuf.delimited(manifest.SEGMENT_COVERING, protobuf.encoded(1))
+    edit(manifests(indexed)[:1], lambda m: m.with_index_entries([m.index_entries()[0] + text]).with_flags(flags))
+    return indexed
+
+
+def test_an_index_with_further_columns_is_left_alone_and_stops_no_other_work(covering):
+    before = content(covering)
+    assert ended(covering, "REPLACE")["reason"] == Reason.INDEX_IRREPRODUCIBLE
+    assert_refused(covering, "OPTIMIZE")
+    assert ended(covering, "CREATE")["outcome"] == Outcome.DONE
+    assert ended(covering, "CLEANUP")["outcome"] == Outcome.DONE
+    (index,) = (d for d in lance.dataset(covering).describe_indices() if d.name == "idx")
+    assert (index.segments[0].covering_fields, content(covering)) == ([1], before)
+
+
+def test_erasures_know_the_further_columns_of_an_index(covering):
+    (segment,) = ManifestFile(manifests(covering)[0].read_bytes()).segments()
+    assert segment.fields == (0, 1)
+
+
+def test_no_undo_revives_an_index_whose_further_column_has_changed(covering):
+    lance.dataset(covering).create_scalar_index("id", "BITMAP", name="other")  # so that the upsert rewrites a column
+    dropped = ended(covering, "DROP")
+    lance.dataset(covering).merge_insert("id").when_matched_update_all().execute(pa.table({"id": [5], "text": ["new"]}))
+    assert undo(dropped)["outcome"] == Outcome.REFUSED
