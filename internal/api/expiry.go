@@ -57,7 +57,7 @@ func (s *Server) warnOfCertificates(warn warner) {
 	holders := map[int64][]*job.Backend{}
 	for _, b := range all {
 		h, _ := s.cfg.Heartbeats(b.ID)
-		if !h.Certificate.Soon(now) {
+		if h.Certificate.Until.IsZero() || h.Certificate.Until.Sub(now) >= expiry.SoonWithin { // as the alert, however short its life is
 			continue
 		}
 		end := h.Certificate.Until.Unix()

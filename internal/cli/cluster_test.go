@@ -65,6 +65,17 @@ WARN  master-3 is not reachable: connection refused [UNREACHABLE]
 	}
 }
 
+func TestTheDoctorFindsAMasterThatWaitsBesideTheCluster(t *testing.T) {
+	s, beside := newSession(t), newSession(t)
+	node := beside.master.Config.Node()
+	node.NodeID, node.ClusterID, node.RaftAddress = "master-2", 0, "m2:9010"
+	beside.master.Config.Node = func() api.Node { return node }
+	s.addr += "," + beside.master.Serve(t)
+	if _, out, _ := s.lancemaster(t, "doctor"); !strings.Contains(out, "[NOT_A_MEMBER]") || !strings.Contains(out, "cluster add master-2 m2:9010") {
+		t.Errorf("the doctor says:\n%s", out)
+	}
+}
+
 func TestTheDoctorAndTheStatusCallADamagedTableCritical(t *testing.T) {
 	s := newSession(t)
 	s.happen(t, "both worker, tables a, crash a")

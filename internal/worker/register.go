@@ -61,7 +61,8 @@ func (w *Worker) followHeartbeats(ctx context.Context) {
 		w.unready.Store(new("the masters do not reach it"))
 	}
 	if ctx.Err() == nil {
-		w.log.Warn("no master has called; check that masters reach this worker where it advertises itself", "for", silence.String())
+		w.log.Warn("no master has called; check that masters reach this worker where it advertises itself, and accept its certificate",
+			"for", silence.String(), "next", "see their error with: lancemaster worker list")
 	}
 }
 

@@ -391,7 +391,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The backups have stopped.
-          description: "The role backup last saved a snapshot {{ $value | humanizeDuration }} ago."
+          description: "The role backup last downloaded a snapshot {{ $value | humanizeDuration }} ago."
           runbook_url: docs/runbooks/alerts.md#lancemasterbackupstopped
 
       - alert: LancemasterUpkeepStopped

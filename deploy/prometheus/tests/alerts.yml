@@ -1821,7 +1821,7 @@ tests:
           - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c"}
             exp_annotations:
               summary: "The backups have stopped."
-              description: "The role backup last saved a snapshot 2d 3h 0m 0s ago."
+              description: "The role backup last downloaded a snapshot 2d 3h 0m 0s ago."
               runbook_url: "docs/runbooks/alerts.md#lancemasterbackupstopped"
       - eval_time: 53h
         alertname: LancemasterBackupStopped

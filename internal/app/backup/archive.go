@@ -22,6 +22,7 @@ type Archive struct {
 // archived is what the name of a file in an archive says.
 type archived struct {
 	name        string
+	at          time.Time
 	cluster     int32
 	incarnation int64
 	entry       uint64
@@ -40,10 +41,11 @@ func nameInArchive(c *Content) string {
 func parseArchived(name string) (archived, bool) {
 	a := archived{name: name}
 	split := min(len(archivedTime), len(name))
-	if _, err := time.Parse(archivedTime, name[:split]); err != nil {
+	var err error
+	if a.at, err = time.Parse(archivedTime, name[:split]); err != nil {
 		return a, false
 	}
-	_, err := fmt.Sscanf(name[split:], archivedRest, &a.cluster, &a.incarnation, &a.entry)
+	_, err = fmt.Sscanf(name[split:], archivedRest, &a.cluster, &a.incarnation, &a.entry)
 	return a, err == nil && name[split:] == fmt.Sprintf(archivedRest, a.cluster, a.incarnation, a.entry)
 }
 
@@ -63,6 +65,14 @@ func (a Archive) list(ctx context.Context) ([]archived, error) {
 		return cmp.Or(cmp.Compare(y.incarnation, x.incarnation), cmp.Compare(y.entry, x.entry), cmp.Compare(y.name, x.name))
 	})
 	return all, nil
+}
+
+// byTime returns the snapshots up to a time, the last saved first. That differs from the journal's order if a clock was
+// wrong, or if a restore from elsewhere has begun a second history with the same numbers.
+func byTime(all []archived, until time.Time) []archived {
+	past := slices.DeleteFunc(slices.Clone(all), func(s archived) bool { return s.at.After(until) })
+	slices.SortStableFunc(past, func(x, y archived) int { return y.at.Compare(x.at) })
+	return past
 }
 
 // Saved is a snapshot that was saved.
@@ -102,18 +112,22 @@ func (a Archive) Add(ctx context.Context, keep int, fetch func(io.Writer) error)
 	return saved, nil
 }
 
-// prune spares other clusters' snapshots: one that was founded by mistake must not push out those of the lost one.
+// prune keeps the newest by either order. It spares other clusters' snapshots: one that was founded by mistake must not push out those of the lost one.
 func (a Archive) prune(ctx context.Context, cluster int32, keep int, added string) (pruned []string, err error) {
 	all, err := a.list(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(all, func(s archived) bool { return s.name == added }) {
+	i := slices.IndexFunc(all, func(s archived) bool { return s.name == added })
+	if i < 0 {
 		return nil, errors.New("the folder does not list the new one yet")
 	}
+	now := all[i].at
 	own := slices.DeleteFunc(all, func(s archived) bool { return s.cluster != cluster })
+	recent := byTime(own, now)
+	recent = recent[:min(keep, len(recent))]
 	for _, s := range own[min(keep, len(own)):] {
-		if s.name == added {
+		if s.name == added || slices.Contains(recent, s) {
 			continue
 		}
 		if err := a.folder.Remove(ctx, s.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -124,7 +138,7 @@ func (a Archive) prune(ctx context.Context, cluster int32, keep int, added strin
 	return pruned, nil
 }
 
-// newest returns the name of the newest snapshot. It does not choose between clusters.
+// newest returns the name of the newest snapshot. It does not choose between clusters, or between histories.
 func (a Archive) newest(ctx context.Context) (string, error) {
 	all, err := a.list(ctx)
 	if err != nil {
@@ -143,6 +157,10 @@ func (a Archive) newest(ctx context.Context) (string, error) {
 	}
 	if len(files) > 1 {
 		return "", fmt.Errorf("%s has snapshots of %d clusters; name the newest of one: %s", a.place, len(files), strings.Join(files, " or "))
+	}
+	if recent := byTime(all, time.Now()); len(recent) > 0 && recent[0] != all[0] {
+		return "", fmt.Errorf("%s was saved last, but %s is further in the journal, as after a restore of an older file; name one of them",
+			a.place+recent[0].name, a.place+all[0].name)
 	}
 	return all[0].name, nil
 }

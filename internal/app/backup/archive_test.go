@@ -98,8 +98,8 @@ func TestAFailedSaveChangesNothing(t *testing.T) {
 
 func TestAFolderStandsForItsNewestSnapshotOfOneCluster(t *testing.T) {
 	a := newArchive(t)
-	newest := add(t, a, 0, snapshotOf(t, testCluster, 100))
 	add(t, a, 0, snapshotOf(t, testCluster, 1))
+	newest := add(t, a, 0, snapshotOf(t, testCluster, 100))
 	if s, err := Fetch(t.Context(), a.place, nil, ""); err != nil || s.Path != a.place+newest {
 		t.Errorf("it stands for %s: %v", s.Path, err)
 	}
@@ -107,6 +107,19 @@ func TestAFolderStandsForItsNewestSnapshotOfOneCluster(t *testing.T) {
 	foreign := add(t, a, 0, snapshotOf(t, testCluster+1, 1))
 	if _, err := Fetch(t.Context(), a.place, nil, ""); err == nil || !strings.Contains(err.Error(), newest) || !strings.Contains(err.Error(), foreign) {
 		t.Errorf("with two clusters: %v", err)
+	}
+}
+
+// A restore from a file cannot know the folder, and may use an incarnation again.
+func TestAnAbandonedHistoryDisplacesNoLaterSnapshot(t *testing.T) {
+	a := newArchive(t)
+	abandoned := "19600101T000000Z-cluster7-incarnation1-entry1000000.lms"
+	writeFile(t, a.place+abandoned, "from before the restore")
+	first := add(t, a, 2, snapshotOf(t, testCluster, 1))
+	second := add(t, a, 2, snapshotOf(t, testCluster, 2))
+	wantArchived(t, a, abandoned, first, second)
+	if _, err := Fetch(t.Context(), a.place, nil, ""); err == nil || !strings.Contains(err.Error(), abandoned) || !strings.Contains(err.Error(), second) {
+		t.Errorf("with two histories: %v", err)
 	}
 }
 

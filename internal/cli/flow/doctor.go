@@ -67,11 +67,23 @@ func Diagnose(ctx context.Context, c, stale *client.Client, now time.Time) (d Di
 	} else if err == nil {
 		d.Healthy = append(d.Healthy, k.Node.LeaderID+" leads "+text.Cluster(k))
 		d.Warnings = append(d.Warnings, currentWarnings(ctx, c, k)...)
+		d.examineEmptyDisks(masters, k)
 		d.examineCatalogs(ctx, c)
 		d.examineTokens(ctx, c, now)
 	}
 	members.UrgentFirst(d.Warnings)
 	return d, err
+}
+
+// examineEmptyDisks warns of masters that wait beside the cluster, as after a restore. The leader knows only its members.
+func (d *Diagnosis) examineEmptyDisks(masters []client.Master, k api.Cluster) {
+	for _, m := range masters {
+		if m.Problem != nil || m.Node.ClusterID != 0 || slices.ContainsFunc(k.Members, func(member members.MemberStatus) bool { return member.NodeID == m.Node.NodeID }) {
+			continue
+		}
+		d.add(alert.MemberDown, "NOT_A_MEMBER", m.Node.NodeID+" has an empty disk, and is no member",
+			remedy.Run("add it with", remedy.Lancemaster("cluster", "add", m.Node.NodeID, m.Node.RaftAddress)))
+	}
 }
 
 func askLeader(ctx context.Context, c *client.Client) (api.Cluster, error) {
@@ -152,6 +164,9 @@ func (d *Diagnosis) examineTokens(ctx context.Context, c *client.Client, now tim
 			d.Warnings = append(d.Warnings, members.Warning{Code: code, Message: fmt.Sprintf(format, args...), Step: next})
 		}
 		switch {
+		case slices.ContainsFunc(d.Warnings, func(w members.Warning) bool {
+			return w.Code == api.WarnTokenExpiry && slices.Contains(w.Command, t.Name)
+		}):
 		case t.Expired(times.MillisOf(now)):
 			warn(api.WarnTokenExpiry, "create a new one if it is still needed", "the token %s expired at %s", t.Name, t.ExpiresAt)
 		case t.Role == job.RoleSubmit:

@@ -74,7 +74,8 @@ func CallsMaster(c remedy.Command) bool {
 		return false
 	}
 	startsWorker := c[name] == "worker" && (len(c) == subcommand || strings.HasPrefix(c[subcommand], "-"))
-	return !startsWorker
+	local := [][]string{{"cluster", "init"}, {"cluster", "prepare-stop"}, {"cluster", "recover"}, {"snapshot", "inspect"}, {"snapshot", "restore"}}
+	return !startsWorker && !slices.ContainsFunc(local, func(words []string) bool { return slices.Equal(words, c[name:min(len(c), subcommand+1)]) })
 }
 
 // UpCommand starts a master that stays, on the journal of the session's own.

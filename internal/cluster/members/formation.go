@@ -152,7 +152,7 @@ func (c *Cluster) obstacles() (seen []sighting, why reason.Reason) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(formed)) {
 		obstacle("this disk is empty, and %s of cluster %d already", are(formed[id]), id)
-		why.Step = remedy.Run("start it with the disk that it had, or add it again if it is no member any more; if its disk was replaced, run",
+		why.Step = remedy.Run("start it with the disk that it had, or use `cluster add` if it is no member, as after a restore; if its disk was replaced, run",
 			remedy.Lancemaster("cluster", "replace", c.cfg.NodeID))
 	}
 	why.Detail = strings.Join(obstacles, "; ")

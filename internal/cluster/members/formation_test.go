@@ -96,7 +96,7 @@ func TestFoundersThatDisagree(t *testing.T) {
 				b.standing = Standing{ClusterID: 77, Incarnation: 1, Instances: map[string]string{"b": b.instance}}
 				b.voted = 3
 			},
-			"this disk is empty, and member b is of cluster 77 already; start it with the disk that it had, or add it again if it is no member any more; if its disk was replaced, run: lancemaster cluster replace a",
+			"this disk is empty, and member b is of cluster 77 already; start it with the disk that it had, or use `cluster add` if it is no member, as after a restore; if its disk was replaced, run: lancemaster cluster replace a",
 			"",
 		},
 		"taken in elsewhere": {
