@@ -14,7 +14,7 @@ podSecurityContext:
 
 master:
   enabled: true
-  # 1, 3 or 5 founding members. Another number does not change the members of a cluster that exists. 1 also needs
+  # 1, 3 or 5 founding members. Another number does not change the members of a cluster that exists. With helm template, 1 needs
   # config: {cluster: {members: {lancemaster-0: "lancemaster-0.lancemaster:9010"}}}
   replicas: 3
   # Has ca.crt, and POD.crt and POD.key of each member.
