@@ -134,7 +134,7 @@ def test_a_cleanup_beside_an_index_that_pylance_ignores_keeps_it_whole(tmp_path,
     lance.dataset(uri).delete("id < 5")  # its version holds files, so a barrier has to take its place
     lance.dataset(uri).delete("id >= 100 and id < 200")
     ds = append(uri, 3000)
-    hits = ds.to_table(**query)
+    hits = ds.to_table(**query).sort_by("id")
     live = {segment.uuid for segment in ds.describe_indices()[0].segments}
     shift_format(uri, FUTURE)
     assert not lance.dataset(uri).describe_indices()
@@ -149,7 +149,7 @@ def test_a_cleanup_beside_an_index_that_pylance_ignores_keeps_it_whole(tmp_path,
         uri
     ).items()
     shift_format(uri, -FUTURE)  # as the newer Lance sees it
-    assert lance.dataset(uri).to_table(**query) == hits
+    assert lance.dataset(uri).to_table(**query).sort_by("id") == hits
     assert not found(verify(uri, read_share=1))
 
 
