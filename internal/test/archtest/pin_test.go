@@ -59,7 +59,7 @@ func TestCheckPin(t *testing.T) {
 		{"a.py", `then("install 99.0.1")`, "spells"},
 		{"a.md", "A worker needs Python with pylance 99.", "spells"},
 		{"a_test.go", `Engine: "pylance 99.0.1"`, ""},
-		{"a.md", "Before Lance 99, a commit needs care. It was measured with pylance 99.", ""},
+		{"a.md", "Before Lance 99, a commit needs a guard. It was measured with pylance 99.", ""},
 		{"a.sh", "pip install pylance==4.0.1 lancedb==0.99.0.1", ""},
 		{"CHANGELOG.md", "Workers need pylance 99.", ""},
 	} {
