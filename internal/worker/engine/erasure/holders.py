@@ -131,13 +131,13 @@ class Holders:
             )
         if names := [name for name, (path, first) in self.bases() if self.inherits(removal, path, first)]:
             yield holder(f"{listed('the branch', names)} may keep removed values", "delete it")
-        holding -= liveness.pinned(ds)
-        if lent := holding.intersection(request.get("keep_versions", [])):
-            names = [str(disk.local(uri) or uri) for uri in (self.job.erasure or {}).get("clones", [])]
+        unpinned = holding - liveness.pinned(ds)
+        lent = holding.intersection(request.get("keep_versions", []))  # the master also keeps those of branches
+        names = [str(disk.local(uri) or uri) for uri in (self.job.erasure or {}).get("clones", [])]
+        if lent and (names or lent & unpinned):
             clones = listed("the clone or permutation", names) if names else "a clone or permutation"
             yield holder(f"{clones} may keep removed values", "delete it, or copy its rows into a table of their own")
-            holding -= lent
-        yield from self.of_protections(holding)
+        yield from self.of_protections(unpinned - lent)
         if any(version_has_values(self.live, v, self.newest) for v in old if v >= self.why.retained):
             cure = "they go when it has passed, or now with"
             what = "the retention keeps versions with removed values"

@@ -225,6 +225,23 @@ def test_what_the_master_spares_is_named(uri, said, spared, named):
     assert (holders(clean(uri)), having(uri)) == ([], [])
 
 
+@pytest.mark.parametrize("pin", ["tag", "branch"])
+def test_a_clone_is_named_beside_another_holder_of_its_version(uri, pin):
+    ds = lance.dataset(uri)
+    if pin == "tag":
+        ds.tags.create("old", ds.version)
+    else:
+        ds.create_branch("old")
+    forget(uri)
+    rewrite(uri)
+    named = [
+        f"the {pin} old may keep removed values",
+        "the clone or permutation s3://lake/copy may keep removed values",
+    ]
+    assert holders(clean(uri, keep_versions=[ds.version])) == named[:1]
+    assert holders(clean(uri, {"clones": ["s3://lake/copy"]}, keep_versions=[ds.version])) == named
+
+
 def test_an_older_client_keeps_the_version_that_changed_the_columns(uri):
     lance.write_dataset(rows(200).drop_columns(["meta"]), uri, mode="overwrite")
     forget(uri)
