@@ -31,7 +31,8 @@ def floats(cell: int) -> bytes:
 
 
 def point(cell: int) -> bytes:
-    return struct.pack("<d", random.Random(cell).random())
+    """With more digits, an RTREE can miss the outermost points, and the worker rightly refuses to commit it."""
+    return struct.pack("<d", round(random.Random(cell).random(), 15))
 
 
 def value(column: str, cell: int) -> Any:
