@@ -189,11 +189,12 @@ def undo(table: Table, back: int) -> None:
         if name in job.changes:
             take_back(model, root, job.changes[name])
     after = table.contents()
-    for name, number in model.tags.items():
+    for name in model.tags:
         file = tag_file(name)
         if file in before and after.get(file) != before[file]:  # it is as before the repair again
             model.originals.setdefault(file, before[file])
-            model.tags[name] = job.moved_tags.get(name, number)
+            if job.moved_tags.get(name) in table.manifests():  # since the repair, nothing has protected it
+                model.tags[name] = job.moved_tags[name]
     cause = CRASH if job.incident.cause == CRASH else "an undo"
     model.incident = replace(job.incident, cause=cause, lossless=False, touched=True)
 
