@@ -6,7 +6,7 @@ import bisect
 import contextlib
 import functools
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 import lance
@@ -193,6 +193,16 @@ class History:
         self.whole = sorted({*self.whole, staged.manifest.version})
         self.open.cache_clear()
 
+    @contextlib.contextmanager
+    def without(self, numbers: Container[int]) -> Iterator[None]:
+        """Take some versions for gone, for a while."""
+        whole = self.whole
+        self.whole = [number for number in whole if number not in numbers]
+        try:
+            yield
+        finally:
+            self.whole = whole
+
     def _open(self, number: int) -> Version:
         """Open a version, or raise CorruptError."""
         if staged := self.staged.get(number):
@@ -285,9 +295,11 @@ class History:
 
         def needs(number: int) -> bool:
             version = self.at(number)
-            return number >= last or (version is not None and version.needs(file, fragment))
+            return version is not None and version.needs(file, fragment)
 
-        return self.whole[bisect.bisect_left(self.whole, True, hi=self.whole.index(last), key=needs)]
+        older = bisect.bisect_left(self.whole, last)
+        found = bisect.bisect_left(self.whole, True, hi=older, key=needs)
+        return self.whole[found] if found < older else last
 
 
 def manifests_in(store: Store, prefix: str) -> dict[int, str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 from collections import defaultdict
 from collections.abc import Collection
@@ -61,10 +62,13 @@ class Plan:
         self._require_evidence()
         for history in survey.histories:
             self._set_aside(history)
-        for head in survey.heads.values():
-            if indexed := self._mend_rows(head):
-                self._mend_indexes(indexed)
-                self._refresh_text_indexes(indexed)
+        with contextlib.ExitStack() as stack:  # the later stages can rely on no version that the first one removes
+            for history, new in survey.manifests.items():
+                stack.enter_context(history.without(new.vacated))
+            for head in survey.heads.values():
+                if indexed := self._mend_rows(head):
+                    self._mend_indexes(indexed)
+                    self._refresh_text_indexes(indexed)
         self.steps[:0] = self._restores()  # they come first, but depend on what becomes of the rows
         if not self.obstacles:
             self._record()

@@ -128,10 +128,8 @@ class Rows:
         return way
 
     def _since(self, base: Version) -> Sequence[Version] | None:
-        """Return the later versions, unless one is missing or will be. The plan must hold after its first stage."""
-        history = self.head.history
-        later = history.since(base.number, self.head.number)
-        return None if any(self.survey.relatives.is_vacated(history, v.number) for v in later or []) else later
+        """Return the later versions, unless one is missing."""
+        return self.head.history.since(base.number, self.head.number)
 
     def _has_gap(self, base: Version) -> bool:
         later = self._since(base)
@@ -179,8 +177,7 @@ class Rows:
             (history.first(file, number, self.head.number) for file, number in known), default=self.head.number
         )
         for version in itertools.islice(history.before(before), TRIES):
-            stays = not self.survey.relatives.is_vacated(history, version.number)
-            if stays and self.survey.is_sound(version, version.fragments.values(), self.mended):
+            if self.survey.is_sound(version, version.fragments.values(), self.mended):
                 return version
         return None
 

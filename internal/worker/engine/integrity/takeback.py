@@ -99,9 +99,7 @@ def find(survey: Survey, head: Version, fragment: FragmentMetadata, file: File, 
     if not made or not tx or not isinstance(tx.operation, LanceOperation.Update) or reading.blob_columns(head):
         return None
     source = made.history.at(made.number - 1)
-    if not source or source.ds.lance_schema != head.ds.lance_schema:
-        return None
-    if is_placeholder(source.manifest) or survey.relatives.is_vacated(made.history, source.number):
+    if not source or source.ds.lance_schema != head.ds.lance_schema or is_placeholder(source.manifest):
         return None
     new = [f for f in made.fragments.values() if f.id not in source.fragments]
     touched = [f for f in source.fragments.values() if made.fragments.get(f.id) != f]
