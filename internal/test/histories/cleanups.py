@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from lance import LanceOperation
 
 import checks
@@ -9,6 +11,7 @@ import jobs
 import spared
 from model import Skip, Violation
 from table import DAY, Table, of_kind
+from worker import Result
 
 WITNESSES = 8  # the most old versions that stay, so that a stale handle still sees their conflicts
 
@@ -31,9 +34,10 @@ def clean_up(table: Table, **fields: object) -> None:
     expired = {number for number in table.manifests() if number < newest}.difference(keep, table.model.tags.values())
     doomed = files_of(table, expired)
     fields |= {"keep_from_version": newest, "keep_versions": keep, "admitted_dataset_version": min([newest, *keep])}
-    jobs.run(table, "CLEANUP", older_than_ms=0, **fields)
+    result = jobs.run(table, "CLEANUP", older_than_ms=0, **fields)
     if leaves_no_doubt(table):
-        check_versions_gone(table, expired)
+        if not waits_for_a_write(table, result):
+            check_versions_gone(table, expired)
         check_files_gone(table, doomed)
 
 
@@ -56,6 +60,14 @@ def reclaim(table: Table) -> None:
 def leaves_no_doubt(table: Table) -> bool:
     """A cleanup may keep more once files were damaged, or if another table may share them."""
     return not table.model.originals and not (table.path / "data").is_symlink()
+
+
+def waits_for_a_write(table: Table, result: Result) -> bool:
+    """The new file of a failed write looks like that of a running one, which a barrier could make fail."""
+    named = re.search(r"somebody is preparing a commit with (\S+\.lance)", result["message"])
+    if not named or not (table.path / named[1]).exists():
+        return False
+    return not any(named[1] in table.files_of(number) for number in table.manifests())
 
 
 def files_of(table: Table, numbers: set[int]) -> set[str]:
