@@ -110,6 +110,7 @@ class Change:
     returned: Rows
     schema_before: Schema
     schema_after: Schema
+    version: int  # the newest after it
     rewritten_by: str = ""  # a later write other than an append
 
 

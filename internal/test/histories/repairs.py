@@ -17,7 +17,7 @@ import worker
 import writes
 from damage import CRASH
 from losses import OUTDATED, UNATTENDED
-from model import BRANCH, MAIN, Change, Incident, Model, Root, Rows, Skip, Undoable, Violation
+from model import BRANCH, MAIN, Change, Fork, Incident, Model, Root, Rows, Skip, Undoable, Violation
 from table import Table, of_kind, tag_file
 from worker import Result
 
@@ -135,7 +135,7 @@ def changes_of(table: Table) -> dict[str, Change]:
 
 def change_of(root: Root, answer: checks.Answer, ds: lance.LanceDataset) -> Change:
     rows = checks.as_rows(answer)
-    return Change(root.rows - rows, rows - root.rows, root.schema, reading.schema(ds))
+    return Change(root.rows - rows, rows - root.rows, root.schema, reading.schema(ds), ds.version)
 
 
 def follow_tags(table: Table, plan: Result) -> dict[str, int]:
@@ -187,7 +187,7 @@ def undo(table: Table, back: int) -> None:
         return
     for name, root in model.repairable().items():
         if name in job.changes:
-            take_back(model, root, job.changes[name])
+            take_back(table, root, job.changes[name])
     after = table.contents()
     for name in model.tags:
         file = tag_file(name)
@@ -199,10 +199,21 @@ def undo(table: Table, back: int) -> None:
     model.incident = replace(job.incident, cause=cause, lossless=False, touched=True)
 
 
-def take_back(model: Model, root: Root, change: Change) -> None:
+def take_back(table: Table, root: Root, change: Change) -> None:
     if change.rewritten_by and (change.lost or change.returned):
         raise Violation("a lossy repair is undone after rows were rewritten", f"by a later {change.rewritten_by}")
-    if change.schema_after != change.schema_before:
-        model.unfilled.update(row.id for row in root.rows)  # those appended since lack the columns that come back
+    if change.schema_after != change.schema_before and not keeps_accepted_metadata(table, root, change):
+        table.model.unfilled.update(row.id for row in root.rows)  # appended rows lack the columns that come back
         root.schema = change.schema_before
     root.rows = (root.rows - change.returned) | change.lost
+
+
+def keeps_accepted_metadata(table: Table, root: Root, change: Change) -> bool:
+    """A later commit copies the metadata of a replayed manifest. That of the lost one is then in no file."""
+    if any(level == "column" for level, _ in checks.differences(change.schema_before, change.schema_after)):
+        return False
+    try:
+        ds = table.open(root if isinstance(root, Fork) else None)
+    except reading.UNREADABLE:
+        return False
+    return ds.version > change.version and reading.schema(ds) == change.schema_after
