@@ -77,6 +77,14 @@ class Manifests:
         inexact = sorted(number for branch, number in self.related.inexact if branch == self.history.branch)
         return [number for number in inexact if self.related.is_vacated(self.history, number)]
 
+    @property
+    def builds_on_gap(self) -> bool:
+        """Say whether the newest version is made from a placeholder that an earlier repair has put into a gap."""
+        base = self.history.at(self.last_whole)
+        if not base or not staging.fills_gap(base.manifest) or max(self.rewritten, default=0) <= self.last_whole:
+            return False
+        return not self.is_exact(max(self.rewritten))
+
     def _rewrite(self, number: int, orphans: Orphans, next_whole: int) -> None:
         previous = next(self.history.before(number), None)
         remains = self.store.content(self.history.manifests[number].path) or b""
@@ -87,6 +95,7 @@ class Manifests:
                 self._rows_known = True
                 return
             self._rows_known &= number - 1 == (previous.number if previous else 0)
+            self._rows_known &= not (previous and staging.fills_gap(previous.manifest))
             if maker:
                 orphans.discard(maker.name)
                 if self._replay(number, previous, maker, self._later(number, orphans, next_whole), remains):
@@ -96,7 +105,8 @@ class Manifests:
         self._rows_known = False
         self.related.inexact.add((self.history.branch, number))
         if previous:
-            stored, transaction = staging.placeholder(previous.manifest, number, previous.manifest.committed)
+            model = previous.manifest
+            stored, transaction = staging.placeholder(model, number, model.committed, in_gap=number < self.last_whole)
             self.adopt(Rewritten(stored, transaction=transaction))
 
     def _from_backup(self, number: int, previous: Version | None, remains: bytes) -> Rewritten | None:

@@ -55,7 +55,7 @@ class Orphans:
             if not name or path in self._taken or path.rpartition("/")[2] in used:
                 continue
             read, uid = name
-            if read > self._numbers[-1] or uid == staging.placeholder_id(read + 1):
+            if read > self._numbers[-1] or uid in (staging.placeholder_id(read + 1), staging.gap_id(read + 1)):
                 continue
             modified = times.get(path, time.time())
             if base and read < base.number and modified < began - SLACK:

@@ -41,6 +41,14 @@ def vacating(new: Manifests, number: int) -> Step:
     return Step("set_aside", text, risk=loses, automatic=not loses, goal=f"vacate version {number}{of(history)}")
 
 
+def accepting_gap(new: Manifests) -> Step:
+    text = (
+        f"give up the commit of version {new.last_whole}{of(new.history)}, whose manifest an earlier repair has set "
+        "aside, and which only the later ones still had: what it wrote is lost, and what it deleted comes back"
+    )
+    return Step("set_aside", text, risk=True, automatic=False)
+
+
 def without_foreign_index(folder: str) -> Step:
     text = (
         f"set aside {folder}, an index that Lance does not know, such as one of Tantivy: it would return other rows "

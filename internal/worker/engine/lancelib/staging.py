@@ -76,13 +76,24 @@ def placeholder_id(version: int) -> str:
     return str(uuid.uuid5(uuid.NAMESPACE_OID, f"lancemaster placeholder {version}"))
 
 
+def gap_id(version: int) -> str:
+    return transactions.derive(placeholder_id(version), "gap")
+
+
 def is_placeholder(stored: ManifestFile) -> bool:
-    return placeholder_id(stored.version) in stored.transaction_file
+    return placeholder_id(stored.version) in stored.transaction_file or fills_gap(stored)
 
 
-def placeholder(previous: ManifestFile, version: int, committed: float) -> tuple[ManifestFile, bytes]:
+def fills_gap(stored: ManifestFile) -> bool:
+    """Say whether it is a placeholder whose next version was built on the lost one, and not on this."""
+    return gap_id(stored.version) in stored.transaction_file
+
+
+def placeholder(
+    previous: ManifestFile, version: int, committed: float, *, in_gap: bool = False
+) -> tuple[ManifestFile, bytes]:
     """Return the manifest and the transaction of a restore. Each writer that has read an older version fails at it."""
-    uid = placeholder_id(version)
+    uid = gap_id(version) if in_gap else placeholder_id(version)
     transaction = protobuf.replaced(
         b"",
         {

@@ -115,6 +115,33 @@ def test_a_copy_that_turns_up_brings_lost_commits_back(uri, tmp_path):
     assert content(uri) == content(copy)
 
 
+@pytest.mark.parametrize("last", [lambda ds: ds.insert(rows(2000, 10)), lambda ds: ds.delete("id = 5")])
+@pytest.mark.parametrize("damage", [harm, lose])
+def test_no_repair_builds_unasked_on_a_placeholder_that_the_next_commit_never_saw(uri, last, damage):
+    append(uri, 1000)
+    last(lance.dataset(uri))
+    before = content(uri)
+    lose(manifests(uri)[1])
+    repair(uri)
+    assert content(uri) == before
+    damage(manifests(uri)[0], "empty")
+    assert unasked(uri) == Outcome.DAMAGED
+    plan = verify(uri)["plan"]
+    assert any("give up the commit of version" in step["text"] for step in plan["steps"])
+    assert plan["loss"]["unknown_commits"]
+    repair(uri)
+
+
+def test_a_commit_after_a_repair_is_replayed_on_its_placeholder(uri):
+    append(uri, 1000)
+    lose(manifests(uri)[0])
+    repair(uri)
+    lance.dataset(uri).delete("id = 5")
+    before = content(uri)
+    harm(manifests(uri)[0], "empty")
+    assert (unasked(uri), content(uri)) == (Outcome.DONE, before)
+
+
 def test_a_folder_without_a_manifest_is_set_aside_with_consent(tmp_path):
     folder = tmp_path / "empty.lance"
     folder.mkdir()
