@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import shutil
 import time
+import uuid
 from datetime import datetime
 from pathlib import Path
 from typing import cast
@@ -22,6 +23,7 @@ from table import BRANCHES, DAY, FOLDERS, Table, of_kind, tag_file
 
 CRASH = "a crash"
 AWAY = "a missing data folder"
+DERIVED = 5  # the version of the UUIDs of our transactions
 
 
 def crash(table: Table, writes: int, kinds: str, how: str) -> None:
@@ -165,7 +167,20 @@ def is_redundant(table: Table, files: list[str]) -> bool:
         return True
     if of_kind(files, "transaction") or not table.transactions_of([table.model.version]):
         return False
-    return all(number - 1 in manifests for number, file in manifests.items() if file in files)
+    before = [number - 1 for number, file in manifests.items() if file in files]
+    return all(number in manifests and not is_placeholder(table, number) for number in before)
+
+
+def is_placeholder(table: Table, number: int) -> bool:
+    """Say whether a repair has put a restore of its own in the place of a damaged manifest. Its ids are not random."""
+    if not table.is_damaged(table.manifests()[number]):
+        return False
+    made = table.open().read_transaction(number)
+    return (
+        made is not None
+        and isinstance(made.operation, lance.LanceOperation.Restore)
+        and uuid.UUID(made.uuid).version == DERIVED
+    )
 
 
 def spoil(path: Path, how: str, modified: float) -> None:

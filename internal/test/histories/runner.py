@@ -77,6 +77,8 @@ class Runner:
         twins = [steps, maintained, undropped, own_drops, without_crashed(steps), without_crashed(undropped)]
         if any(outcome.endswith("rebuild_index") for outcome in history.table.outcomes):  # that indexes new rows too
             twins.append(["optimize" if step.startswith("repair") else step for step in maintained])
+        if "reclaim" in steps or "maintain compact" in steps:  # these may merge new rows into an index, too
+            twins.append(["optimize" if step in ("reclaim", "maintain compact") else step for step in maintained])
         if history.losses:
             twins += [with_losses(twin, history) for twin in (steps, maintained, own_drops)]
         if history.went_back():
