@@ -78,6 +78,12 @@ class Manifests:
         return [number for number in inexact if self.related.is_vacated(self.history, number)]
 
     @property
+    def spent(self) -> list[str]:
+        """Return the transactions that were replayed for vacated versions. No later repair may apply them again."""
+        replayed = (self.rewritten[number] for number in self.vacated if number in self.rewritten)
+        return [self._transaction_path(new.manifest) for new in replayed if not new.transaction]
+
+    @property
     def builds_on_gap(self) -> bool:
         """Say whether the newest version is made from a placeholder that an earlier repair has put into a gap."""
         base = self.history.at(self.last_whole)

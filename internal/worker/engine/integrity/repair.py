@@ -235,6 +235,7 @@ def mend_files(job: Job, plan: Plan, record: Record) -> None:
     writes |= vacated
     for file in sorted(writes, key=lambda file: survey.uses[file].version):
         writes[file]()
+    record.add(abandoned=[path for new in plan.filled for path in new.spent])
     record.add(refs=[[path, record.digest(path)] for path in restored if path.startswith("_refs/")])
     aside = len(plan.aside) + len(placeholders) + len(vacated)
     job.count(files_restored=len(plan.replacements), files_set_aside=aside, rows_lost=0, rows_returned=0)
