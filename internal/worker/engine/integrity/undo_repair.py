@@ -12,7 +12,7 @@ from engine.damage import gates, refs
 from engine.damage.reading import Reader
 from engine.damage.versions import History, Roots, Version
 from engine.integrity import swap, tested, undo_index
-from engine.integrity.manifests import UNDONE
+from engine.integrity.manifests import UNDONE, by_application
 from engine.integrity.record import Record
 from engine.integrity.repair import hidden, locked
 from engine.integrity.undo_index import around, refused
@@ -245,6 +245,8 @@ def reverse(
         if not indexed_alike(after, head, record):
             raise refused("it restored a version, and an index was built since", "undo or drop that first")
         check_only_appended(after, head)
+        if written := next(filter(by_application, later or []), None):  # a restore takes back more than rows
+            raise refused(f"it restored a version, and version {written.number} has changed the table's metadata since")
         return LanceOperation.Restore(before.number)
     if head.ds.lance_schema != after.ds.lance_schema:
         raise refused("the columns of the table have changed since")
