@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import fnmatch
+import glob
 from collections.abc import Callable
 from typing import Any
 
@@ -96,7 +98,10 @@ def move_back(job: Job, table: LocalStore, repair: str) -> str:
 
 def versions_to_void(history: History, first: int, base: int, record: Record) -> list[str]:
     """Return the manifests that follow the placeholders, the newest first. None may hold the application's work."""
-    if base not in history.manifests:
+    manifests = fnmatch.filter(record.get("restored"), f"{glob.escape(history.prefix)}_versions/*.manifest")
+    written = (version_of(path.removeprefix(history.prefix)) for path in manifests)
+    needed = {base, *(number for number in written if number > base)}  # a tag, a branch or a clone may keep the base
+    if not needed.issubset(history.manifests):
         raise refused("the versions from before it are no longer there, as after a cleanup")
     ours = [staging.placeholder_id(first), *(entry["transaction"] for entry in record.get("commits"))]
     for ref in refs.read_all(history.roots.own):
