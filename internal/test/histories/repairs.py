@@ -189,6 +189,9 @@ def undo(table: Table, back: int) -> None:
         if name in job.changes:
             take_back(table, root, job.changes[name])
     after = table.contents()
+    for file in of_kind(list(before), "manifest"):
+        if after.get(file) != before[file]:  # the repair's own versions are void
+            model.originals.setdefault(file, before[file])
     for name in model.tags:
         file = tag_file(name)
         if file in before and after.get(file) != before[file]:  # it is as before the repair again
