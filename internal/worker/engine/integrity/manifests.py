@@ -29,6 +29,7 @@ from engine.outcome import Failure, Outcome
 from engine.safety import flags
 
 UNDONE = b"lancemaster has undone the repair that made this version\n"  # in place of its manifest
+REPLACING = (Operation.OVERWRITE, Operation.RESTORE)  # their rows do not depend on the version before
 
 
 @dataclass(frozen=True)
@@ -53,6 +54,7 @@ class Manifests:
         self.store = history.roots.own
         self.rewritten: dict[int, Rewritten] = {}
         self.lost: list[int] = []  # versions whose commits are given up
+        self.forgone: list[int] = []  # older ones without a manifest of their own, whose commits the newest now lacks
         self.orphans: list[Orphan] = []  # that are not committed again
         self.emptied: set[str] = set()  # indexes of the newest version that need a rebuild
         self.last_whole = max(history.whole, default=0)
@@ -77,31 +79,31 @@ class Manifests:
         inexact = sorted(number for branch, number in self.related.inexact if branch == self.history.branch)
         return [number for number in inexact if self.related.is_vacated(self.history, number)]
 
-    @property
-    def spent(self) -> list[str]:
-        """Return the transactions that were replayed for vacated versions. No later repair may apply them again."""
-        replayed = (self.rewritten[number] for number in self.vacated if number in self.rewritten)
-        return [self._transaction_path(new.manifest) for new in replayed if not new.transaction]
+    def spent(self, number: int) -> str:
+        """Return the transaction that was replayed for a vacated version. No later repair may apply it again."""
+        new = self.rewritten.get(number)
+        return self._transaction_path(new.manifest) if new and not new.transaction else ""
 
-    @property
-    def builds_on_gap(self) -> bool:
-        """Say whether the newest version is made from a placeholder that an earlier repair has put into a gap."""
-        base = self.history.at(self.last_whole)
-        if not base or not staging.fills_gap(base.manifest) or max(self.rewritten, default=0) <= self.last_whole:
-            return False
-        return not self.is_exact(max(self.rewritten))
+    def _gaps(self, number: int) -> list[int]:
+        """Return the placeholders in a row that end at a version, if the next version was not built on them."""
+        recent = self.history.before(number + 1)
+        return [version.number for version in itertools.takewhile(lambda v: staging.fills_gap(v.manifest), recent)]
 
     def _rewrite(self, number: int, orphans: Orphans, next_whole: int) -> None:
         previous = next(self.history.before(number), None)
         remains = self.store.content(self.history.manifests[number].path) or b""
+        gaps = self._gaps(previous.number) if previous else []
+        if number > self.last_whole:
+            self.forgone += gaps
         if remains != UNDONE:
             maker = orphans.maker(number, remains)
             if original := self._from_backup(number, previous, remains) or self._from_fork(number, maker):
                 orphans.discard(original.manifest.transaction_file)
                 self._rows_known = True
+                self.forgone = []
                 return
             self._rows_known &= number - 1 == (previous.number if previous else 0)
-            self._rows_known &= not (previous and staging.fills_gap(previous.manifest))
+            self._rows_known &= not gaps or bool(maker and transactions.operation_of(maker.content)[0] in REPLACING)
             if maker:
                 orphans.discard(maker.name)
                 if self._replay(number, previous, maker, self._later(number, orphans, next_whole), remains):
@@ -200,6 +202,9 @@ class Manifests:
             model = (application(previous) or previous).manifest if previous else later.manifest if later else None
             replay = Replay(self.history, previous, orphan.content, model.writer_major if model else 0, later)
             replay.complete(remains)
+            kind, _ = transactions.operation_of(orphan.content)
+            if kind in REPLACING and self._gaps(replay.base) and self.is_exact(replay.base):
+                replay.doubts.append(f"it builds on version {replay.base}, whose manifest a repair has set aside")
             if replay.doubts and not previous and number < self.last_whole:
                 return False  # nothing is older, so it goes as in a cleanup
             committed = max(orphan.modified, previous.manifest.committed if previous else 0)
@@ -215,8 +220,18 @@ class Manifests:
                 self.related.inexact.add((self.history.branch, number))
             if number > self.last_whole:
                 self.emptied |= replay.emptied
+                self._note_forgone(number, kind, replay.base)
             return True
         return False
+
+    def _note_forgone(self, number: int, kind: int, base: int) -> None:
+        """Follow a replayed commit, which may skip versions that are gone, or make them irrelevant."""
+        if kind == Operation.OVERWRITE:
+            self.forgone = []
+        elif kind != Operation.RESTORE:
+            self.forgone += range(base + 1, number)
+        elif base <= self.last_whole:
+            self.forgone = self._gaps(base)
 
     def _may_replay(self, number: int, previous: Version | None, orphan: Orphan) -> bool:
         """After a lost commit, only an append still means the same."""

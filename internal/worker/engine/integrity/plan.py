@@ -173,9 +173,9 @@ class Plan:
         if newest:
             self._set_foreign_indexes_aside(history)
             self._give_up_commits(new, newest)
-        if new.builds_on_gap:
-            self.steps.append(steps.accepting_gap(new))
-            self.loss += Loss(unknown_commits=1)
+        if new.forgone:
+            self.steps.append(steps.forgoing(new))
+            self.loss += Loss(unknown_commits=len(new.forgone))
         self.steps += [steps.vacating(new, number) for number in new.vacated]
 
     def _set_tags_aside(self, head: Version) -> None:

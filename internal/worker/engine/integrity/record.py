@@ -30,6 +30,7 @@ class Record:
     foreign      folders of indexes that Lance does not know, whose files are among those set aside
     commits      the branch and the transaction id of each commit, and the index that it rebuilds or drops
     closed       the branch, the version after the placeholders of its newest manifests, and the whole one before
+    vacated      the manifests between those two that it removed, each with its transaction if that was replayed
     erased       an erasure has deleted the files in this folder
 
     Later plans read the rest, since the table no longer shows it:

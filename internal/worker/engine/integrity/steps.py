@@ -41,10 +41,12 @@ def vacating(new: Manifests, number: int) -> Step:
     return Step("set_aside", text, risk=loses, automatic=not loses, goal=f"vacate version {number}{of(history)}")
 
 
-def accepting_gap(new: Manifests) -> Step:
+def forgoing(new: Manifests) -> Step:
+    listed = some([str(number) for number in sorted(new.forgone)], 8)
+    commits = f"commit of version {listed}" if len(new.forgone) == 1 else f"commits of versions {listed}"
     text = (
-        f"give up the commit of version {new.last_whole}{of(new.history)}, whose manifest an earlier repair has set "
-        "aside, and which only the later ones still had: what it wrote is lost, and what it deleted comes back"
+        f"give up the {commits}{of(new.history)}, which only the later manifests still had after a cleanup or an "
+        "earlier repair: what was written then is lost, and what was deleted then comes back"
     )
     return Step("set_aside", text, risk=True, automatic=False)
 

@@ -141,6 +141,9 @@ def check_files(roots: Roots, record: Record) -> None:
             )
         if taken and not path.endswith(HINT):
             raise refused(f"{path} was created again")
+    for _, transaction in record.get("vacated"):
+        if transaction and not roots.own.contains(transaction):  # the next repair would have to give up its commit
+            raise refused(f"{transaction} is no longer there, as after a cleanup")
 
 
 def check_predecessor(history: History, record: Record) -> None:
@@ -250,7 +253,7 @@ def reverse(
         if not indexed_alike(after, head, record):
             raise refused("it restored a version, and an index was built since", "undo or drop that first")
         check_only_appended(after, head)
-        if written := next(filter(by_application, later or []), None):  # a restore takes back more than rows
+        if written := next(filter(sets_metadata, later or []), None):  # a restore takes back more than rows
             raise refused(f"it restored a version, and version {written.number} has changed the table's metadata since")
         return LanceOperation.Restore(before.number)
     if head.ds.lance_schema != after.ds.lance_schema:
@@ -267,6 +270,11 @@ def reverse(
     if record.get("dropped"):
         check_only_appended(after, head)
     return change
+
+
+def sets_metadata(version: Version) -> bool:
+    """Judge a commit that has changed no row. LanceDB commits an append even if it is empty."""
+    return by_application(version) and transactions.kind(version.transaction()) != "Append"
 
 
 def only_own_commits(after: Version, head: Version, record: Record) -> bool:
@@ -303,6 +311,9 @@ def put_back(record: Record) -> None:
             table.write(path, b"" if path in restored else UNDONE)
         else:
             table.remove(path)
+    for path, _ in record.get("vacated"):
+        if path not in kept and not table.contains(path):  # it was missing, which would now pass for a cleanup
+            table.write(path, b"")
     for path in sorted(kept, key=lambda path: not path.endswith(".manifest")):
         if table.contains(path) == (path in restored) or path.endswith(HINT):  # a cleanup may have taken it since
             table.duplicate(record.kept_as(path), path)

@@ -132,6 +132,112 @@ def test_no_repair_builds_unasked_on_a_placeholder_that_the_next_commit_never_sa
     repair(uri)
 
 
+def set_aside_before_last(uri, count=1):
+    for file in manifests(uri)[1 : count + 1]:
+        lose(file)
+    repair(uri)
+
+
+@pytest.mark.parametrize(
+    "last",
+    [
+        lambda uri: lance.write_dataset(rows(5000, 50), uri, mode="overwrite"),
+        lambda uri: lance.dataset(uri, 1).restore(),
+    ],
+)
+def test_a_commit_that_replaces_all_rows_needs_nothing_of_the_placeholder_before_it(uri, last):
+    append(uri, 1000)
+    last(uri)
+    set_aside_before_last(uri)
+    before = content(uri)
+    harm(manifests(uri)[0], "empty")
+    assert not verify(uri)["plan"]["loss"].get("unknown_commits")
+    repair(uri)
+    assert content(uri) == before
+
+
+def restored_since(uri):
+    append(uri, 2000)
+    lance.dataset(uri, 2).restore()
+    lose(manifests(uri)[2])
+    repair(uri)
+
+
+def cleaned_up(uri):
+    append(uri, 2000).tags.create("first", 1)
+    lance.dataset(uri).cleanup_old_versions(timedelta(0), error_if_tagged_old_versions=False)
+
+
+def vacated(uri):
+    append(uri, 2000).tags.create("second", 2)
+    set_aside_before_last(uri)
+
+
+def two_placeholders(uri):
+    append(uri, 2000)
+    append(uri, 3000)
+    set_aside_before_last(uri, 2)
+
+
+@pytest.mark.parametrize(
+    ("history", "commits"), [(restored_since, 1), (cleaned_up, 1), (vacated, 1), (two_placeholders, 2)]
+)
+def test_a_replay_announces_each_commit_that_only_the_damaged_manifest_had(uri, history, commits):
+    append(uri, 1000)
+    history(uri)
+    before = lance.dataset(uri).count_rows()
+    harm(manifests(uri)[0], "empty")
+    assert unasked(uri) == Outcome.DAMAGED
+    assert verify(uri)["plan"]["loss"]["unknown_commits"] == commits
+    repair(uri)
+    assert lance.dataset(uri).count_rows() == before - 10 * commits
+
+
+def test_a_copy_of_the_version_after_a_placeholder_keeps_its_commit(uri, tmp_path):
+    append(uri, 1000)
+    append(uri, 2000)
+    set_aside_before_last(uri)
+    copy = str(shutil.copytree(uri, tmp_path / "copy.lance"))
+    append(uri, 3000)
+    lose(manifests(uri)[0])
+    harm(manifests(uri)[1], "empty")
+    assert verify(uri, copy=copy)["plan"]["loss"]["unknown_commits"] == 1
+    repair(uri, copy=copy)
+    assert content(uri) == content(copy)
+
+
+def test_an_undo_shows_again_that_the_manifest_of_a_tagged_version_is_missing(uri, tmp_path):
+    append(uri, 1000).tags.create("newest", 2)
+    copy = str(shutil.copytree(uri, tmp_path / "copy.lance"))
+    lose(manifests(uri)[0], "missing")
+    assert undo(repair(uri))["outcome"] == Outcome.DONE
+    assert verify(uri)["plan"]["loss"]["unknown_commits"] == 1
+    repair(uri, copy=copy)
+    assert content(uri) == content(copy)
+
+
+def test_no_undo_gives_up_a_replayed_commit_whose_transaction_was_cleaned_up(uri):
+    ds = lance.dataset(uri)
+    ds.add_columns(pa.field("extra", pa.int64()))
+    ds.tags.create("first", 1)
+    ds.tags.create("newest", 2)
+    harm(manifests(uri)[0], "empty")
+    done = repair(uri)
+    lance.dataset(uri).cleanup_old_versions(timedelta(0), delete_unverified=True, error_if_tagged_old_versions=False)
+    assert ".txn is no longer there" in undo(done)["message"]
+    assert "extra" in lance.dataset(uri).schema.names
+
+
+def test_an_empty_append_does_not_keep_a_rollback_from_being_undone(tmp_path):
+    uri = str(tmp_path / "stable.lance")
+    plain(uri, enable_stable_row_ids=True).create_scalar_index("id", "BTREE")
+    append(uri, 1000)
+    harm(data_file(uri))
+    done = repair(uri, strategy="rollback")
+    lance.write_dataset(rows(0, 1).slice(0, 0), uri, mode="append")
+    assert undo(done)["outcome"] == Outcome.DONE
+
+
 def test_a_commit_after_a_repair_is_replayed_on_its_placeholder(uri):
     append(uri, 1000)
     lose(manifests(uri)[0])
