@@ -57,6 +57,7 @@ class Manifests:
         self.forgone: list[int] = []  # older ones without a manifest of their own, whose commits the newest now lacks
         self.orphans: list[Orphan] = []  # that are not committed again
         self.emptied: set[str] = set()  # indexes of the newest version that need a rebuild
+        self.rebased = False  # the newest version goes on from another than before, so its fragments have other ids
         self.last_whole = max(history.whole, default=0)
         self._rows_known = True  # of the version before the one at hand
 
@@ -100,7 +101,7 @@ class Manifests:
             if original := self._from_backup(number, previous, remains) or self._from_fork(number, maker):
                 orphans.discard(original.manifest.transaction_file)
                 self._rows_known = True
-                self.forgone = []
+                self.forgone, self.rebased = [], False
                 return
             self._rows_known &= number - 1 == (previous.number if previous else 0)
             self._rows_known &= not gaps or bool(maker and transactions.operation_of(maker.content)[0] in REPLACING)
@@ -203,8 +204,12 @@ class Manifests:
             replay = Replay(self.history, previous, orphan.content, model.writer_major if model else 0, later)
             replay.complete(remains)
             kind, _ = transactions.operation_of(orphan.content)
-            if kind in REPLACING and self._gaps(replay.base) and self.is_exact(replay.base):
-                replay.doubts.append(f"it builds on version {replay.base}, whose manifest a repair has set aside")
+            rebased = previous is not None and (previous.number < number - 1 or staging.fills_gap(previous.manifest))
+            if rebased:
+                reopen = ", so applications must open the table again" if number > self.last_whole else ""
+                replay.doubts.append(f"the version that it was built on is gone, and its rows get other ids{reopen}")
+            if kind == Operation.RESTORE and self._gaps(replay.base) and self.is_exact(replay.base):
+                replay.doubts.append(f"it restores version {replay.base}, whose manifest a repair has set aside")
             if replay.doubts and not previous and number < self.last_whole:
                 return False  # nothing is older, so it goes as in a cleanup
             committed = max(orphan.modified, previous.manifest.committed if previous else 0)
@@ -220,6 +225,7 @@ class Manifests:
                 self.related.inexact.add((self.history.branch, number))
             if number > self.last_whole:
                 self.emptied |= replay.emptied
+                self.rebased |= rebased
                 self._note_forgone(number, kind, replay.base)
             return True
         return False
@@ -274,7 +280,7 @@ class Manifests:
     def closing(self) -> Rewritten | None:
         """Return one more version if the newest is not as it was, so that the handles which hold that one notice."""
         changed = [number for number, new in self.rewritten.items() if new.transaction or number in self.vacated]
-        if max(changed, default=0) <= self.last_whole:
+        if max(changed, default=0) <= self.last_whole and not self.rebased:
             return None
         newest = self.rewritten[max(self.rewritten)].manifest
         stored, transaction = staging.placeholder(newest, newest.version + 1, time.time())

@@ -159,7 +159,7 @@ class Plan:
             return
         self._set_tags_aside(head)
         new = survey.manifests[history]
-        if new.placeholders or new.vacated:
+        if new.placeholders or new.vacated or new.rebased:
             self.filled.append(new)
         if new.lost:
             self.abandoned += [orphan.file.path for orphan in new.orphans]

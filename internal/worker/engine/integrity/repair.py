@@ -234,11 +234,11 @@ def mend_files(job: Job, plan: Plan, record: Record) -> None:
                 vacated=[[new.history.manifests[n].path, new.spent(n)] for n in new.vacated if n > new.last_whole],
             )
             new.write(closing)
-    spent = [path for new in plan.filled for path in map(new.spent, new.vacated) if path]
-    record.add(abandoned=plan.abandoned + plan.leftovers + spent)
+    record.add(abandoned=plan.abandoned + plan.leftovers)
     writes |= vacated
     for file in sorted(writes, key=lambda file: survey.uses[file].version):
         writes[file]()
+    record.add(abandoned=[path for new in plan.filled for path in map(new.spent, new.vacated) if path])
     record.add(refs=[[path, record.digest(path)] for path in restored if path.startswith("_refs/")])
     aside = len(plan.aside) + len(placeholders) + len(vacated)
     job.count(files_restored=len(plan.replacements), files_set_aside=aside, rows_lost=0, rows_returned=0)

@@ -151,6 +151,7 @@ def test_a_commit_that_replaces_all_rows_needs_nothing_of_the_placeholder_before
     set_aside_before_last(uri)
     before = content(uri)
     harm(manifests(uri)[0], "empty")
+    assert unasked(uri) == Outcome.DAMAGED  # its rows get other ids
     assert not verify(uri)["plan"]["loss"].get("unknown_commits")
     repair(uri)
     assert content(uri) == before
@@ -191,6 +192,25 @@ def test_a_replay_announces_each_commit_that_only_the_damaged_manifest_had(uri, 
     assert verify(uri)["plan"]["loss"]["unknown_commits"] == commits
     repair(uri)
     assert lance.dataset(uri).count_rows() == before - 10 * commits
+
+
+def overwritten(uri):
+    lance.write_dataset(rows(2000, 10), uri, mode="overwrite")
+    set_aside_before_last(uri)
+
+
+@pytest.mark.parametrize("history", [cleaned_up, vacated, two_placeholders, overwritten])
+def test_an_open_handle_notices_that_a_replay_has_given_its_fragments_other_ids(uri, history):
+    append(uri, 1000)
+    history(uri)
+    handle = lance.dataset(uri)
+    harm(manifests(uri)[0], "empty")
+    repair(uri)
+    append(uri, 9000)
+    before = content(uri)
+    with pytest.raises(OSError, match="Incompatible transaction"):
+        handle.update({"text": "'new'"}, "id >= 2000")
+    assert content(uri) == before
 
 
 def test_a_copy_of_the_version_after_a_placeholder_keeps_its_commit(uri, tmp_path):
