@@ -44,16 +44,23 @@ def in_indexes(folder: Path) -> Iterator[str]:
         column = index.field_names[0]
         rows = ds.to_table([column], with_row_id=True)
         live = dict(zip(rows["_rowid"].to_pylist(), rows[column].to_pylist(), strict=True))
-        seen: list[int] = []
+        seen: list[int | None] = []
         for segment in index.segments:
             root = folder if segment.base_id is None else Path(ds.base_paths()[segment.base_id].path)
             for file in (root / "_indices" / segment.uuid).glob("*"):
-                ids = column_of(file, "_rowid") if file.name.endswith(("auxiliary.idx", "docs.lance")) else []
+                has_ids = file.name.endswith(("auxiliary.idx", "docs.lance"))
+                ids = translated(ds, column_of(file, "_rowid")) if has_ids else []
                 seen += ids
                 if surplus := surplus_tokens(file, [live.get(one, "") for one in ids] or list(live.values())):
                     yield f"{index.name} has {surplus} tokens of no live row"
         if dead := len(seen) - len(live.keys() & seen):
             yield f"{index.name} has {dead} entries of no live row"
+
+
+def translated(ds: lance.LanceDataset, ids: list[int]) -> list[int | None]:
+    """After a deferred compaction, an index has the old addresses of its rows. That of a deleted row becomes None."""
+    moved = ds.remap_row_addrs(pa.array(ids, pa.uint64()))
+    return list(ids if moved is None else moved.to_pylist())
 
 
 def column_of(file: Path, name: str) -> list[int]:
