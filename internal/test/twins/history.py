@@ -22,9 +22,14 @@ from scenarios import CURRENT, MAINTAINED, RETRIES_DELETES, RIGHT_FILTERS, Scena
 
 ROUNDS, WRITES = 4, 30  # in an epoch, and in a round
 SPACE_FLOOR = 100e6  # maintenance may add as many bytes as the twin takes, or so many
+LEFTOVERS = 0.45 * SPACE_FLOOR  # from half of that on compactions wait; the worker estimates their size
 MOST_EIGHTHS = 4  # of the rows, that are deleted to spend that space
 RECALL_SLACK = 0.1
 TARGET, TARGET_SLACK = 0.95, 0.04  # of an index that the worker chooses; the slack is for 200 neighbours
+
+
+class Outraced(Failed):
+    """A compaction has lost its commit to a write, and left so much that the next one rightly waits for days."""
 
 
 @dataclass
@@ -54,14 +59,20 @@ class History:
             before = self.work()
             events = {event: self.dice.randrange(1, ROUNDS) for event in self.scenario.events}
             for turn in range(ROUNDS):
-                if turn == ROUNDS - 1:  # so that a compaction comes after the last write
+                last = turn == ROUNDS - 1
+                if last:
                     self.outspend()
+                if last or self.scenario.calm:  # so that a compaction comes after the last write
                     self.master("keep", self.name, "--never=compact")
+                if self.scenario.calm:
+                    wait(self.unfinished)
                 for _ in range(WRITES):
                     self.write()
                     self.space()
                     time.sleep(uniform(0, self.pause))
-                self.compare(fresh=turn % 2 == 1, recall=turn == ROUNDS - 1)  # while jobs run
+                if self.scenario.calm and not last:
+                    self.master("keep", self.name, "--never=")
+                self.compare(fresh=turn % 2 == 1, recall=last)  # while jobs run
                 wait(self.pending)
                 for event, when in events.items():
                     if when == turn:
@@ -188,6 +199,9 @@ class History:
             if task.get("wrong") and self.version >= MAINTAINED:
                 raise Failed(f"the table needs attention: {task}")
             waits = task.get("waits", "")
+            if "compactions that lost" in waits:
+                self.check_leftovers()
+                raise Outraced(waits)
             # Some refusals for an old application come from the worker, and back off instead of being stuck.
             refused = task.get("wrong") and "upgrade the application" in waits
             lacks_space = "unmaintained size" in waits
@@ -197,6 +211,12 @@ class History:
             if task["mutation"] != "CLEANUP" and not held and not later:
                 return str(task)
         return self.unfinished()
+
+    def check_leftovers(self) -> None:
+        """The files for which a compaction waits must be there, and the rows as on the twin."""
+        if (left := unnamed(self.kept)) < LEFTOVERS:
+            raise Failed(f"a compaction waits for the files of lost commits, which take only {left / 1e6:.0f} MB")
+        self.compare(fresh=False)
 
     def unfinished(self) -> str:
         jobs = json.loads(self.master("job", "list", "--table", self.name, "--state", "pending,running"))["jobs"]
@@ -313,6 +333,13 @@ def stored(table: Path) -> int:
             with suppress(FileNotFoundError):  # a job has just removed it
                 total += Path(folder, name).stat().st_size
     return total
+
+
+def unnamed(table: Path) -> int:
+    """Return the size of the data files that no version names."""
+    versions = (lance.dataset(table, version["version"]) for version in lance.dataset(table).versions())
+    named = {file.path for ds in versions for fragment in ds.get_fragments() for file in fragment.data_files()}
+    return sum(file.stat().st_size for file in table.glob("data/*.lance") if file.name not in named)
 
 
 def parameters(table: Path) -> dict[str, list]:

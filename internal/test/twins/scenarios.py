@@ -27,6 +27,7 @@ class Scenario:
     stable_ids: bool = False
     blobs: bool = False
     outspends: bool = False  # its maintenance would write more than the space budget allows
+    calm: bool = False  # compactions run only between the rounds of writes, so that none loses
 
 
 def scenarios(version: Version, dice: Random) -> list[Scenario]:

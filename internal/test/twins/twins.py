@@ -10,6 +10,7 @@ import sys
 import tempfile
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 
@@ -17,7 +18,7 @@ os.environ |= {"LANCE_LOG": "error", "LANCE_INCLUDE_VECTOR_CENTROIDS": "false", 
 os.environ["OPENBLAS_NUM_THREADS"] = "1"  # its idle threads spin
 
 import processes
-from history import History
+from history import History, Outraced
 from scenarios import Scenario, Version, scenarios
 
 AT_ONCE = 8  # histories, which mostly wait
@@ -37,6 +38,9 @@ def play(args: argparse.Namespace, root: Path, master: Callable[..., str], envir
             history = History(s, version_of(environment), dice, kept, twin, master, app, args.pause)
             print(f"ok   {name}: {history.run(args.epochs)}", flush=True)
     except processes.Failed as failure:
+        if isinstance(failure, Outraced) and s.outspends and not s.calm:  # nothing else can be checked from here on
+            print(f"...  {name}: {failure}; it starts again without that race", flush=True)
+            return play(args, root, master, environment, replace(s, name=f"{s.name}-calm", calm=True))
         print(f"FAIL {name}: {failure}\n     {s}", flush=True)
         return False
     return True
