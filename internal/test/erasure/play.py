@@ -51,7 +51,7 @@ SEES_STABLE_IDS = 3  # the first Lance with which a history may have them
 
 
 class Unplayable(Exception):
-    """A call of the application has failed without any erasure before it."""
+    """A call of the application has failed without any erasure before it, or has left wrong rows without any job."""
 
 
 class History:
@@ -69,6 +69,7 @@ class History:
         self.holders: set[str] = set()
         self.clones: dict[str, int] = {}  # the version of each
         self.erased = False
+        self.touched = False  # by a job
         self.log: list[str] = []
         self.seen: Counter[str] = Counter()
 
@@ -242,6 +243,7 @@ class History:
         } | more
         ended = sys.modules["engine.operations"].run(request, sys.modules["engine.protocol"].Supervisor())
         result: dict[str, Any] = json.loads(json.dumps(ended, default=asdict))
+        self.touched |= result["outcome"] not in ("refused", "nothing_to_do")
         self.log.append(f"    {mutation} {result['outcome']}: {result.get('message')}")
         return result
 
@@ -249,6 +251,8 @@ class History:
         return [index for index in self.ds.describe_indices() if not index.name.startswith("__")]
 
     def erase(self) -> None:
+        if not self.touched and not self.is_current and not self.has_right_rows():
+            raise Unplayable("its own writes have left wrong rows")
         removed = self.removed_markers()
         self.seen["markers before an erasure"] += any(decoding.survivors(self.path, removed))
         queries = self.queries()
@@ -258,7 +262,7 @@ class History:
         cleaned = self.run("CLEANUP", **erasing, orphan_age_ms=0)
         self.erased = True
         assert self.observe(queries) == before, "the application sees something else"
-        self.check_rows()
+        assert self.has_right_rows(), "the table has other rows"
         self.doubtful -= {d.field_names[0] for d in self.indexes() if f"rebuilt {d.name}" in compacted["message"]}
         named = [notice["detail"] for notice in cleaned.get("notices", []) if notice["code"] == "NOT_ERASED"]
         if compacted["outcome"] == "refused":
@@ -330,10 +334,11 @@ class History:
         built = {d.name: (d.index_type, d.field_names, without_hints(d.details or {})) for d in self.indexes()}
         return [self.call("keys", query) for query in queries], built
 
-    def check_rows(self) -> None:
+    def has_right_rows(self) -> bool:
         rows = sorted(self.rows.values(), key=lambda row: markers.word(row["key"]))
         stored = self.ds.to_table(blob_handling="all_binary").sort_by("key").to_pylist()
-        assert stored == [{column: markers.value(column, row[column]) for column in self.columns} for row in rows]
+        expected = [{column: markers.value(column, row[column]) for column in self.columns} for row in rows]
+        return bool(stored == expected)
 
 
 def without_hints(details: dict[str, Any]) -> dict[str, Any]:
