@@ -25,6 +25,7 @@ const (
 	third  build = "releases/0.3.0"
 	fourth build = "releases/0.4.0"
 	fifth  build = "releases/0.5.0"
+	sixth  build = "releases/0.6.0"
 	today  build = "."
 )
 

@@ -40,9 +40,9 @@ rows = int(sys.argv[1])
 vectors = pa.FixedSizeListArray.from_arrays(np.random.default_rng(rows).normal(size=rows * 8).astype("float32"), 8)
 lance.write_dataset(pa.table({"id": range(rows), "vec": vectors}), "tables/measured.lance", mode="append")' "$1"
 }
-# newest prints the id of a table's last job.
+# newest prints the id of a table's last job. Further arguments are flags of job list.
 newest() {
-  lancemaster job list --table "$1" --limit 1 -o json | sed -n 's/.*"job_id": *\([0-9]*\).*/\1/p'
+  lancemaster job list --table "$@" --limit 1 -o json | sed -n 's/.*"job_id": *\([0-9]*\).*/\1/p'
 }
 cat >rules.yaml <<'EOF'
 rules:
@@ -64,6 +64,10 @@ rules:
     recall: 0.9
     filters: [id]
     max_size: 1GB
+    fresh_handles: true
+    erase_within: 30d
+    learned:
+      - {column: id, operators: [equals, range], key: true}
 EOF
 
 lancemaster config show --data-dir data --http-listen "127.0.0.1:$http" --raft-listen "127.0.0.1:$raft" \
@@ -85,6 +89,7 @@ lancemaster token create gone --role submit >/dev/null
 lancemaster token revoke gone
 lancemaster token create limited --role maintain --tables 'lake/**' --expires 90d >limited.token
 lancemaster token create hook --role notify >/dev/null
+lancemaster token create nightly --role backup >/dev/null
 
 # Jobs 1 to 3: NOT_COMMITTED, UNKNOWN and RUNNING.
 lanceworker-stub --listen "127.0.0.1:$port" --heartbeat-listen "127.0.0.1:$heartbeat" \
@@ -142,6 +147,33 @@ skipping=$(newest lake/old)
 lancemaster keep lake/old --index id:btree --oldest-reader lancedb-0.21.2 --lag 10s --never cleanup,compact,verify
 retry shows READER_TOO_OLD table show lake/old -o json
 
+# Feature level 5: a build for learned queries, a count of keys, an erasure, and a rule with a deadline for erasures.
+"$python" -c '
+import lance, numpy as np, pyarrow as pa
+vectors = pa.FixedSizeListArray.from_arrays(np.random.default_rng(5).normal(size=6000 * 8).astype("float32"), 8)
+lance.write_dataset(pa.table({"id": [0, *range(5999)], "vec": vectors}), "tables/learned.lance")
+lance.write_dataset(pa.table({"id": range(300)}), "tables/erased.lance").delete("id = 7")'
+cat >learned.yaml <<'EOF'
+rules:
+  - tables: lake/learned
+    indexes: [vec]
+    lag: 10s
+    never: [cleanup, compact]
+    learned:
+      - {column: vec, metrics: [cosine], limits: [5, 20], exact_distances: true}
+      - {column: id, operators: [equals], key: true}
+EOF
+lancemaster apply learned.yaml
+retry shows 'CREATE.*COMMITTED' job list --table lake/learned
+learned=$(newest lake/learned --index vec_idx)
+lancemaster verify lake/learned || true # it finds the duplicate key
+keys=$(newest lake/learned)
+lancemaster reclaim lake/erased --erase --yes
+erasure=$(newest lake/erased)
+lancemaster keep lake/erased --erase-within 30d --fresh-handles --never verify </dev/null
+"$python" -c 'import lance; lance.dataset("tables/erased.lance").delete("id = 8")'
+lancemaster table show lake/erased
+
 # Enough cancelled jobs to fill several packed blocks, and a PENDING one.
 lancemaster settings set dispatch.paused=true
 submit() {
@@ -187,6 +219,9 @@ job list --table lake/crashed
 job show 1
 job show $reclaim
 job show $skipping
+job show $learned
+job show $keys
+job show $erasure
 job list --limit 2 --token-file limited.token
 job history $cancelled
 catalog list
@@ -249,6 +284,7 @@ worker drain 2
 worker undrain 2
 worker remove 2
 snapshot save again.lms
+snapshot save . --keep 2
 snapshot restore snapshot.lms --data-dir restored --node-id master-1 --expect-cluster-id $(lancemaster snapshot inspect snapshot.lms -o json | sed -n 's/.*"cluster_id": *\([0-9]*\).*/\1/p')
 EOF
 

@@ -27,7 +27,7 @@ func wantFields(t *testing.T, what string, released, now any) {
 // measurements. The old command line then works with today's up.
 func TestProgramsRun(t *testing.T) {
 	t.Parallel()
-	for _, old := range []build{third, fourth, fifth} {
+	for _, old := range []build{third, fourth, fifth, sixth} {
 		t.Run(filepath.Base(string(old)), func(t *testing.T) {
 			t.Parallel()
 			continueRuns(t, old)
@@ -86,20 +86,24 @@ func continueRuns(t *testing.T, old build) {
 // The recorded master has lost a catalog's folder, so it refuses a reclaim. Its report is compared here instead.
 func TestProgramsReclaim(t *testing.T) {
 	t.Parallel()
-	t.Run(filepath.Base(string(fifth)), func(t *testing.T) {
-		t.Parallel()
-		reports := map[build]any{}
-		for _, b := range []build{fifth, today} {
-			dir := t.TempDir()
-			for range 3 {
-				pylance.Run(t, "-c", appendVectors, filepath.Join(dir, "items.lance"), "100")
-			}
-			var plan, report any
-			python := b.python(t)
-			b.decode(t, nil, &plan, "reclaim", dir, python, "--dry-run")
-			b.decode(t, nil, &report, "reclaim", dir, python, "--yes")
-			reports[b] = map[string]any{"plan": plan, "report": report}
-		}
-		wantFields(t, "reclaim", reports[fifth], reports[today])
-	})
+	for old, flags := range map[build][]string{fifth: nil, sixth: {"--erase"}} {
+		t.Run(filepath.Base(string(old)), func(t *testing.T) {
+			t.Parallel()
+			wantFields(t, "reclaim", reclaimed(t, old, flags), reclaimed(t, today, flags))
+		})
+	}
+}
+
+// reclaimed returns the plan and the report of a reclaim on a new table.
+func reclaimed(t *testing.T, b build, flags []string) map[string]any {
+	t.Helper()
+	dir := t.TempDir()
+	for range 3 {
+		pylance.Run(t, "-c", appendVectors, filepath.Join(dir, "items.lance"), "100")
+	}
+	reclaim := func(mode string) (document any) {
+		b.decode(t, nil, &document, append([]string{"reclaim", dir, "--python=" + os.Getenv("LANCEMASTER_PYTHON"), mode}, flags...)...)
+		return document
+	}
+	return map[string]any{"plan": reclaim("--dry-run"), "report": reclaim("--yes")}
 }
