@@ -43,6 +43,8 @@ def blob_descriptors(ds: LanceDataset, fragments: list[LanceFragment]) -> Iterat
 
 
 def descriptors_in(values: pa.Array) -> Iterator[pa.Table]:
+    if pa.types.is_map(values.type):
+        values = values.cast(pa.list_(values.type.field(0)))
     if not pa.types.is_struct(values.type):
         if pa.types.is_nested(values.type) and hasattr(values, "flatten"):
             yield from descriptors_in(values.flatten())

@@ -13,6 +13,7 @@ from lance import LanceDataset
 from lance.fragment import DataFile, FragmentMetadata, LanceFragment
 
 from engine.lancelib import fields
+from engine.lancelib.deletions import deleted_offsets
 from engine.lancelib.table import Table
 from engine.maintenance import tiers
 from engine.maintenance.blobs import folder_of
@@ -22,7 +23,6 @@ LEAST_SHARE = 0.02  # of a fragment, for which a reclaim rewrites it
 REPLACED = -2  # the id that a field has in its old file, once it is rewritten
 BATCH = 16  # deleted rows that are read at once; they may be large
 SAMPLE = 4096  # of them in a fragment
-OFFSET = (1 << 32) - 1  # the part of a row's address within its fragment
 IN_OWN_FILES = (1, 2)  # the kinds of blobs that lie beside their data file
 
 
@@ -94,12 +94,3 @@ class Scale:
     def live_blobs(self, fragment: LanceFragment) -> int:
         blobs = fields.blob_descriptors(self.ds, [fragment])
         return sum(pc.sum(b["size"].filter(pc.is_in(b["kind"], pa.array(IN_OWN_FILES)))).as_py() or 0 for b in blobs)
-
-
-def deleted_offsets(fragment: LanceFragment) -> list[int]:
-    if not fragment.num_deletions:
-        return []
-    live = fragment.to_table(columns=[], with_row_address=True)["_rowaddr"]
-    offsets = pa.array(range(fragment.physical_rows), pa.uint64())
-    found = offsets.filter(pc.invert(pc.is_in(offsets, pc.bit_wise_and(live, pa.scalar(OFFSET, pa.uint64())))))
-    return list(found.to_pylist())

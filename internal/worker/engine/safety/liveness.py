@@ -15,7 +15,7 @@ from datetime import timedelta
 from lance import LanceDataset
 
 from engine.job import Job
-from engine.lancelib import manifest
+from engine.lancelib import managed, manifest
 from engine.lancelib.files import Entry
 from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.references import References
@@ -24,14 +24,14 @@ from engine.message import TABLE, lancemaster
 from engine.outcome import Failure, Outcome
 from engine.safety.formats import check_flags, check_manifest
 
-# The files that manifests can name, and the temporary files that become such.
+# The files that manifests or rows can name, and the temporary files that become such.
 OF_LANCE = re.compile(
     r"""data/[^/]+\.lance | data/[^/]+/[^/]+\.blob | _deletions/[^/]+\.(arrow|bin) | _transactions/[^/]+\.txn
-    | _indices/[0-9a-f-]{36}/.+ | (data|data/[^/]+|_deletions|_transactions|_versions)/(\.tmp[^/]+ | [^/]+\#\d+)""",
+    | _indices/[0-9a-f-]{36}/.+ | _blobs/[0-9a-f-]{36}\.blob
+    | (data|data/[^/]+|_blobs|_deletions|_transactions|_versions)/(\.tmp[^/]+ | [^/]+\#\d+)""",
     re.VERBOSE,
 )
-# Lance alone knows which files are alive in any other folder, such as _blobs.
-KNOWN = re.compile(r"(data|_deletions|_transactions|_indices|_versions|_refs|_mem_wal|tree|_lancemaster\w*)/|[^/]*$")
+UNLISTED_MANIFEST = re.compile(r"(tree/.+/)?_versions/(d\d+\.manifest|\d+\.manifest-.+)")  # detached or staged
 BRANCH_MANIFEST = re.compile(r"tree/.+/_versions/\d+\.manifest")
 
 
@@ -39,7 +39,7 @@ def unit(path: str) -> str:
     """Name what a file is kept with: an index segment is one unit, and so are a data file and its blobs."""
     if path.startswith("_indices/"):
         return "/".join(path.split("/", 2)[:2])
-    if path.endswith(".blob"):
+    if path.endswith(".blob") and not path.startswith(managed.FOLDER):
         return path.rpartition("/")[0]
     return path.removesuffix(".lance")
 
@@ -83,7 +83,11 @@ class Liveness:
         self._named: set[str] = set()
         self._branch_manifests: set[str] = set()
         self._managed_blobs = False
+        self.blobs = managed.BlobReferences(job.table, files)  # of the roots
         self.ds = self.catch_up()
+        self.blobs.add(filter(UNLISTED_MANIFEST.fullmatch, files))
+        self._going_blobs = managed.BlobReferences(job.table, files)  # the first dead() reads them
+        self._going_blobs.add(self.manifests[version] for version in sorted(self.going))
 
     def catch_up(self) -> LanceDataset:
         """Take in the roots that have come since the last call, and return the newest version."""
@@ -108,6 +112,7 @@ class Liveness:
         self._named.update(map(unit, self._references.paths(new)))
         self._alive.update(map(unit, self._references.paths([version for version in new if version not in self.going])))
         self._alive |= tracked_units(self.ds, self.ds.version)  # a second opinion, where a mistake would cost most
+        self.blobs.add(self.manifests[version] for version in new if version not in self.going)
         self._counted = new[-1]
 
     def _read_branches(self) -> None:
@@ -115,12 +120,14 @@ class Liveness:
         paths = set(filter(BRANCH_MANIFEST.fullmatch, self.table.files.under("tree"))) - self._branch_manifests
         for units in self.table.files.each(sorted(paths), lambda path: stored_units(self.table, path)):
             self._alive |= units
+        self.blobs.add(paths)
         self._branch_manifests |= paths
 
     def keep(self, versions: Iterable[int]) -> None:
         """Let some of the versions stay after all."""
         for version in self.going.intersection(versions):
             self._alive |= stored_units(self.table, self.manifests[version])
+            self.blobs.add([self.manifests[version]])
             self.going.remove(version)
 
     def holds_nothing(self, version: int) -> bool:
@@ -131,31 +138,24 @@ class Liveness:
         return not any(name.startswith(("data/", "_indices/")) for name in own)
 
     def is_alive(self, path: str) -> bool:
-        return unit(path) in self._alive and not self.is_left_to_lance(path)
+        return unit(path) in self._alive or (path.endswith(".blob") and self.blobs.may_need(path))
 
     def dead(self) -> tuple[list[Entry], list[Entry]]:
         """Return the files that only the versions which go have named, and those that no version names."""
         released, unnamed = [], []
-        asks_lance = False
         for path, file in self.files.items():
-            name = unit(path)
-            if self.is_left_to_lance(path):
-                asks_lance = True
-            elif name in self._alive:
+            if self.is_alive(path):
                 continue
-            elif name in self._named and not path.endswith(".manifest"):
+            if self._was_named(path):
                 released.append(file)
             elif OF_LANCE.fullmatch(path):
                 unnamed.append(file)
-        if asks_lance:
-            for found in candidates(self.ds, self.files, timedelta(0), [0, *self.going]):  # the list must not be empty
-                if self.is_left_to_lance(found.file.path):
-                    (released if found.released else unnamed).append(found.file)
         return released, unnamed
 
-    def is_left_to_lance(self, path: str) -> bool:
-        """With managed blobs, the rows of any data file can refer to the blobs of another."""
-        return not KNOWN.match(path) or (self._managed_blobs and path.endswith(".blob"))
+    def _was_named(self, path: str) -> bool:
+        if unit(path) in self._named:
+            return not path.endswith(".manifest")
+        return bool(managed.FILE.fullmatch(path)) and self._going_blobs.names(path)
 
 
 def candidates(
