@@ -19,9 +19,9 @@ def decoded(file: Path) -> pa.Table | None:
 
 
 def content(file: Path) -> bytes:
-    """Return the bytes of a file, and those of its decoded columns. A centroid may equal a vector, and is left out."""
+    """Return the bytes of a file, and those of its decoded columns."""
     table = decoded(file)
-    parts = [] if file.suffix == ".idx" else [file.read_bytes()]
+    parts = [file.read_bytes()]
     for column in table.columns if table is not None else []:
         parts += [buffer.to_pybytes() for chunk in column.chunks for buffer in chunk.buffers() if buffer]
     return b"\0".join(parts)
@@ -32,6 +32,16 @@ def survivors(folder: Path, markers: set[bytes]) -> Iterator[str]:
         found = content(file)
         if count := sum(marker in found for marker in markers):
             yield f"{file.relative_to(folder)} has {count} markers"
+
+
+def blob_files(folder: Path) -> tuple[str, ...]:
+    """Return the files of the managed blobs that the rows of any version have."""
+    found = set()
+    for version in lance.dataset(folder).versions():
+        ds = lance.dataset(folder, version["version"])
+        if "blob" in ds.schema.names:
+            found |= {blob["blob_uri"] for blob in ds.to_table(["blob"])["blob"].to_pylist()}
+    return tuple(found - {""})
 
 
 def in_indexes(folder: Path) -> Iterator[str]:

@@ -13,6 +13,7 @@ import pyarrow as pa
 DIMENSION = 8
 LETTERS = "bcdfghjkmnpqrtvw"  # of which no stemmer or list of stop words changes a word
 BLOB_SIZES = (100, 100, 100, 100, 100, 100, 100, 70_000)  # in the data file, and in a file beside it
+OUTLIERS = 97  # one of so many vectors is far from all others, and may become a centroid or a codeword
 
 Row = dict[str, int]  # the number of each cell
 
@@ -27,7 +28,8 @@ def number(cell: int) -> int:
 
 def floats(cell: int) -> bytes:
     dice = random.Random(cell)
-    return struct.pack(f"<{DIMENSION}f", *(dice.random() for _ in range(DIMENSION)))
+    scale = 1 if cell % OUTLIERS else 100
+    return struct.pack(f"<{DIMENSION}f", *(scale * dice.random() for _ in range(DIMENSION)))
 
 
 def point(cell: int) -> bytes:

@@ -45,7 +45,11 @@ TYPES = OLD_TYPES | {
 HASHED = ("BLOOMFILTER", "MINHASHLSH", "FM")
 STEPS = {"append": 4, "delete": 5, "upsert": 3, "upsert_columns": 3, "update": 2, "index": 1, "optimize": 2, "job": 3}
 STEPS |= {"drop": 1, "restore": 1, "erase": 2, "overwrite": 0.2, "delete_all": 0.3, "delete_nobody": 1}
+STEPS |= {"delete_extremes": 2}
 OWN_STEPS = {"defer": 1, "tag": 0.6, "branch": 0.4, "clone": 0.4, "orphan": 0.5}
+OWN_STEPS |= {"index_again": 1.5, "manage_blobs": 1.5, "touch": 0.5, "detach": 0.4, "stray": 0.4}
+STRAYS = ("", "data/.", "_versions/", "_deletions/", "backup/")  # how their paths begin
+SHARED_BLOBS = "has managed blobs of removed rows"
 OLDER_CLIENT = "clients before Lance 15 after a change of columns"
 SEES_STABLE_IDS = 3  # the first Lance with which a history may have them
 
@@ -68,6 +72,8 @@ class History:
         self.doubtful: set[str] = set()  # columns that have lost a value since their index was built
         self.holders: set[str] = set()
         self.clones: dict[str, int] = {}  # the version of each
+        self.files: set[str] = set()  # the holders that a person has to delete
+        self.has_managed_blobs = False
         self.erased = False
         self.touched = False  # by a job
         self.log: list[str] = []
@@ -84,7 +90,7 @@ class History:
             self.log.append(f"{name}, at version {self.ds.version}")
             getattr(self, name)()
         self.erase()
-        if self.holders:
+        if self.holders or self.files:
             self.release()
             self.erase()
 
@@ -133,7 +139,18 @@ class History:
         self.doubtful = set()
 
     def delete(self) -> None:
-        if rows := self.some():
+        self.delete_rows(self.some())
+
+    def delete_extremes(self) -> None:
+        """Delete the rows whose values an index may also have as centroids or bounds."""
+        rows = list(self.rows.values())
+        extremes = [row for row in rows if row.get("vector", 1) % markers.OUTLIERS == 0]
+        if rows and "note" in self.columns:
+            extremes.append(max(rows[-20:], key=lambda row: markers.word(row["note"])))
+        self.delete_rows(extremes)
+
+    def delete_rows(self, rows: list[Row]) -> None:
+        if rows:
             self.call("delete", self.where(rows))
             self.rows = {key: row for key, row in self.rows.items() if row not in rows}
             self.doubtful.update(self.columns)
@@ -190,6 +207,44 @@ class History:
             self.call("index", "meta.owner" if column == "meta" else column, kind)
             self.doubtful.discard(column)
 
+    def index_again(self) -> None:
+        """Create an index again over deleted rows, whose statistics Lance has stored in their data file."""
+        if "note" not in self.columns:
+            return
+        self.new_zonemap()
+        self.append()
+        self.delete_extremes()
+        self.new_zonemap()
+
+    def new_zonemap(self) -> None:
+        for index in self.indexes():
+            if index.field_names == ["note"]:
+                self.ds.drop_index(index.name)
+        self.call("index", "note", "ZONEMAP")
+
+    def manage_blobs(self) -> None:
+        if "blob" in self.columns:
+            self.ds.update_schema_metadata({"lance.blob.managed": "true"})
+            self.has_managed_blobs = True
+            self.orphan()
+            self.delete_rows(list(self.rows.values())[-5:])
+
+    def touch(self) -> None:
+        """Give the files the times of a copy that began with the manifests."""
+        for file in sorted(self.path.rglob("*"), key=lambda file: file.suffix != ".manifest"):
+            file.touch()
+
+    def detach(self) -> None:
+        ds = lance.LanceDataset.commit(self.ds, lance.LanceOperation.Append([]), self.ds.version, detached=True)
+        self.files.add(f"_versions/d{ds.version}.manifest")
+
+    def stray(self) -> None:
+        """Somebody exports the keys into the table's folder."""
+        path = f"{self.dice.choice(STRAYS)}export{len(self.log)}.csv"
+        (self.path / path).parent.mkdir(exist_ok=True)
+        (self.path / path).write_text("\n".join(map(markers.word, self.rows)))
+        self.files.add(path)
+
     def optimize(self) -> None:
         self.call("optimize", self.dice.random() < 1 / 2 and not self.clones)
 
@@ -223,6 +278,9 @@ class History:
             self.ds.tags.delete(name)
         for name in self.ds.branches.list():
             self.ds.branches.delete(name)
+        for path in self.files:
+            (self.path / path).unlink()
+        self.files = set()
         self.holders = set()
         self.clones = {}
 
@@ -261,7 +319,8 @@ class History:
         compacted = self.run("COMPACT", **erasing)
         cleaned = self.run("CLEANUP", **erasing, orphan_age_ms=0)
         self.erased = True
-        assert self.observe(queries) == before, "the application sees something else"
+        after = self.observe(queries)
+        assert after == before, f"the application has seen {before}, and now sees {after}"
         assert self.has_right_rows(), "the table has other rows"
         self.doubtful -= {d.field_names[0] for d in self.indexes() if f"rebuilt {d.name}" in compacted["message"]}
         named = [notice["detail"] for notice in cleaned.get("notices", []) if notice["code"] == "NOT_ERASED"]
@@ -278,8 +337,10 @@ class History:
         left = list(decoding.in_indexes(self.path))
         left += [d.name for d in self.indexes() if d.index_type.upper() in HASHED and d.field_names[0] in self.doubtful]
         assert not left, f"the newest version has removed values: {left}"
+        possible = self.holders | self.files if self.is_current else {OLDER_CLIENT}
+        if self.has_managed_blobs:
+            possible.add(SHARED_BLOBS)
         for detail in named:
-            possible = self.holders if self.is_current else [OLDER_CLIENT]
             assert any(name in detail for name in possible), f"it names a holder that does not exist: {detail}"
         if named:
             self.seen["holders named"] += 1
@@ -300,10 +361,16 @@ class History:
         for refs in (twin.ds.tags, twin.ds.branches):
             for name in (name for name in refs.list() if name in named):
                 refs.delete(name)
+        for path in self.files:
+            if path in named:
+                (twin.path / path).unlink()
         if OLDER_CLIENT in named:
             shutil.rmtree(twin.path / "_lancemaster/columns-replaced")
         twin.run("CLEANUP", erasure_json="{}", orphan_age_ms=0)
         left = list(decoding.survivors(twin.path, removed))
+        if SHARED_BLOBS in named:  # the message lists only a few of them
+            shared = decoding.blob_files(twin.path)
+            left = [found for found in left if not found.startswith(shared)]
         assert not left, f"a holder is not named: {left}"
 
     def removed_markers(self) -> set[bytes]:
@@ -342,4 +409,5 @@ class History:
 
 
 def without_hints(details: dict[str, Any]) -> dict[str, Any]:
-    return {key: value for key, value in details.items() if key != "runtime_hints"}
+    """The histories name the number of partitions, so each training derives their size from its rows."""
+    return {key: value for key, value in details.items() if key not in ("runtime_hints", "target_partition_size")}

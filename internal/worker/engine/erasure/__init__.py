@@ -1,9 +1,10 @@
 """Knows where a table's files have deleted and overwritten values. maintenance/erase.py and a cleanup take them out.
 
 holders.py   names what still has such values after a cleanup
+census.py    the files that have no reason to be free of them
 kept.py      removes them from what we ourselves keep in the table
 hidden.py    those in data files that no manifest shows; arrays.py, the same in Arrow arrays
-vectors.py   proves a vector index free of them
+packs.py     those in files of managed blobs
 ledger.py    which removals are not erased yet, and which indexes are proven free of them
 commits.py   which commits remove values
 """

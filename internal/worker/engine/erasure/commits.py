@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from engine.lancelib import manifest, transactions
@@ -49,24 +49,17 @@ class Commit:
         if self.operation == Operation.RESTORE:  # it brings back old files, whatever they hold
             return {*parents, *parents_of(self.stored)}
         removed = parents.keys() - parents_of(self.stored).keys()
-        for _, old, new in self._changed(before):
+        for old, new in self._changed(before):
             if new is None or masks_of(old) != masks_of(new):
                 return set(parents)
             removed |= {field for field, _ in files_of(old) - files_of(new)}
         return with_parents(removed, parents)
 
-    def overwritten(self, before: ManifestFile) -> dict[int, set[int]]:
-        """Return for each fragment the fields that it has in another file now."""
-        if self.operation in (*KEEPING, Operation.OVERWRITE):
-            return {}
-        changed = ((number, files_of(old) - files_of(new)) for number, old, new in self._changed(before) if new)
-        return {number: with_parents({f for f, _ in gone}, parents_of(before)) for number, gone in changed if gone}
-
-    def _changed(self, before: ManifestFile) -> Iterator[tuple[int, bytes, bytes | None]]:
-        """Yield the id of each changed fragment, what it was, and what it is."""
+    def _changed(self, before: ManifestFile) -> Iterator[tuple[bytes, bytes | None]]:
+        """Yield what each changed fragment was, and what it is."""
         after = {fragment_id(fragment): fragment for fragment in self.stored.fragments()}
         for old in set(before.fragments()).difference(after.values()):
-            yield fragment_id(old), old, after.get(fragment_id(old))
+            yield old, after.get(fragment_id(old))
 
     def removes(self, before: ManifestFile) -> bool:
         """A predicate has values even if no row has matched it."""
@@ -85,15 +78,18 @@ def with_parents(some: set[int], parents: dict[int, int]) -> set[int]:
     return found
 
 
-def maybe_overwritten(stored: ManifestFile) -> dict[int, set[int]]:
-    """Return what Commit.overwritten would for an unknown past, as far as the fragments still show it."""
-    found = {}
+def has_dead_values(stored: ManifestFile) -> bool:
+    """Say whether the data files of a version have deleted rows, or dropped or rewritten columns."""
+    current = parents_of(stored).keys()
     for fragment in stored.fragments():
-        files = files_of(fragment)
-        if first := {path for field, path in files if field == REPLACED}:
-            later = {field for field, path in files if path not in first}
-            found[fragment_id(fragment)] = with_parents(later, parents_of(stored))
-    return found
+        if masks_of(fragment) or any(is_dead(field, current) for field, _ in files_of(fragment)):
+            return True
+    return False
+
+
+def is_dead(field: int, current: Collection[int]) -> bool:
+    """Other negative ids are those of Lance's own columns."""
+    return field == REPLACED or (field < 2**63 and field not in current)
 
 
 def masks_of(fragment: bytes) -> set[str]:

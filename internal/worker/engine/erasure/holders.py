@@ -5,36 +5,30 @@ from __future__ import annotations
 import functools
 import glob
 import time
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import pairwise
 
-import pyarrow as pa
-import pyarrow.compute as pc
-
-from engine.erasure import kept, ledger
+from engine.erasure import ledger, packs
+from engine.erasure.census import Census, Kind, has_values, newest_units
 from engine.erasure.commits import Commit
 from engine.erasure.ledger import Removal
 from engine.integrity.record import FOLDER, Past
 from engine.job import Job
-from engine.lancelib import disk, fields, manifest
-from engine.lancelib.files import open_store
+from engine.lancelib import disk, managed
+from engine.lancelib.files import Store, open_store
 from engine.lancelib.manifest import ManifestFile
-from engine.lancelib.table import Table, own_bases
+from engine.lancelib.table import own_bases
 from engine.lancelib.transactions import Operation
 from engine.message import TABLE, Message, Reason, lancemaster, note
 from engine.report import counted
-from engine.safety import liveness, writers
+from engine.safety import liveness
 from engine.safety.liveness import Liveness, unit
 
 SKEW = 60  # seconds by which the clock of a store may be ahead
-IN_FLIGHT = 60  # seconds for which an uncommitted file is likely to be that of a running write
 MOST_LEFTOVERS = 1000  # that a removal notes; while there are more, each such file counts
 NAMED = 3  # of a kind of holders, in one message
-MANAGED = 4  # the kind of a blob that no compaction moves
-WITH_VALUES = ("data/", "_indices/", "_blobs/")
-WITHOUT_VALUES = ("_versions/", "_deletions/", "_refs/", "_lancemaster", "tree/")  # or they are looked at elsewhere
 
 
 def holder(what: str, cure: str) -> Message:
@@ -61,19 +55,8 @@ class Kept:
     postponed: Message | None = None  # why others stay
 
 
-def has_values(table: Table, path: str, commit: Commit | None, newest: set[str]) -> bool:
-    """Say whether a version has values beyond those in some files, which are the units of the newest one."""
-    if not commit or commit.quotes_values:
-        return True
-    return any(name.startswith(WITH_VALUES) for name in liveness.stored_units(table, path) - newest)
-
-
 def version_has_values(live: Liveness, version: int, newest: set[str]) -> bool:
     return has_values(live.table, live.manifests[version], ledger.read(live.table, version), newest)
-
-
-def newest_units(live: Liveness) -> set[str]:
-    return liveness.stored_units(live.table, live.manifests[live.ds.version])
 
 
 class Holders:
@@ -94,29 +77,32 @@ class Holders:
         Once no version has its values, the removal notes the files that are left.
         """
         versions = list(self.of_versions(removal))
-        if not versions and not removal.released_at and len(self.unversioned) <= MOST_LEFTOVERS:
+        if not versions and not removal.released_at and len(self.census.unproven) <= MOST_LEFTOVERS:
             removal.released_at = time.time()
-            removal.leftovers = sorted(self.unversioned)
+            removal.leftovers = sorted(self.census.unproven)
         return [
             *versions,
-            *self.in_managed_blobs(),
+            *self.in_managed_blobs(removal),
             *self.in_other_bases(),
             *self.in_files(removal),
             *self.in_bucket(removal),
         ]
 
     @functools.cached_property
-    def unversioned(self) -> dict[str, bool]:
-        """Return the files with values that belong to no version, and for each whether it is an uncommitted one."""
-        live = self.live
-        unnamed = [file for file in live.dead()[1] if file.path in self.files]
-        if any(file.modified > time.time() - IN_FLIGHT for file in unnamed):
-            time.sleep(writers.PATIENCE)  # an ordinary write commits within that
-            live.catch_up()
-        released, uncommitted = ({file.path for file in files} for files in live.dead())
-        paths = (path for path in self.files if not path.startswith("_deletions/"))
-        others = released | set(filter(kept.is_set_aside, self.files)) | set(filter(self.is_foreign, self.files))
-        return {path: path in uncommitted for path in paths if path in uncommitted or path in others}
+    def census(self) -> Census:
+        return Census(self.live, self.versions)
+
+    @functools.cached_property
+    def other_bases(self) -> dict[str, tuple[Store, list[str]]]:
+        """Return for each of the table's own bases its store, and its files with values."""
+        ds = self.live.ds
+        found = {}
+        for number in sorted(own_bases(self.job.table, ds)):
+            base = ds.base_paths()[number]
+            store = open_store(base.path, self.job.table.options)
+            folders = ("data", "_blobs") if base.is_dataset_root else ("",)
+            found[base.path] = store, [path for folder in folders for path in store.under(folder)]
+        return found
 
     def of_versions(self, removal: Removal) -> Iterator[Message]:
         ds, request = self.live.ds, self.job.request
@@ -202,54 +188,60 @@ class Holders:
             if times:
                 yield times[0], holder(f"the branch {name} may keep values that were removed in it", "delete it")
 
-    def in_managed_blobs(self) -> Iterator[Message]:
-        """Small managed blobs share a file, which stays for as long as one of them is in use."""
-        ds = self.live.ds
-        if not manifest.flags(ds).reader & manifest.MANAGED_BLOBS:
+    def in_managed_blobs(self, removal: Removal) -> Iterator[Message]:
+        """Go by the oldest version after the removal, which keeps a shared file even if its other rows go later."""
+        sizes = {path: file.size for path, file in self.census.files.items() if path.endswith(".blob")}
+        for base, (store, paths) in self.other_bases.items():
+            sizes |= {f"{base}/{path}": store.size(path) or 0 for path in paths if path.endswith(".blob")}
+        if not any(map(self.live.blobs.names, sizes)):
             return
-        places = [
-            blobs.filter(pc.equal(blobs["kind"], MANAGED)).select(["blob_uri", "position", "size"])
-            for blobs in fields.blob_descriptors(ds, ds.get_fragments())
-        ]
-        used: Counter[str] = Counter()
-        if places:
-            for blob in pa.concat_tables(places).group_by(["blob_uri", "position", "size"]).aggregate([]).to_pylist():
-                used[blob["blob_uri"]] += blob["size"]
-        if names := [path for path, size in used.items() if path in self.files and size < self.files[path].size]:
+        oldest = min((v for v in self.versions if v >= removal.free_from), default=self.live.ds.version)
+        used = packs.bytes_in_use(self.live.ds.checkout_version(oldest))
+        if names := [path for path, size in sizes.items() if used.get(managed.name_of(path), size) < size]:
             what = f"{listed('the file', names)} has managed blobs of removed rows beside those of others"
             yield holder(what, "write the blobs again that have this blob_uri")
 
     def in_other_bases(self) -> Iterator[Message]:
-        ds = self.live.ds
-        for number in sorted(own_bases(self.job.table, ds)):
-            base = ds.base_paths()[number]
-            paths = open_store(base.path, self.job.table.options).under("data" if base.is_dataset_root else "")
-            if any(unit(f"data/{path.removeprefix('data/')}") not in self.newest for path in paths):
-                what = f"the base {base.path} has files that the newest version does not name"
+        for base, (_, paths) in self.other_bases.items():
+            others = [path for path in paths if unit(f"data/{path.removeprefix('data/')}") not in self.newest]
+            if not all(map(self.live.blobs.names, others)):
+                what = f"the base {base} has files that the newest version does not name"
                 yield holder(what, "delete those that are this table's, since no cleanup reaches them")
 
     def in_files(self, removal: Removal) -> Iterator[Message]:
-        """Name the files that belong to no version."""
-        left = {path: uncommitted for path, uncommitted in self.unversioned.items() if removal.may_be_in(path)}
-        if any(map(kept.is_set_aside, left)):
+        """Name the files that have no reason to be clean. A new unknown one may be an old one that was renamed."""
+        left = defaultdict(list)
+        for path, kind in self.census.unproven.items():
+            if kind == Kind.UNKNOWN or removal.may_be_in(path):
+                left[kind].append(path)
+        if roots := {root for path in left[Kind.UNLISTED] for root in self.census.unlisted_with(path)}:
+            what = f"{listed('the detached or staged version', list(roots))} may keep removed values"
+            yield holder(what, "delete that manifest once the program that wrote it does not need it")
+        if paths := left[Kind.RECOVERABLE]:
+            what = f"{listed('the file', paths)} has rows that a repair has dropped"
+            yield holder(what, "recover them with another repair, or delete it")
+        if paths := left[Kind.UNREAD]:
+            root, error = min(self.live.blobs.unreadable.items())
+            what = f"{listed('the blob', paths)} may have removed values, and stays while {root} is unreadable: {error}"
+            yield holder(what, "repair the table, or give up that version")
+        if left[Kind.SET_ASIDE]:
             what = "the retention keeps what a repair has set aside"
             yield passing(
                 what, "it goes when that has passed, or now with", "reclaim", TABLE, "--erase", "--ignore-rules"
             )
-        if paths := [path for path, uncommitted in left.items() if uncommitted]:
+        if paths := left[Kind.UNCOMMITTED]:
             what = f"{counted(len(paths), 'uncommitted file')}, such as {min(paths)}, may have removed values"
             cure = "if no write or build is in flight, delete them with"
             yield passing(what, cure, "reclaim", TABLE, "--erase", "--orphan-age", "1s")
-        others = (path for path, uncommitted in left.items() if not uncommitted and not kept.is_set_aside(path))
-        if names := sorted({"/".join(path.split("/")[:2]) for path in others} | self.set_aside_tables()):
+        if names := sorted(self.joined(left[Kind.UNSWEPT] + left[Kind.UNKNOWN]) | self.set_aside_tables()):
             what = f"no cleanup deletes {listed('the path', names)}, which may have removed values"
             yield holder(what, "delete it once the program that wrote it does not need it")
 
-    def is_foreign(self, path: str) -> bool:
-        """Such as the files of a Tantivy index, or of a MemWAL."""
-        if "/" not in path or path.startswith(WITHOUT_VALUES) or path.rpartition("/")[2].startswith("."):
-            return False
-        return not self.live.is_alive(path) and not path.endswith(".blob")
+    def joined(self, paths: list[str]) -> set[str]:
+        """Put a folder in the place of its files, unless it has others too: the reader is told to delete it."""
+        folders = {path: "/".join(path.split("/")[:2]) for path in self.census.files}
+        shared = {folders[path] for path in folders.keys() - paths if self.census.files[path].size}
+        return {path if folders[path] in shared else folders[path] for path in paths}
 
     def set_aside_tables(self) -> set[str]:
         """A repair moves a table that is beyond repair next to its place."""

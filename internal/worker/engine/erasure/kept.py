@@ -11,6 +11,11 @@ from engine.lancelib.table import Table
 from engine.safety.liveness import Liveness, unit
 
 
+def checkpoints(table: Table) -> list[str]:
+    """Return the folders of the builds that can be resumed."""
+    return sorted({note[1] for note in map(shelf.NOTE.fullmatch, table.files.under("_indices")) if note})
+
+
 def remove_checkpoints(table: Table, live: Liveness, removal: Removal) -> set[str]:
     """Remove those that may have the values of a removal, and return their files. A build then starts over."""
     removed = set()

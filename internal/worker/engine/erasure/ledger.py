@@ -1,7 +1,8 @@
 """Keeps in the table what its history has shown of removed values, since a cleanup deletes that history.
 
-The files of most index types do not tell whether they have values of rows that are gone. Only the history proves that
-they have none: the index was built from live rows, and no commit has removed a value of its column since.
+The files of an index do not tell whether they have values of rows that are gone. Only the history proves that they
+have none: the index was built from data files without removed values, and no commit has removed a value of its column
+since. That its rows were live is not enough, since Lance also builds from the statistics in those files.
 
 Each saved ledger is true by itself, so two jobs may overwrite each other's. Where it is missing or damaged, or the
 history after it has a gap, all is in doubt. That costs a rebuild, and never leaves a value behind.
@@ -10,16 +11,19 @@ history after it has a gap, all is in doubt. That costs a rebuild, and never lea
 from __future__ import annotations
 
 import json
+import time
 from collections import defaultdict
 from dataclasses import asdict, dataclass, field
 
-from engine.erasure.commits import Commit, maybe_overwritten
+from engine.erasure.commits import Commit, has_dead_values
+from engine.indexes import shelf
 from engine.lancelib import manifest
 from engine.lancelib.manifest import ManifestFile, StoredSegment
 from engine.lancelib.table import Table
 from engine.lancelib.transactions import Operation
 
 PATH = "_lancemaster/erasure.json"
+FORMAT = 2  # release 0.6.0 notes none
 BATCH = 64  # manifests that are held at once
 MOST = 32  # removals that wait for old files to go; beyond that, the oldest are joined
 SYSTEM = "__lance"  # begins the names of Lance's own indexes, which have no values
@@ -33,7 +37,8 @@ class Removal:
     until: int = 0  # the version at which the compaction began; 0 before that
     free_from: int = 0  # the first version without these values; 0 while the newest one has them
     released_at: float = 0  # when the last version with these values was gone
-    leftovers: list[str] = field(default_factory=list)  # the files that no version named then
+    leftovers: list[str] = field(default_factory=list)  # the files that had no reason to be clean then
+    checkpoints: list[str] = field(default_factory=list)  # of the builds that were unfinished at free_from
 
     def may_be_in(self, path: str) -> bool:
         """While an old version can be read, a stale handle may copy its values into any new file."""
@@ -42,12 +47,12 @@ class Removal:
 
 @dataclass
 class Ledger:
+    format: int = FORMAT
     version: int = 0  # up to which the history is taken in
     transaction: str = ""  # of that version; another table in the same place has another
     committed: float = 0  # when that version was
-    floor: int = 0  # an index that has read an earlier version may have removed values
+    floor: int = 0  # an index that has read an earlier version may have removed values; it may be the next one
     clean: dict[str, int] = field(default_factory=dict)  # indexes that have none, with the version that they have read
-    overwritten: list[str] = field(default_factory=list)  # indexes with old values under the ids of live rows
     removals: list[Removal] = field(default_factory=list)  # whose values may be in a file, the oldest first
 
     @classmethod
@@ -55,10 +60,17 @@ class Ledger:
         """Return the ledger of a table, up to a version at least."""
         try:
             stored = json.loads(table.files.content(PATH) or b"")
-            ledger = cls(**stored | {"removals": [Removal(**one) for one in stored["removals"]]})
+            removals = [Removal(**one) for one in stored["removals"]]
+            stored.pop("overwritten", None)  # of release 0.6.0
+            ledger = cls(**{"format": 1} | stored | {"removals": removals})
         except (KeyError, TypeError, ValueError):
             ledger = cls()
+        # Release 0.6.0 took too much for clean. Its erasures are repeated, with a deadline that counts from now.
+        outdated = ledger.format != FORMAT and ledger.floor > 0
+        ledger.format = FORMAT
         ledger.advance(table, version)
+        if outdated:
+            ledger._start_over(time.time(), manifest.stored(table, ledger.version)[1], ledger.rewritten)
         return ledger
 
     def save(self, table: Table) -> None:
@@ -105,55 +117,56 @@ class Ledger:
         """Go on from a version whose past is not known. Any commit after the last known one may have removed values."""
         _, stored = manifest.stored(table, version)
         erased = [removal for removal in self.rewritten if removal.free_from <= version]
-        self._start_over(self.committed or stored.committed, version, erased)
-        self._note_overwritten(stored, maybe_overwritten(stored))
+        self._start_over(self.committed or stored.committed, stored, erased)
         self._reach(stored)
 
-    def _start_over(self, at: float, version: int, staying: list[Removal]) -> None:
+    def _start_over(self, at: float, stored: ManifestFile, staying: list[Removal]) -> None:
         """Join the other removals with a new one, of which nothing is proven."""
         first = min([at, *(removal.at for removal in self.removals if removal not in staying)])
         self.removals = [*staying, Removal(first)]
         self.clean = {}
-        self.floor = version
+        self._raise_floor(stored)
+
+    def _raise_floor(self, stored: ManifestFile) -> None:
+        self.floor = stored.version + 1 if has_dead_values(stored) else stored.version
 
     def _take(self, before: ManifestFile, commit: Commit) -> None:
         stored = commit.stored
+        had_dead_values = self.floor > before.version
         if commit.operation == Operation.RESTORE:
-            self._start_over(stored.committed, stored.version, [])
-            self._note_overwritten(stored, maybe_overwritten(stored))
+            self._start_over(stored.committed, stored, [])
         elif commit.operation != Operation.APPEND:
             removed = commit.removed_fields(before)
             if removed or commit.operation == Operation.DELETE:
                 self.note(stored.committed)
-            if removed:
-                self.floor = stored.version
-                self._note_overwritten(stored, commit.overwritten(before))
+            if removed or had_dead_values:
+                self._raise_floor(stored)
             self._take_indexes(indexes_of(before), stored, removed)
+        elif had_dead_values:
+            self.floor = stored.version + 1
         self._reach(stored)
 
-    def _note_overwritten(self, stored: ManifestFile, fields: dict[int, set[int]]) -> None:
-        """A careful writer takes a fragment out of the indexes of the fields that it overwrites."""
-        for name, segments in indexes_of(stored).items() if fields else ():
-            stale = any(fields[n].intersection(s.fields) for s in segments for n in s.fragments & fields.keys())
-            if stale and name not in self.overwritten:
-                self.overwritten.append(name)
-
     def _take_indexes(self, before: dict[str, list[StoredSegment]], stored: ManifestFile, removed: set[int]) -> None:
-        """A new segment is made of live rows, and of the old segments of its index."""
+        """A new segment is made of the data files that it has read, and of the old segments of its index."""
         now = indexes_of(stored)
         if before.keys() - now.keys():  # an undo could bring that index back, as if it were new
-            self.floor = stored.version
+            self.floor = max(self.floor, stored.version)
         clean = {}
         for name, segments in now.items():
             since = self.clean.get(name) if name in before else self.floor
             if since is None or any(removed.intersection(segment.fields) for segment in segments):
                 continue
             known = {segment.id for segment in before.get(name, [])}
-            if all(segment.id in known or segment.read_version >= since for segment in segments):
-                clean[name] = since
-            else:  # its build began before a removal
+            stale = any(segment.id not in known and segment.read_version < since for segment in segments)
+            if stale or (not known and is_trained(segments) and self._may_have_old_models(name)):
                 self.note(stored.committed)
+            else:
+                clean[name] = since
         self.clean = clean
+
+    def _may_have_old_models(self, index: str) -> bool:
+        """A build can be given centroids or resume with them, and no manifest says when those were trained."""
+        return bool(self.unwritten) or any(shelf.folder_of(index) in removal.checkpoints for removal in self.removals)
 
     def note(self, at: float) -> None:
         """Note that the newest version has removed values."""
@@ -168,11 +181,10 @@ class Ledger:
         self.removals = [*self.rewritten, due]
         return due
 
-    def prove(self, table: Table, index: str, live_in: int, version: int) -> None:
-        """Note that in one version an index has only values that were live in another."""
-        self.overwritten = [name for name in self.overwritten if name != index]
+    def prove(self, table: Table, index: str, built_from: int, version: int) -> None:
+        """Note that in a version an index is new, and has read no version before `built_from`."""
         self.advance(table, version)
-        if self.version == version and self.floor <= live_in:
+        if self.version == version and self.floor <= built_from:
             segments = indexes_of(manifest.stored(table, version)[1])[index]
             self.clean[index] = min((segment.read_version for segment in segments), default=version)
 
@@ -193,6 +205,11 @@ def read(table: Table, version: int) -> Commit | None:
         return Commit.read(table.files, manifest.stored(table, version)[1])
     except (FileNotFoundError, LookupError, TypeError, ValueError):
         return None
+
+
+def is_trained(segments: list[StoredSegment]) -> bool:
+    """Say whether an index may be one of vectors. A centroid, a codeword or a bound can be the value of one row."""
+    return any(not segment.type_url or segment.type_url.endswith("VectorIndexDetails") for segment in segments)
 
 
 def indexes_of(stored: ManifestFile) -> dict[str, list[StoredSegment]]:

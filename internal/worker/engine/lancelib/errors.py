@@ -43,6 +43,7 @@ INCOMPATIBLE = "two fragments with id|Incompatible transaction|commit conflict|C
 
 # Indexes.
 NO_VECTORS = "KMeans cannot train"
+FEW_VECTORS = "Not enough rows to train"
 NAME_TAKEN = "already exists with different fields"
 TRAINED_APART = "do not share"
 NO_TOKENIZER = "tokenizer"

@@ -198,6 +198,7 @@ class StoredSegment:
     fields: tuple[int, ...]  # of which it holds values, its key first
     fragments: frozenset[int]
     files: dict[str, int]  # with their sizes; old writers list none
+    type_url: str  # of its details; old writers have none
 
     @classmethod
     def parse(cls, entry: bytes) -> StoredSegment:
@@ -212,6 +213,7 @@ class StoredSegment:
             fields=tuple(dict.fromkeys(numbers(found.get(SEGMENT_FIELDS, b"") + found.get(SEGMENT_COVERING, b"")))),
             fragments=frozenset(bitmap(found[SEGMENT_COVERAGE]) if found.get(SEGMENT_COVERAGE) else []),
             files=sizes or external_details(found.get(SEGMENT_DETAILS, b"")),
+            type_url=dict(fields(found.get(SEGMENT_DETAILS, b""))).get(1, b"").decode(),
         )
 
 

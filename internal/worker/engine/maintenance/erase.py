@@ -9,13 +9,14 @@ from lance import LanceDataset
 from lance.fragment import FragmentMetadata
 
 from engine import commit
-from engine.erasure import ledger
+from engine.erasure import kept, ledger
 from engine.erasure.hidden import Hidden
 from engine.job import ROUNDS, Job
 from engine.lancelib.conflicts import Conflicts
-from engine.maintenance import compaction, tiers, waste
+from engine.maintenance import compaction, cures, tiers, waste
 from engine.maintenance.cures import AGAIN, Cures
 from engine.maintenance.erased import ledger_of
+from engine.maintenance.purge import Purge
 from engine.message import Message, Reason, note
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result, done_result
@@ -41,37 +42,43 @@ class Erasure:
         self.files: set[str] = set()  # that have to go
         self.done: list[str] = []
         self.notices: list[Message] = []  # of the last rewrite
-        self.cures = Cures(job, self.first, self.ledger, self.done)
 
     def run(self) -> Result:
         if due := self.ledger.begin():
             try:
-                self.take_out()
+                indexes = Cures(self.job, self.clear_fragments(), self.ledger, self.done)
+                raise_all(indexes.run())
                 self.leave_predicate()
-                self.finish(due)
+                self.finish(due, indexes)
             except Failure as failure:
                 raise failure.after(self.done) from failure
         if not self.done:
             return {"outcome": Outcome.NOTHING_TO_DO, "message": str(IDLE), "notices": [IDLE]}
         return done_result(self.done, self.notices)
 
-    def take_out(self) -> None:
-        """Rewrite fragments and indexes. What one of them stands against does not keep the others from it."""
+    def clear_fragments(self) -> LanceDataset:
+        """Return a version whose data files have no removed values. An index could take them from any earlier one."""
         self.job.supervisor.progress("looking for removed values")
         hidden = Hidden(self.job.table, self.first)
         self.files = data_files(waste.wasteful(self.first)) | hidden.files
+        if hidden.files:  # the history does not show these, so it proves nothing
+            self.ledger.clean = {}
+            self.ledger.save(self.job.table)
         self.rewrite(hidden)
-        obstacles = [*hidden.obstacles, *self.cures.run()]
-        if any(notice.code == Reason.OTHER_WORK_FIRST for notice in self.notices):  # they waited for an index
+        obstacles = list(hidden.obstacles)
+        if any(notice.code == Reason.OTHER_WORK_FIRST for notice in self.notices):  # they wait for an index
+            for name in Purge(self.job).stale(self.job.table.open()):
+                with cures.noted_in(obstacles, name):
+                    cures.rebuild(self.job, name)
+                    self.done.append(f"took deleted rows out of {name}")
             self.rewrite(hidden)
         ds = self.job.table.open()
         if left := self.left(ds):
             obstacles.append(self.why_left(len(left)))
         elif not hidden.is_replaced_in(data_files(compaction.metadata(ds))):
             obstacles.append(Failure(Outcome.CONFLICT, "others have moved removed values to new files", retry=True))
-        if obstacles:
-            *others, last = obstacles
-            raise last.after([*map(str, others)])
+        raise_all(obstacles)
+        return ds
 
     def left(self, ds: LanceDataset) -> set[int]:
         """Return the fragments that still have one of the files."""
@@ -113,13 +120,20 @@ class Erasure:
                 self.done.append("committed a version without the last predicate")
         raise Failure(Outcome.CONFLICT, f"others won the commit {ROUNDS} times").then(AGAIN)
 
-    def finish(self, due: ledger.Removal) -> None:
+    def finish(self, due: ledger.Removal, indexes: Cures) -> None:
         table = self.job.table
-        late = self.cures.doubtful()
+        due.checkpoints = kept.checkpoints(table)
+        late = indexes.doubtful()
         ds = self.first.checkout_version(self.ledger.version)
         if late or self.left(ds) or not self.ledger.close(due):
             raise Failure(Outcome.CONFLICT, "others have brought back removed values", retry=True)
         self.ledger.save(table)
+
+
+def raise_all(obstacles: list[Failure]) -> None:
+    if obstacles:
+        *others, last = obstacles
+        raise last.after([*map(str, others)])
 
 
 def data_files(fragments: dict[int, FragmentMetadata]) -> set[str]:

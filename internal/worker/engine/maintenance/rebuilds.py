@@ -28,6 +28,10 @@ class ObstacleError(Exception):
     """Says why an index cannot be rebuilt."""
 
 
+class RejectedError(ObstacleError):
+    """The new index has failed its test."""
+
+
 class OvertakenError(Exception):
     """Others have changed the index meanwhile. The next compaction sees what is left to do."""
 
@@ -63,7 +67,8 @@ def run(job: Job, name: str) -> int:
     except Failure as failure:
         if failure.outcome in (Outcome.STALE, Outcome.UNKNOWN):
             raise OvertakenError from failure
-        raise ObstacleError(rebuild.obstacle_in(failure)) from failure
+        error = RejectedError if failure.outcome == Outcome.REJECTED else ObstacleError
+        raise error(rebuild.obstacle_in(failure)) from failure
     job.supervisor.again()  # the compaction may be stopped again, as at its memory limit
     job.count(indexes_rebuilt=1, **{key: n for key, n in build.figures.items() if key.startswith("bytes_")})
     return version
@@ -81,7 +86,7 @@ def empty(job: Job, ds: LanceDataset, name: str) -> int:
         raise ObstacleError(rebuild.obstacle_in(failure)) from failure
     if descriptions.is_vector(index.type):
         segment = ds.create_index_uncommitted(
-            index.column, name=name, replace=True, fragment_ids=[], **recipe.arguments()
+            index.column, name=name, replace=True, fragment_ids=[], train=False, **recipe.arguments()
         )
     else:
         segment = empty_scalar_segment(job, ds, index, recipe)

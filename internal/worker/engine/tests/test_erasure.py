@@ -87,7 +87,9 @@ def test_only_what_has_a_removed_value_is_rewritten(indexed):
     untouched = [f.metadata for f in lance.dataset(indexed).get_fragments()[1:]]
     forget(indexed)
     assert {path.partition("/")[0] for path in having(indexed)} >= {"_indices", "_transactions", "_versions"}
-    assert rewrite(indexed)["message"] == "rewrote 1 fragment into 1; rebuilt id_idx; rebuilt text_idx"
+    assert (
+        rewrite(indexed)["message"] == "rewrote 1 fragment into 1; rebuilt id_idx; rebuilt text_idx; rebuilt vector_idx"
+    )
     assert (holders(clean(indexed)), having(indexed)) == ([], [])
     assert [f.metadata for f in lance.dataset(indexed).get_fragments()[:2]] == untouched
 
@@ -130,7 +132,7 @@ def test_an_index_is_rebuilt_unless_the_history_proves_it_clean(indexed, doubt):
         file.write_text("[")
     else:
         file.write_text(json.dumps(json.loads(file.read_text()) | {"version": versions(indexed)[-1]}))
-    assert rewrite(indexed)["message"] == "rebuilt id_idx; rebuilt text_idx"
+    assert rewrite(indexed)["message"] == "rebuilt id_idx; rebuilt text_idx; rebuilt vector_idx"
     assert (holders(clean(indexed)), having(indexed)) == ([], [])
 
 
@@ -425,18 +427,18 @@ def test_a_vector_that_was_overwritten_under_its_index_goes(indexed, history):
 
 
 @pytest.mark.parametrize("deleted", ["id = 5", "id = 500"])
-def test_a_delete_during_the_job_retrains_no_vector_index(indexed, deleted):
+def test_a_delete_during_the_job_costs_no_second_rebuild(indexed, deleted):
     forget(indexed)
     ended = during_the_rebuilds(indexed, lambda: lance.dataset(indexed).delete(deleted))
-    assert ended["message"] == "rewrote 1 fragment into 1; rebuilt id_idx; rebuilt text_idx"
+    assert ended["message"] == "rewrote 1 fragment into 1; rebuilt id_idx; rebuilt text_idx; rebuilt vector_idx"
 
 
-def test_a_multivector_index_keeps_its_training(tmp_path):
+def test_a_multivector_index_is_trained_again(tmp_path):
     points = rows(900)["vector"].combine_chunks().drop_null()[:600]
     ds = lone(str(tmp_path), pa.ListArray.from_arrays(list(range(0, 601, 2)), points))
     ds.create_index("value", "IVF_PQ", metric="cosine", num_partitions=1, num_sub_vectors=2)
     ds.delete("id < 100")
-    assert erase(ds.uri) == "rewrote 1 fragment into 1"
+    assert erase(ds.uri) == "rewrote 1 fragment into 1; rebuilt value_idx"
 
 
 @pytest.mark.parametrize("left", ["vector IS NULL", "id >= 400"])

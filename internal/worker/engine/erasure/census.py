@@ -1,0 +1,156 @@
+"""Lists a table's folder, and finds the files that have no reason to be free of removed values.
+
+A file has one if its kind holds no values, or if it belongs to a version of the table or of a branch. holders.py
+judges those versions. That a cleanup keeps a file is no reason.
+"""
+
+from __future__ import annotations
+
+import enum
+import re
+import time
+
+from engine.erasure import kept
+from engine.erasure.commits import Commit
+from engine.integrity.record import Past
+from engine.lancelib import manifest
+from engine.lancelib.manifest import ManifestFile
+from engine.lancelib.references import References
+from engine.lancelib.table import Table
+from engine.safety import liveness, writers
+from engine.safety.liveness import Liveness, unit
+
+IN_FLIGHT = 60  # seconds for which an uncommitted file is likely to be that of a running write
+WITH_VALUES = ("data/", "_indices/")
+WITHOUT_VALUES = re.compile(
+    r"""_deletions/([\d-]+\.(arrow|bin)(\#\d+)? | \.tmp[^/]+) | _refs/(tags|branches)/[^/]+\.json
+    | _versions/latest_version_hint\.json | \.lance-(reserved|deregistered) | (.*/)?\.DS_Store
+    | _lancemaster/(erasure\.json | \.tmp\w+ | repairs/[^/]+/record\.json) | _lancemaster_probe/.+""",
+    re.VERBOSE,
+)
+UNLISTED = re.compile(r"(tree/.+/)?_versions/(d\d+\.manifest|\d+\.manifest-.+)")
+OF_OTHER_PROGRAMS = re.compile(r"_mem_wal/|_indices/(?![0-9a-f-]{36}/)[^/]+/")  # a MemWAL, or a Tantivy index
+INDEX_FILES = (".lance", ".idx")
+
+
+class Kind(enum.Enum):
+    """What a file without such a reason is."""
+
+    UNLISTED = enum.auto()  # the manifest of a detached or staged version, or a file that only such a one names
+    SET_ASIDE = enum.auto()
+    RECOVERABLE = enum.auto()  # a repair has dropped its rows, and another could bring them back
+    UNREAD = enum.auto()  # a blob that stays because some rows cannot be read
+    UNCOMMITTED = enum.auto()
+    UNSWEPT = enum.auto()  # it lies where a known program writes, and no cleanup deletes
+    UNKNOWN = enum.auto()
+
+
+class Census:
+    def __init__(self, live: Liveness, versions: list[int]) -> None:
+        """`versions` are those that the cleanup has left. Others may have written since it listed the files."""
+        self._live = live
+        self._table = table = live.table
+        self.files = table.files.inventory(live.ds)
+        self.unlisted: dict[str, set[str]] = {}  # the units of each detached or staged manifest with values of its own
+        self._references = References(table, self.files)
+        self._units: set[str] = set()
+        self._branches: set[str] = set()  # folders
+        self._counted = max(versions)
+        self._count(versions)
+        self._segments = manifest.stored(table, live.ds.version)[1].segments()
+        self._dropped = set(map(unit, Past.of(table.files).dropped))
+        self._read_other_manifests()
+        self.unproven = {path: self._kind_of(path) for path in self._unproven()}
+
+    def _count(self, versions: list[int]) -> None:
+        self._references.read_versions(versions)
+        self._units.update(map(unit, self._references.paths(versions)))
+
+    def _read_other_manifests(self) -> None:
+        table = self._table
+        for path in filter(liveness.BRANCH_MANIFEST.fullmatch, self.files):
+            self._units |= {path, *liveness.stored_units(table, path)}
+            self._branches.add(path.rpartition("_versions/")[0])
+        newest = newest_units(self._live)
+        for path in filter(UNLISTED.fullmatch, self.files):
+            commit = commit_at(table, path)
+            units = {path, *(liveness.stored_units(table, path) if commit else ())}
+            if has_values(table, path, commit, newest):
+                self.unlisted[path] = units
+            else:
+                self._units |= units
+        if manifest.LATEST in self.files:
+            commit = commit_at(table, manifest.LATEST)
+            if commit and not (commit.stored.inline_transaction() and commit.quotes_values):
+                self._units.add(manifest.LATEST)
+
+    def _unproven(self) -> list[str]:
+        paths = [path for path in self.files if not self._has_reason(path)]
+        if not paths:
+            return []
+        recent = [path for path in paths if self.files[path].modified > time.time() - IN_FLIGHT]
+        if recent:
+            time.sleep(writers.PATIENCE)  # an ordinary write commits within that
+        self._live.catch_up()
+        self._count(sorted(version for version in self._live.manifests if version > self._counted))
+        gone = {path for path in recent if not self._table.files.contains(path)}
+        return [path for path in paths if path not in gone and not self._has_reason(path)]
+
+    def _has_reason(self, path: str) -> bool:
+        inner = self._inner(path)
+        if not self.files[path].size or WITHOUT_VALUES.fullmatch(inner) or path in self._units:
+            return True
+        if unit(inner) in self._units:
+            return not inner.startswith("_indices/") or self._is_index_file(inner)
+        return inner.startswith(("data/", "_blobs/")) and inner.endswith(".blob") and self._live.blobs.names(inner)
+
+    def _inner(self, path: str) -> str:
+        """Return the path of a branch's file below the folder of that branch."""
+        return path.removeprefix(max(filter(path.startswith, self._branches), key=len, default=""))
+
+    def _is_index_file(self, path: str) -> bool:
+        """A cleanup keeps the whole folder of a segment, whatever was put into it. Older writers list no files."""
+        segment = next((s for s in self._segments if unit(path) == f"_indices/{s.id}"), None)
+        if not segment or path.endswith(INDEX_FILES):
+            return True
+        return path.removeprefix(f"{unit(path)}/") in segment.files
+
+    def _kind_of(self, path: str) -> Kind:
+        if self.unlisted_with(path):
+            return Kind.UNLISTED
+        if kept.is_set_aside(path):
+            return Kind.SET_ASIDE
+        if unit(path) in self._dropped:
+            return Kind.RECOVERABLE
+        inner = self._inner(path)
+        if not liveness.OF_LANCE.fullmatch(inner) or unit(inner) in self._units:
+            return Kind.UNSWEPT if OF_OTHER_PROGRAMS.match(inner) else Kind.UNKNOWN
+        if inner != path:
+            return Kind.UNSWEPT
+        return Kind.UNREAD if path.endswith(".blob") and self._live.blobs.unreadable else Kind.UNCOMMITTED
+
+    def unlisted_with(self, path: str) -> list[str]:
+        """Return the detached and staged manifests that keep a file."""
+        name = unit(self._inner(path))
+        return [root for root, units in self.unlisted.items() if root == path or name in units]
+
+
+def commit_at(table: Table, path: str) -> Commit | None:
+    """Return None for a manifest that is gone or damaged."""
+    content = table.files.content(path) or b""
+    try:
+        manifest.split(content)
+        return Commit.read(table.files, ManifestFile(content), path.rpartition("_versions/")[0])
+    except (LookupError, TypeError, ValueError):
+        return None
+
+
+def has_values(table: Table, path: str, commit: Commit | None, newest: set[str]) -> bool:
+    """Say whether a version has values beyond those in some files, which are the units of the newest one."""
+    if not commit or commit.quotes_values:
+        return True
+    return any(name.startswith(WITH_VALUES) for name in liveness.stored_units(table, path) - newest)
+
+
+def newest_units(live: Liveness) -> set[str]:
+    return liveness.stored_units(live.table, live.manifests[live.ds.version])
