@@ -6,80 +6,158 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// conflicts are the writers that fail or retry at a commit, if they have read an earlier version. The engine's
-// lancelib/conflicts.py reads transactions in the same way.
+// conflicts are the writers that fail, retry or adapt at a commit, if they have read an earlier version. The engine's
+// lancelib/conflicts.py reads transactions in the same way, and explains the fields.
 type conflicts struct {
-	rows       bool            // those that write all rows again
-	fragments  map[uint64]bool // those that change one of these
-	columns    bool            // those that drop or rename a column
-	keys       bool            // upserts by a primary key
-	everything bool
-	unknown    bool // it may have any, and is not known to have one
+	rows, columns, keys   bool
+	fragments, updated    set[uint64]
+	allWrites, someWrites bool
+
+	cells                 set[cell]
+	rewritten, blocked    set[uint64]
+	allBuilds, someBuilds bool
 }
 
+// cell is a column of a fragment whose values an operation has replaced in place.
+type cell struct {
+	fragment, field uint64
+	operation       int32
+}
+
+type set[T comparable] map[T]bool
+
+// with adds the items of another set, in place unless it is nil.
+func (s set[T]) with(other set[T]) set[T] {
+	if s == nil {
+		return maps.Clone(other)
+	}
+	maps.Copy(s, other)
+	return s
+}
+
+func (s set[T]) hasAll(other set[T]) bool {
+	for item := range other {
+		if !s[item] {
+			return false
+		}
+	}
+	return true
+}
+
+func unknownConflicts() conflicts { return conflicts{someWrites: true, someBuilds: true} }
+
+// add takes in the conflicts that another commit is known to have.
 func (c *conflicts) add(other conflicts) {
 	c.rows = c.rows || other.rows
 	c.columns = c.columns || other.columns
 	c.keys = c.keys || other.keys
-	c.everything = c.everything || other.everything
-	maps.Copy(c.fragments, other.fragments)
+	c.allWrites = c.allWrites || other.allWrites
+	c.allBuilds = c.allBuilds || other.allBuilds
+	c.fragments = c.fragments.with(other.fragments)
+	c.updated = c.updated.with(other.updated)
+	c.cells = c.cells.with(other.cells)
+	c.rewritten = c.rewritten.with(other.rewritten)
+	c.blocked = c.blocked.with(other.blocked)
 }
 
 func (c *conflicts) covers(other conflicts) bool {
-	if c.everything || other.everything || other.unknown {
-		return c.everything
+	return c.coversWrites(other) && c.coversBuilds(other)
+}
+
+func (c *conflicts) coversWrites(other conflicts) bool {
+	if c.allWrites || other.allWrites || other.someWrites {
+		return c.allWrites
 	}
-	for id := range other.fragments {
-		if !c.fragments[id] {
+	kinds := (c.rows || !other.rows) && (c.columns || !other.columns) && (c.keys || !other.keys)
+	return kinds && c.fragments.hasAll(other.fragments) && c.updated.hasAll(other.updated)
+}
+
+func (c *conflicts) coversBuilds(other conflicts) bool {
+	if c.allBuilds || other.someBuilds {
+		return c.allBuilds
+	}
+	for replaced := range other.cells {
+		if !c.cells[replaced] && !c.blocked[replaced.fragment] {
 			return false
 		}
 	}
-	return (c.rows || !other.rows) && (c.columns || !other.columns) && (c.keys || !other.keys)
+	return c.rewritten.hasAll(other.rewritten) && c.blocked.hasAll(other.blocked)
 }
 
 // conflictsOf reads an operation. keyed says that the table has a primary key. The numbers are those of the fields in
 // Lance's transaction.proto.
 func conflictsOf(operation int32, message value, keyed bool) conflicts {
 	var o outliner
-	c := conflicts{rows: true, fragments: map[uint64]bool{}}
-	f := o.fields(message)
-	addFragments := func(list []value) {
-		for _, v := range list {
-			c.fragments[o.fields(v).number(1)] = true
+	c := conflicts{rows: true}
+	switch f := o.fields(message); operation {
+	case opCreateIndex, opReserveFragments, opClone, opUpdateBases:
+		c.rows = false
+	case opAppend:
+		c.keys = keyed
+	case opDelete:
+		c.updated = listedIDs(f.last(2))
+		c.fragments = o.fragmentIDs(f[1]).with(c.updated)
+	case opUpdate:
+		c = o.conflictsOfUpdate(f, keyed)
+	case opRewrite:
+		c.fragments = o.fragmentIDs(f[1])
+		for _, group := range f[3] {
+			c.fragments = c.fragments.with(o.fragmentIDs(o.fields(group)[1]))
 		}
-	}
-	switch operation {
-	case opCreateIndex, opReserveFragments, opUpdateMemWAL, opClone, opUpdateBases:
-		return conflicts{}
-	case opMerge, opOverwrite, opRestore:
-		return conflicts{everything: true}
+		c.updated = c.fragments
+		c.rewritten = c.fragments
+	case opDataReplacement:
+		c.fragments = o.fragmentIDs(f[1])
+		for _, group := range f[1] {
+			file := o.fields(o.fields(group).last(2))
+			c.cells = c.cells.with(cellsOf(operation, o.fragmentIDs([]value{group}), listedIDs(file.last(2))))
+		}
 	case opProject:
 		c.columns = true
 	case opUpdateConfig:
 		c.rows = len(f[3])+len(f[4])+len(f[8])+len(f[9]) > 0
-	case opAppend:
-		c.keys = keyed
-	case opDelete:
-		addFragments(f[1])
-		c.addIDs(f.last(2).bytes)
-	case opUpdate:
-		addFragments(f[2])
-		c.addIDs(f.last(1).bytes)
-		c.unknown = keyed
-	case opRewrite:
-		addFragments(f[1])
-		for _, group := range f[3] {
-			addFragments(o.fields(group)[1])
-		}
-	case opDataReplacement:
-		addFragments(f[1])
+	case opMerge, opOverwrite, opRestore:
+		c = conflicts{allWrites: true, allBuilds: operation != opMerge, someBuilds: operation == opRestore}
+	case opUpdateMemWAL, opDataOverlay:
+		c = conflicts{someWrites: true}
 	default:
-		c.unknown = true
+		c = unknownConflicts()
 	}
-	if c.unknown || o.err != nil {
-		return conflicts{unknown: true}
+	if o.err != nil {
+		return unknownConflicts()
 	}
 	return c
+}
+
+func (o *outliner) conflictsOfUpdate(f fields, keyed bool) conflicts {
+	const removedIDs, updatedFragments, newFragments, fieldsModified, compactedSSTables, lastKnown = 1, 2, 3, 4, 5, 10
+	for field := range f {
+		if field > lastKnown {
+			return unknownConflicts()
+		}
+	}
+	changed := o.fragmentIDs(f[updatedFragments])
+	c := conflicts{
+		rows:       true,
+		updated:    listedIDs(f.last(removedIDs)),
+		someWrites: keyed || len(f[compactedSSTables]) > 0,
+		cells:      cellsOf(opUpdate, changed, listedIDs(f.last(fieldsModified))),
+	}
+	c.fragments = changed.with(c.updated)
+	if len(f[newFragments]) > 0 {
+		c.updated = c.fragments
+	}
+	return c
+}
+
+func cellsOf(operation int32, fragments, fieldIDs set[uint64]) set[cell] {
+	cells := set[cell]{}
+	for fragment := range fragments {
+		for field := range fieldIDs {
+			cells[cell{fragment, field, operation}] = true
+		}
+	}
+	return cells
 }
 
 // mayRequireValues reports whether a change of columns conflicts with appends from Lance 11 on.
@@ -88,13 +166,22 @@ func mayRequireValues(operation int32, message value) bool {
 	return changesColumns && new(outliner).fields(message).number(preservesNullability) == 0
 }
 
-func (c *conflicts) addIDs(packed []byte) {
-	for {
+func (o *outliner) fragmentIDs(fragments []value) set[uint64] {
+	ids := set[uint64]{}
+	for _, v := range fragments {
+		ids[o.fields(v).number(1)] = true
+	}
+	return ids
+}
+
+func listedIDs(list value) set[uint64] {
+	ids := set[uint64]{}
+	for packed := list.bytes; ; {
 		id, n := protowire.ConsumeVarint(packed)
 		if n <= 0 {
-			return
+			return ids
 		}
-		c.fragments[id] = true
+		ids[id] = true
 		packed = packed[n:]
 	}
 }

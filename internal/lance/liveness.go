@@ -222,7 +222,7 @@ func (a *account) addWitnesses(ctx context.Context, going []manifest) ([]manifes
 		}
 		going = without(going, staying.versions)
 	}
-	witnesses, err := a.witnesses(ctx, commits, going, newest.managedBlobs)
+	witnesses, err := a.witnesses(ctx, commits, going, newest)
 	if err != nil {
 		return nil, err
 	}
@@ -230,7 +230,11 @@ func (a *account) addWitnesses(ctx context.Context, going []manifest) ([]manifes
 }
 
 func without(list, some []manifest) []manifest {
-	return slices.DeleteFunc(slices.Clone(list), func(m manifest) bool { return slices.Contains(some, m) })
+	left := set[int64]{}
+	for _, m := range some {
+		left[m.version] = true
+	}
+	return slices.DeleteFunc(slices.Clone(list), func(m manifest) bool { return left[m.version] })
 }
 
 func (a *account) addKind(ctx context.Context, k kind) error {

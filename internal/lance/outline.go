@@ -72,6 +72,7 @@ const (
 	opUpdateMemWAL     = 112
 	opClone            = 113
 	opUpdateBases      = 114
+	opDataOverlay      = 115
 )
 
 // fields holds a small message by the numbers of its fields.

@@ -87,7 +87,7 @@ func (a *account) readTransaction(ctx context.Context, c *commit, keyed bool) {
 		c.conflicts = conflictsOf(c.operation, value{}, keyed)
 		return
 	}
-	c.conflicts = conflicts{unknown: true}
+	c.conflicts = unknownConflicts()
 	content, err := readSmall(ctx, a.folder, entry{path: c.transaction, size: a.sizes[unit(c.transaction)]})
 	if err != nil {
 		return
@@ -98,6 +98,9 @@ func (a *account) readTransaction(ctx context.Context, c *commit, keyed bool) {
 		}
 		return nil
 	})
+	if c.guarded() { // such a rewrite is a barrier
+		c.blocked = c.rewritten
+	}
 }
 
 // lastReplacement returns the last commit that fails appends if the columns were replaced lately, or else 0.
@@ -131,12 +134,13 @@ func (a *account) noteMarker(path string) {
 
 // witnesses returns the versions that would go, and stay since no later one has their conflicts. A barrier replaces
 // them if they are many or hold files.
-func (a *account) witnesses(ctx context.Context, commits []commit, going []manifest, managedBlobs bool) ([]manifest, error) {
-	if managedBlobs {
-		return nil, nil
+func (a *account) witnesses(ctx context.Context, commits []commit, going []manifest, newest *outline) ([]manifest, error) {
+	oldestStaying := without(a.manifests, going)[0].version
+	for i, c := range commits {
+		commits[i].someBuilds = c.someBuilds || c.operation == opOverwrite && oldestStaying < c.version
 	}
-	overwrite, err1 := a.ifFree(ctx, a.lastOverwrite(commits, going))
-	found, err2 := a.ifFree(ctx, uncovered(commits, without(going, overwrite)))
+	overwrite, err1 := a.ifFree(ctx, a.lastOverwrite(commits, going), newest)
+	found, err2 := a.ifFree(ctx, uncovered(commits, without(going, overwrite)), newest)
 	return slices.Concat(overwrite, found), cmp.Or(err1, err2)
 }
 
@@ -155,7 +159,7 @@ func (a *account) lastOverwrite(commits []commit, going []manifest) []manifest {
 
 func uncovered(commits []commit, going []manifest) []manifest {
 	var found []manifest
-	later := conflicts{fragments: map[uint64]bool{}}
+	var later conflicts
 	for _, c := range commits {
 		if i := slices.IndexFunc(going, func(m manifest) bool { return m.version == c.version }); i >= 0 {
 			if later.covers(c.conflicts) {
@@ -169,9 +173,18 @@ func uncovered(commits []commit, going []manifest) []manifest {
 }
 
 // ifFree returns the versions if they are few, and hold no data or index files of their own.
-func (a *account) ifFree(ctx context.Context, versions []manifest) ([]manifest, error) {
+func (a *account) ifFree(ctx context.Context, versions []manifest, newest *outline) ([]manifest, error) {
 	if len(versions) > mostWitnesses {
 		return nil, nil
+	}
+	if newest.managedBlobs { // other rows than the newest version's may have other blobs
+		sameRows := true
+		err := eachOutline(ctx, a.folder, versions, true, func(o *outline) {
+			sameRows = sameRows && slices.Equal(o.refs, newest.refs) && slices.Equal(o.columns, newest.columns)
+		})
+		if err != nil || !sameRows {
+			return nil, err
+		}
 	}
 	units, err := a.unitsOf(ctx, versions)
 	for u := range units {

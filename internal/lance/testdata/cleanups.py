@@ -27,6 +27,7 @@ STEPS = {
     "append": lambda ds: ds.insert(rows(ds, 100 + ds.version * 20)),
     "delete": lambda ds: ds.delete(f"id % 17 = {ds.version % 17}"),
     "upsert": lambda ds: ds.merge_insert("id").when_matched_update_all().execute(rows(ds, 0)),
+    "patch": lambda ds: patch(ds),
     "compact": lambda ds: ds.optimize.compact_files(),
     "index": lambda ds: ds.create_scalar_index("id", "BTREE", replace=True),
     "widen": lambda ds: ds.add_columns({f"c{ds.version}": "id"}),
@@ -55,6 +56,9 @@ EVENTS = {
 }
 CASES = [
     "delete append",
+    "patch delete append",
+    "patch delete patch widen append",
+    "patch compact delete clean append",
     "upsert upsert upsert append append renew",
     "append index branch overwrite lose-version-3",
     "append index branch overwrite lose-refs",
@@ -80,6 +84,13 @@ CASES = [
 
 def rows(ds: lance.LanceDataset, first: int) -> pa.Table:
     return pa.table(dict.fromkeys(ds.schema.names, range(first, first + 20)), ds.schema)
+
+
+def patch(ds: lance.LanceDataset) -> None:
+    """Replace a column of the first fragment in place, as a partial upsert can."""
+    fragment, fields = ds.get_fragments()[0].update_columns(rows(ds, 0).select([0, 1]), "id")
+    operation = lance.LanceOperation.Update(updated_fragments=[fragment], fields_modified=fields)
+    lance.LanceDataset.commit(ds, operation, read_version=ds.version)
 
 
 def record(ds: lance.LanceDataset) -> Record:

@@ -10,6 +10,7 @@ from lance.fragment import FragmentMetadata
 
 from engine.damage.structure import CorruptError, deleted_rows
 from engine.damage.versions import Version
+from engine.lancelib import transactions
 
 SHARED, NEW = b"\1", b"\0"
 
@@ -18,10 +19,8 @@ def shared_rows(old: Version, new: Version) -> dict[int, int]:
     """Count for each fragment of the new version its rows that the old one has. In doubt, a row counts as new."""
     marks = Marks(old)
     for version in filter(None, map(old.history.at, (n for n in old.history.whole if old.number < n <= new.number))):
-        tx = version.transaction()
-        if tx and isinstance(tx.operation, LanceOperation.Rewrite):
-            for group in tx.operation.groups:
-                marks.rewrite(version, list(group.old_fragments), list(group.new_fragments))
+        for group in transactions.compacted(version.transaction()):
+            marks.rewrite(version, list(group.old_fragments), list(group.new_fragments))
     return {number: marks.count(new, fragment) for number, fragment in new.fragments.items()}
 
 

@@ -114,9 +114,9 @@ def compacted_rows(
 ) -> Compacted | None:
     made = origin(survey, head, file, fragment.id)
     tx = made.transaction() if made else None
-    if not made or not tx or not isinstance(tx.operation, LanceOperation.Rewrite) or reading.blob_columns(made):
+    if not made or not tx or reading.blob_columns(made):
         return None
-    for group in tx.operation.groups:
+    for group in transactions.compacted(tx):
         old, new = list(group.old_fragments), list(group.new_fragments)
         found = [(i, f) for i, written in enumerate(new) for f in written.files if file.path.endswith(f"/{f.path}")]
         in_order = not any(f.clustering_id is not None for f in new)

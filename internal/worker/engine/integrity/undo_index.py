@@ -135,8 +135,7 @@ def check_fits(name: str, before: Version, later: list[Version]) -> None:
         tx = version.transaction()
         if not tx or isinstance(tx.operation, REWINDS):
             raise refused(f"the table was overwritten or restored in version {version.number}", *again)
-        groups = tx.operation.groups if isinstance(tx.operation, LanceOperation.Rewrite) else []
-        if any(f.id in covered for group in groups for f in group.old_fragments):
+        if any(f.id in covered for group in transactions.compacted(tx) for f in group.old_fragments):
             raise refused(f"the compaction in version {version.number} has moved the rows of the old {name}", *again)
     index = next((d for d in before.ds.describe_indices() if d.name == name), None)
     fields = {field for segment in segments(before, name).values() for field in segment.fields}

@@ -99,6 +99,10 @@ class Table:
         self._session = SESSIONS.lend(self.uri)
 
     @property
+    def through_dynamodb(self) -> bool:
+        return self.address != self.uri
+
+    @property
     def cached(self) -> bool:
         return self._session is not None
 

@@ -42,6 +42,7 @@ class Operation(IntEnum):
     UPDATE_MEM_WAL = 112
     CLONE = 113
     UPDATE_BASES = 114
+    DATA_OVERLAY = 115
 
 
 def read(ds: LanceDataset, version: int) -> Transaction | None:
@@ -70,6 +71,13 @@ def removed(tx: Transaction) -> list[Index]:
     return getattr(tx.operation, "removed_indices", [])
 
 
+def compacted(tx: Transaction | None) -> list[LanceOperation.RewriteGroup]:
+    """Return the groups of fragments that a commit has rewritten. A barrier only names some."""
+    if tx and isinstance(tx.operation, LanceOperation.Rewrite) and kind(tx) != "Barrier":
+        return list(tx.operation.groups)
+    return []
+
+
 def parent_branch(content: bytes) -> str | None:
     """Read from a branch's first transaction where it began. None is the main branch."""
     clone = dict(protobuf.fields(content))[Operation.CLONE]
@@ -87,9 +95,13 @@ def operation_of(content: bytes) -> tuple[int, bytes]:
 
 def effect_of(content: bytes) -> tuple[int, bytes]:
     """Return an operation that does what a transaction file did. For a barrier, that is to reserve no fragment ids."""
-    if barrier_property() in protobuf.repeated(content, PROPERTIES):
+    if is_barrier(content):
         return Operation.RESERVE_FRAGMENTS, b""
     return operation_of(content)
+
+
+def is_barrier(content: bytes) -> bool:
+    return barrier_property() in protobuf.repeated(content, PROPERTIES)
 
 
 def barrier_property() -> bytes:

@@ -41,7 +41,7 @@ BATCH = 256  # transactions that are held at once
 class Commit:
     version: int
     operation: int
-    conflicts: Conflicts | None  # None: it may have any
+    conflicts: Conflicts
     fails_appends: bool = False
 
 
@@ -55,11 +55,14 @@ class Witnesses:
     def __init__(self, job: Job, live: Liveness) -> None:
         self.job = job
         self.live = live
+        self._oldest_staying = min(live.manifests.keys() - live.going)
         self.commits = self._read_commits() if live.going else []
         self.columns_replaced = self._columns_replaced()  # when, or 0 if that was long ago
         self.for_columns = next((c.version for c in self.commits if c.fails_appends and self.columns_replaced), 0)
         live.keep([self.for_columns])
         self._keep_overwrite()
+        if job.table.through_dynamodb:
+            self._keep_for_builds()
         self.versions = self._find()  # that need a barrier
         if len(self.versions) <= MOST and all(map(self._may_stay, self.versions)):
             self.keep()
@@ -84,6 +87,15 @@ class Witnesses:
         if last in live.going and min(live.manifests.keys() - live.going) < last and self._may_stay(last):
             live.keep([last])
 
+    def _keep_for_builds(self) -> None:
+        """Keep the last commit that replaced each column of a live fragment, where no barrier can stop a build."""
+        fragments = self._manifest(self.live.ds.version).fragment_ids()
+        later: set[conflicts.Cell] = set()
+        for one in self.commits:
+            if conflicts.fragments_of(one.conflicts.cells - later) & fragments:
+                self.live.keep([one.version])
+            later |= one.conflicts.cells
+
     def _is_barrier_seen(self) -> bool:
         """Say whether a barrier can protect one of the table's writers."""
         if compatibility.reader(self.job.request) >= SEES_BARRIERS:
@@ -102,7 +114,7 @@ class Witnesses:
                 try:
                     found.append(self._commit(version, content, keyed))
                 except (LookupError, TypeError, ValueError):  # it is damaged
-                    found.append(Commit(version, 0, None))
+                    found.append(Commit(version, 0, conflicts.unknown()))
         return found
 
     def _commit(self, version: int, transaction: bytes, keyed: bool) -> Commit:
@@ -110,7 +122,9 @@ class Witnesses:
         fails_appends = operation in REPLACING
         if conflicts.may_require_values(transaction):
             fails_appends = writer(self._manifest(version)) >= CHECKS_NULLABILITY  # an older one does not say
-        return Commit(version, operation, conflicts.of(transaction, keyed), fails_appends)
+        found = conflicts.of(transaction, keyed)
+        found.some_builds |= operation == Operation.OVERWRITE and self._oldest_staying < version
+        return Commit(version, operation, found, fails_appends)
 
     def _transaction(self, version: int) -> bytes:
         file = self.live.files.get(self.live.transactions.get(version, ""))
@@ -147,30 +161,38 @@ class Witnesses:
         later = Conflicts()
         for one in self.commits:
             if one.version in self.live.going:
-                if later.covers(one.conflicts or Conflicts(everything=True)):
+                if later.covers(one.conflicts):
                     continue
                 found.append(one.version)
-            later.add(one.conflicts or Conflicts())
+            later.add(one.conflicts)
         return found
 
     def replace(self) -> Message | None:
-        """Commit a barrier, or say why that has to wait.
-
-        It also stands for the versions that expire later, so that an idle table needs no second one.
-        """
+        """Commit the barriers, or say why that has to wait."""
         if not self.versions:
             return None
-        combined = Conflicts()
-        for one in self.commits:
-            combined.add(one.conflicts or Conflicts(everything=True))
         writers = Writers(self.job.table)
         writers.own = self.live.files.keys() - {file.path for file in self.live.dead()[1]}
         if file := writers.at_work(self.job.table.open()):
             return Message(Reason.TABLE_BUSY, f"somebody is preparing a commit with {file}")
         try:
-            if not any(commit.barrier(self.job, self.job.table.open(), combined) for _ in range(ROUNDS)):
-                return Message(Reason.TABLE_BUSY, f"others won the commit {ROUNDS} times")
+            for part in self._barriers():
+                if not any(commit.barrier(self.job, self.job.table.open(), part) for _ in range(ROUNDS)):
+                    return Message(Reason.TABLE_BUSY, f"others won the commit {ROUNDS} times")
         except Refusal as refusal:
             return refusal.message
         self.versions = []
         return None
+
+    def _barriers(self) -> list[Conflicts]:
+        """They also stand for the versions that expire later, so that an idle table needs no further ones."""
+        combined = Conflicts()
+        for one in self.commits:
+            combined.add(one.conflicts)
+        fragments = self._manifest(self.live.ds.version).fragment_ids()
+        if self.job.table.through_dynamodb:  # there Lance applies the transaction, so it must be a delete or a merge
+            combined.all_writes |= bool(combined.updated & fragments)
+            return [conflicts.of_writes(combined, set())]
+        witnesses = set(self.versions)
+        combined.some_builds = any(one.conflicts.some_builds for one in self.commits if one.version in witnesses)
+        return conflicts.split(combined, fragments)

@@ -132,9 +132,11 @@ class Liveness:
 
     def holds_nothing(self, version: int) -> bool:
         """Say whether all rows and indexes of a version are in files that stay anyway."""
-        if self._managed_blobs:  # only its rows would tell
-            return False
         own = stored_units(self.table, self.manifests[version]) - self._alive
+        if self._managed_blobs:  # other rows than the newest version's may have other blobs
+            then, now = (manifest.stored(self.table, number)[1] for number in (version, self.ds.version))
+            if (then.fragments(), then.columns()) != (now.fragments(), now.columns()):
+                return False
         return not any(name.startswith(("data/", "_indices/")) for name in own)
 
     def is_alive(self, path: str) -> bool:
