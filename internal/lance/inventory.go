@@ -23,7 +23,7 @@ func takeInventory(ctx context.Context, in folder) (*inventory, error) {
 	if err != nil {
 		return nil, err
 	}
-	manifests, err := listManifests(ctx, in, maxVersionFiles)
+	manifests, err := listWithRetired(ctx, in)
 	return &inventory{in, files, there, manifests}, err
 }
 

@@ -25,12 +25,14 @@ type account struct {
 	unpinned map[string]bool      // the units of the newest version that no kind pins
 	old      int64                // versions that the retention does not keep
 
-	branches        []manifest      // of all branches
+	branches        []manifest // of all branches
+	detached        []manifest // and those of tables inside this one
+	retired         []manifest
 	repairs         []entry         // their records
 	refs            map[string]bool // the files of tags and branches
 	linked          []string        // folders that another table may share
 	hint            entry
-	unlisted        bool // there are detached versions, or that of a tag is missing
+	unlisted        bool // the version of a tag is missing
 	columnsReplaced time.Time
 	oldestReader    readers.LanceVersion
 }
@@ -41,7 +43,8 @@ type kind struct {
 	has      func(version int64) bool
 	pins     bool // it outlasts a reclaim
 	versions []manifest
-	others   []manifest // of branches
+	others   []manifest // whose own size counts elsewhere
+	files    []string   // that it holds without a version
 }
 
 // ofLance matches the files that a cleanup can remove.
@@ -58,7 +61,8 @@ func foreignIndex(path string) (folder string, found bool) {
 	return indicesDir + name, isIndex && inFolder && !ofLance.MatchString(path) && !strings.HasPrefix(name, ".")
 }
 
-var detached = regexp.MustCompile(`^_versions/d\d+\.manifest$`)
+// anyManifest matches those of the table, of a branch, and of a table inside it.
+var anyManifest = regexp.MustCompile(`^([^_].*/)?_versions/d?\d+\.manifest$`)
 
 // count lists all files of a table, and counts each for the first thing that holds it.
 func count(ctx context.Context, in folder, locator string, h Holds) (*account, error) {
@@ -100,7 +104,7 @@ func (a *account) list(ctx context.Context, in folder) error {
 			return err
 		}
 	}
-	slices.SortFunc(a.manifests, func(x, y manifest) int { return cmp.Compare(x.version, y.version) })
+	a.manifests = byVersion(a.manifests)
 	if len(a.manifests) == 0 {
 		return &Error{Code: DatasetMissing, Reason: "it has no version"}
 	}
@@ -109,15 +113,23 @@ func (a *account) list(ctx context.Context, in folder) error {
 
 func (a *account) add(f entry) bool {
 	m, isManifest := asManifest(f)
-	if isManifest && strings.HasPrefix(f.path, branchesDir) {
+	retired, isRetired := asRetired(f)
+	isVersion := isManifest && folderOf(f.path) == versionsDir+"/"
+	switch {
+	case isVersion, !strings.HasSuffix(f.path, manifestSuffix), !anyManifest.MatchString(f.path):
+	case strings.HasPrefix(f.path, branchesDir):
 		a.branches = append(a.branches, m)
+	default:
+		a.detached = append(a.detached, m)
 	}
 	if !measured(f.path) {
 		return true
 	}
 	a.space.Stored += f.size
 	switch u := unit(f.path); {
-	case isManifest && folderOf(f.path) == versionsDir+"/":
+	case isRetired:
+		a.retired = append(a.retired, retired)
+	case isVersion:
 		a.manifests = append(a.manifests, m)
 	case ofLance.MatchString(f.path):
 		a.files = append(a.files, f)
@@ -139,8 +151,6 @@ func (a *account) noteOther(f entry) {
 		a.space.ForeignIndex = cmp.Or(a.space.ForeignIndex, index)
 	case f.path == hintFile:
 		a.hint = f
-	case detached.MatchString(f.path):
-		a.unlisted = true
 	case isRepairRecord(f.path):
 		a.repairs = append(a.repairs, f)
 	case strings.HasPrefix(f.path, refsDir):
@@ -157,18 +167,25 @@ func (a *account) kinds(ctx context.Context) ([]kind, error) {
 	h, s := a.holds, &a.space
 	tagged, err1 := referenced(ctx, a.folder, "tags/")
 	forks, err2 := referenced(ctx, a.folder, "branches/")
-	lent, err3 := a.lent(ctx, a.locator, h.Clones, nil)
+	all := a.inventory
+	all.manifests = byVersion(slices.Concat(a.manifests, a.retired))
+	lent, err3 := all.lent(ctx, a.locator, h.Clones, nil)
 	old, err4 := a.superseded(ctx, h.At.Add(-h.Keep))
 	handles, err5 := lastWritten(ctx, a.folder, a.manifests)
-	lost, maybeTagged, err6 := a.lostTags(ctx)
+	repairs, err6 := a.readRepairs(ctx)
+	back, err7 := a.recoverable(ctx, repairs)
+	lost, maybeTagged := a.lostTags(repairs)
+	s.RecoverableFiles = back.files
 	s.LostTagNames = lost
-	a.unlisted = a.unlisted || slices.ContainsFunc(tagged, a.lacks)
+	a.unlisted = slices.ContainsFunc(tagged, a.lacks)
 	among := func(list []int64) func(int64) bool { return func(v int64) bool { return slices.Contains(list, v) } }
 	kinds := []kind{
 		{bytes: &s.Live, has: among([]int64{a.newest()})},
 		{bytes: &s.Tags, has: among(tagged), pins: true},
 		{bytes: &s.Branches, has: among(forks), pins: true, others: a.branches},
 		{bytes: &s.Clones, has: among(slices.Concat(lent, h.lent)), pins: true},
+		{bytes: &s.Detached, has: among(nil), pins: true, others: a.detached},
+		{bytes: &s.Recoverable, has: back.has, pins: true, files: back.files},
 		{bytes: &s.LostTags, has: func(v int64) bool { return v <= maybeTagged }, pins: true},
 		{bytes: &s.Jobs, has: func(v int64) bool { return h.JobsFrom > 0 && v >= h.JobsFrom }, pins: true},
 		{bytes: &s.Retention, has: func(v int64) bool { return v >= a.manifests[old].version }},
@@ -179,8 +196,17 @@ func (a *account) kinds(ctx context.Context) ([]kind, error) {
 		k := &kinds[slices.IndexFunc(kinds, func(k kind) bool { return k.has(m.version) })]
 		k.versions = append(k.versions, m)
 	}
+	needed := among(slices.Concat(tagged, forks, lent, h.lent))
+	for _, m := range a.retired {
+		k := &kinds[len(kinds)-1]
+		if needed(m.version) { // the next cleanup puts it back
+			k = &kinds[slices.IndexFunc(kinds, func(k kind) bool { return k.has(m.version) })]
+		}
+		k.others = append(k.others, m)
+		*k.bytes += m.size
+	}
 	a.old = int64(old)
-	return kinds, cmp.Or(err1, err2, err3, err4, err5, err6)
+	return kinds, cmp.Or(err1, err2, err3, err4, err5, err6, err7)
 }
 
 // addVersions counts each file for the first kind of versions that names it.
@@ -244,6 +270,9 @@ func (a *account) addKind(ctx context.Context, k kind) error {
 	}
 	for _, m := range k.versions {
 		*k.bytes += m.size
+	}
+	for _, path := range k.files {
+		units[unit(path)] = true
 	}
 	for u := range units {
 		a.take(u, k.bytes)

@@ -53,7 +53,7 @@ func (r *Reader) Download(ctx context.Context, want ObjectVersion, options map[s
 }
 
 // removedFile matches the files of a table that can have values, and that are never overwritten.
-var removedFile = regexp.MustCompile(`^(tree/.+/)?((data|_indices|_blobs|_transactions)/|_versions/\d+\.manifest$|_lancemaster/repairs/)`)
+var removedFile = regexp.MustCompile(`^(tree/.+/)?((data|_indices|_blobs|_transactions)/|_versions/(\d+\.manifest|retired\.\d+)$|_lancemaster/repairs/)`)
 
 // KeepsNoncurrent reports whether the bucket has a version of a table's deleted file that was written before a time. Only S3
 // is asked.

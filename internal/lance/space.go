@@ -15,6 +15,8 @@ type Space struct {
 	Tags         int64 `json:"tag_bytes,omitzero"`
 	Branches     int64 `json:"branch_bytes,omitzero"`
 	Clones       int64 `json:"clone_bytes,omitzero"`
+	Detached     int64 `json:"detached_bytes,omitzero" doc:"for detached versions, and for tables inside this one's folder"`
+	Recoverable  int64 `json:"recoverable_bytes,omitzero" doc:"of recoverable_files, and of the versions through which their rows can come back"`
 	LostTags     int64 `json:"lost_tag_bytes,omitzero" doc:"of versions that one of lost_tags can have named"`
 	Jobs         int64 `json:"job_bytes,omitzero" doc:"for unfinished jobs, with the checkpoints of builds"`
 	Retention    int64 `json:"retention_bytes,omitzero"`
@@ -30,12 +32,13 @@ type Space struct {
 	DeletedRows     int64 `json:"deleted_row_bytes,omitzero" doc:"the part of live_bytes that deleted rows take, estimated"`
 	DeadColumns     int64 `json:"dead_column_bytes,omitzero" doc:"the part of live_bytes in columns that were dropped or rewritten"`
 	Overhead        int64 `json:"fragment_overhead_bytes,omitzero" doc:"the part of live_bytes that merging its fragments would save, estimated"`
-	Pinned          int64 `json:"pinned_bytes,omitzero" doc:"of rows and indexes that would stay after a compaction: in the source of a clone, or for a tag, a lost tag, a branch, a clone, a job or a column change"`
+	Pinned          int64 `json:"pinned_bytes,omitzero" doc:"of rows and indexes that would stay after a compaction: in the source of a clone, or for a tag, a lost tag, a branch, a clone, a detached version, recoverable rows, a job or a column change"`
 	DroppedColumns  bool  `json:"dropped_columns,omitzero" doc:"data files hold columns that were dropped or rewritten"`
 	Wasteful        bool  `json:"-"` // some fragment is worth a rewrite for these columns, or for its deleted rows
 	CompactionSaves bool  `json:"compaction_saves,omitzero" doc:"a compaction and a cleanup would make it smaller"`
 
 	LostTagNames        []string `json:"lost_tags,omitzero" doc:"that a repair has set aside, and that were not created again"`
+	RecoverableFiles    []string `json:"recoverable_files,omitzero" doc:"that are back after a repair has dropped their rows"`
 	ColumnChangeVersion int64    `json:"column_change_version,omitzero" doc:"stays for 31 days after the columns have changed, so that an append with the old ones fails"`
 	ForeignIndex        string   `json:"foreign_index,omitzero" doc:"the folder of an index that Lance does not know, such as one of Tantivy; it rules out a compaction"`
 }

@@ -260,6 +260,8 @@ func (t DeadTable) parts() []deadPart {
 		{t.Tags, "for tags"},
 		{t.Branches, "for branches"},
 		{t.Clones, "for clones"},
+		{t.Detached, "for detached versions"},
+		{t.Recoverable, "for rows that can be recovered"},
 		{t.LostTags, "for lost tags"},
 		{t.Jobs, "for unfinished jobs"},
 		{t.Retention, "within the retention of " + t.Keeps.InDays()},

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 const handlesBreak = `A program that has one of these tables open can get "Not found" or a commit conflict, until it reopens the table or calls
@@ -66,6 +67,10 @@ func releases(t *flow.ReclaimedTable) (lines []string) {
 	if len(s.LostTagNames) > 0 {
 		lines = append(lines, fmt.Sprintf("the versions up to a repair stay with their files, since a tag that it set aside (%s) named one of them; "+
 			"create the tag again, or remove the repair's record from %s", strings.Join(s.LostTagNames, ", "), lance.RepairsFolder))
+	}
+	if files := s.RecoverableFiles; len(files) > 0 {
+		lines = append(lines, fmt.Sprintf("a repair has dropped the rows of %s, now back and kept (%s); "+
+			"lancemaster verify says how to recover them, and to delete such a file gives them up", text.Counted(len(files), "file"), report.FirstNames(files)))
 	}
 	pinsWaste := s.Pinned > 0 && !s.CompactionSaves && flow.Matters(s.Rewritable(), s.Stored)
 	if s.ColumnChangeVersion > 0 && (flow.Matters(s.ColumnChange, s.Stored) || pinsWaste) {

@@ -22,6 +22,7 @@ from engine.integrity.record import Record
 from engine.lancelib.table import Table
 from engine.protocol import Request, Supervisor
 from engine.safety import writers
+from engine.tests import opinion
 
 STEPS = {
     "append": lambda ds: ds.insert(rows(ds, 100 + ds.version * 20)),
@@ -39,6 +40,7 @@ STEPS = {
     "tag": lambda ds: ds.tags.create(uuid.uuid4().hex, ds.version),
     "branch": lambda ds: ds.create_branch(uuid.uuid4().hex).delete("id = 3"),
     "orphan": lambda ds: write_fragments(rows(ds, 0), ds.uri),
+    "detach": lambda ds: detach(ds),
     "clean": lambda ds: clean(Path(ds.uri)),
 }
 # Of the named cases only.
@@ -52,10 +54,18 @@ EVENTS = {
     "tag-again": lambda ds: ds.tags.create("lost", 2),
     "undo-repair": lambda ds: record(ds).add(undone=["job"]),
     "cut-record": lambda ds: os.truncate(Path(ds.uri, record(ds).folder, "record.json"), 20),
+    "retire-version-1": lambda ds: os.rename(f"{ds.uri}/_versions/{2**64 - 2}.manifest", f"{ds.uri}/_versions/retired.{2**64 - 2}"),
+    "clone-inside": lambda ds: ds.shallow_clone(f"{ds.uri}/inner", ds.version),
+    "drop-and-return": lambda ds: drop_and_return(ds),
     "key": lambda ds: ds.update_field_metadata({"id": {"lance-schema:unenforced-primary-key": "true"}}),
 }
 CASES = [
     "delete append",
+    "detach append compact",
+    "clone-inside overwrite",
+    "overwrite overwrite retire-version-1",
+    "append drop-and-return append append",
+    "append drop-and-return append undo-repair",
     "patch delete append",
     "patch delete patch widen append",
     "patch compact delete clean append",
@@ -93,6 +103,19 @@ def patch(ds: lance.LanceDataset) -> None:
     lance.LanceDataset.commit(ds, operation, read_version=ds.version)
 
 
+def detach(ds: lance.LanceDataset) -> None:
+    operation = lance.LanceOperation.Append(write_fragments(rows(ds, 0), ds.uri))
+    lance.LanceDataset.commit(ds.uri, operation, read_version=ds.version, detached=True)
+
+
+def drop_and_return(ds: lance.LanceDataset) -> None:
+    path = f"data/{ds.get_fragments()[0].data_files()[0].path}"
+    record(ds).add(dropped=[[path, 1]])
+    record(ds).commit("", ds.version)
+    ds.delete("id < 20")
+    Path(ds.uri, path).touch()
+
+
 def record(ds: lance.LanceDataset) -> Record:
     return Record(Table(ds.uri, {}).files, "repair")
 
@@ -120,7 +143,9 @@ def clean(table: Path, reader: str = "") -> None:
         "older_than_ms": 0,
         "oldest_reader": next(marked, reader),
     }
-    result = operations.run(request, Supervisor())
+    with opinion.disputed(table) as disputed:
+        result = operations.run(request, Supervisor())
+    assert not disputed, (table, disputed)
     assert result["outcome"] in ("done", "nothing_to_do"), (table, result)
 
 

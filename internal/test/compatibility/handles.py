@@ -30,8 +30,10 @@ NEWER = [
     ("add a required column", "add a column", "delete a fragment"),
     ("rename a column", "delete a fragment"),
     ("replace the columns",),
+    ("upsert a column", "delete another", "append"),
+    ("upsert a column", "append", "delete another", "delete the appended", "append"),
 ]
-STALE = ("append one", "delete one", "update one", "upsert one", "add another column", "drop a column", "optimize")
+STALE = ("append one", "delete one", "update one", "upsert one", "add another column", "drop a column", "optimize", "index the values")
 JOBS = {"cleanup": ("cleanup", "cleanup"), "reclaim": ("cleanup", "compact", "cleanup", "cleanup")}
 REBASES = (0, 39)  # from this Lance on, a delete retries after a conflict
 Content = list[str] | None
@@ -42,9 +44,11 @@ def is_selected(environment: Path, only: str) -> bool:
 
 
 def content(table: Path) -> Content:
-    """Return the rows, or None if they cannot be read."""
+    """Return the rows and those that a filter finds, or None if they cannot be read."""
     try:
-        return sorted(map(str, lance.dataset(table).to_table().to_pylist()))
+        ds = lance.dataset(table)
+        found = ds.to_table(filter="value = 1").to_pylist() if "value" in ds.schema.names else []
+        return sorted(map(str, ds.to_table().to_pylist() + found))
     except BaseException:  # a panic in Lance is no Exception
         return None
 

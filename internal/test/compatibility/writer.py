@@ -22,6 +22,10 @@ def upsert(table: Any, new: pa.Table) -> None:
     table.merge_insert("id").when_matched_update_all().when_not_matched_insert_all().execute(new)
 
 
+def patch(table: Any, new: pa.Table) -> None:
+    table.merge_insert("id").when_matched_update_all().execute(new)
+
+
 WRITES: dict[str, Callable[[Any], object]] = {
     "fill": lambda table: [table.add(rows(first, 100)) for first in (0, 100, 200)],
     "index": lambda table: table.create_scalar_index("id", index_type="BTREE"),
@@ -29,8 +33,11 @@ WRITES: dict[str, Callable[[Any], object]] = {
     "append": lambda table: table.add(rows(300, 10)),
     "delete": lambda table: table.delete("id < 50"),
     "delete a fragment": lambda table: table.delete("id >= 200 AND id < 300"),
+    "delete another": lambda table: table.delete("id = 70"),
+    "delete the appended": lambda table: table.delete("id >= 300"),
     "upsert": lambda table: upsert(table, rows(0, 50, 1)),
     "upsert a fragment": lambda table: upsert(table, rows(0, 100, 1)),
+    "upsert a column": lambda table: patch(table, rows(0, 50, 1).select(["id", "value"])),
     "add a column": lambda table: table.add_columns({"twice": "id * 2"}),
     "add a required column": lambda table: table.add_columns({"one": "1"}),
     "rename a column": lambda table: table.alter_columns({"path": "note", "rename": "remark"}),
@@ -40,6 +47,7 @@ WRITES: dict[str, Callable[[Any], object]] = {
     "update one": lambda table: table.update(where="id = 60", values={"value": 2}),
     "upsert one": lambda table: upsert(table, rows(60, 1, 2)),
     "add another column": lambda table: table.add_columns({"thrice": "id * 3"}),
+    "index the values": lambda table: table.create_scalar_index("value", index_type="BTREE"),
     "drop a column": lambda table: table.drop_columns(["value"]),
 }
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -34,7 +35,7 @@ def witnesses(ds: LanceDataset, stored: set[int], expired: set[int]) -> set[int]
     """Return the expired versions that have a conflict which no later one has, and hold no data or index files."""
     alive = set().union(*(files(ds.checkout_version(version)) for version in stored - expired))
     found = set()
-    later: set[int] = set()
+    later: set[object] = set()
     for version in sorted(stored, reverse=True):
         own = conflicts(ds, version)
         if version in expired and own - later and files(ds.checkout_version(version)) <= alive:
@@ -43,19 +44,24 @@ def witnesses(ds: LanceDataset, stored: set[int], expired: set[int]) -> set[int]
     return found
 
 
-def conflicts(ds: LanceDataset, version: int) -> set[int]:
-    """Return the fragments that a commit has changed, and ROWS if it wrote any. A barrier is a delete here."""
+def conflicts(ds: LanceDataset, version: int) -> set[object]:
+    """Return the fragments that a commit has changed, how it has, and ROWS if it wrote any."""
     transaction = ds.read_transaction(version)
     match transaction.operation if transaction else None:
         case LanceOperation.Append():
             return {ROWS}
         case LanceOperation.Delete(updated_fragments=updated, deleted_fragment_ids=removed):
-            return {ROWS, *removed, *(f.id for f in updated)}
-        case LanceOperation.Update(updated_fragments=updated, removed_fragment_ids=removed):
-            return {ROWS, *removed, *(f.id for f in updated)}
+            return changed(removed, "moved") | changed(f.id for f in updated)
+        case LanceOperation.Update(updated_fragments=updated, removed_fragment_ids=removed) as update:
+            ways = [*update.fields_modified, *(["moved"] if update.new_fragments else [])]
+            return changed(removed, "moved") | changed((f.id for f in updated), *ways)
         case LanceOperation.Rewrite(groups=groups):
-            return {ROWS, *(f.id for group in groups for f in group.old_fragments)}
+            return changed((f.id for group in groups for f in group.old_fragments), "moved", "rewritten")
     return set()
+
+
+def changed(fragments: Iterable[int], *ways: object) -> set[object]:
+    return {ROWS, *itertools.product(fragments, ["at all", *ways])}
 
 
 def files(ds: LanceDataset) -> set[str]:

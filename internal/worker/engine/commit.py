@@ -197,6 +197,13 @@ def barrier_through_dynamodb(job: Job, ds: LanceDataset, transaction: bytes) -> 
     return True
 
 
+@contextlib.contextmanager
+def retiring(job: Job) -> Iterator[None]:
+    """Guard the removal of versions. It must be on disk before any of their files goes."""
+    with job.table.synced():
+        yield
+
+
 def prepare_deletes(job: Job, live: Liveness) -> Callable[[list[str]], set[str]]:
     """Return the function that deletes dead files. That returns those for which it is denied."""
     check_cleanup(job, live.ds)

@@ -72,6 +72,8 @@ class Request(TypedDict, total=False):
     integrity_json: str
     undoes_json: str
     erasure_json: str
+    rechecks_clones: bool
+    files_only: bool
     hidden_variables: list[str]  # conflict with the storage options; in upper case
     probed: bool  # the store has passed the probe lately
     abandon: bool  # the build was cancelled, so only remove its checkpoint
@@ -207,6 +209,21 @@ class Upload(TypedDict, total=False):
     error: str
 
 
+class Retired(TypedDict):
+    """What a cleanup tells the leader before it deletes files; see TLanceIndexJobClonesRequest in idl/report.thrift."""
+
+    retired: str
+    just_retired: bool
+    may_wait: bool
+    versions: int
+
+
+class Lent(TypedDict, total=False):
+    versions: list[int]  # that clones need
+    later: bool
+    error: str
+
+
 class Supervisor:
     """Hears how a job goes. This one ignores it, and allows every commit."""
 
@@ -216,6 +233,9 @@ class Supervisor:
     def checkpoint(self) -> None: ...
     def ready(self) -> None: ...
     def again(self) -> None: ...
+
+    def lent_versions(self, question: Retired) -> Lent:
+        return {"error": "no leader can search for clones"}
 
     def object_version(self, uri: str, skip: int, to: str) -> Download:
         """Download an earlier version of an object, after skipping so many newer ones. pylance cannot."""

@@ -28,10 +28,10 @@ def check_cleanup(job: Job, ds: LanceDataset, going: set[int]) -> None:
     Afterwards no version is left from before those files. So each is decoded once in its life.
     """
     history = History(Roots(job.table))
-    head, oldest = history.at(ds.version), history.at(min(going))
+    head, oldest = history.at(ds.version), history.at(min(going, default=ds.version))
     if not head:
         return
-    later = history.whole[bisect.bisect_right(history.whole, max(going)) :]
+    later = history.whole[bisect.bisect_right(history.whole, max(going, default=ds.version)) :]
     first_kept = next(filter(None, map(history.at, later)), head)
     came = files(first_kept) - files(oldest)
     damages = structure(head, head.fragments.values())

@@ -23,7 +23,7 @@ from pathlib import Path
 
 from lance import LanceDataset
 
-from engine.lancelib import disk
+from engine.lancelib import disk, retired
 
 OPTION = "local_fsync"
 WRITEBACK = 600  # seconds that the kernel gets to write a file once that is due
@@ -183,6 +183,8 @@ class Changes:
             return after
         self._changed.append(path)
         for name in after.files:
+            if name.startswith(retired.NAME):  # it was synced under its former name
+                continue
             if (name not in before.files or name.endswith(".json")) and not unfinished(name):
                 file = status(f"{path}/{name}")
                 if file and stat.S_ISREG(file.st_mode) and self._recent(file):

@@ -202,6 +202,14 @@ class Store:
         with self.fetched(path) as file:
             self.put(to, file)
 
+    def move(self, path: str, to: str, size: int | None = None) -> None:
+        """Rename a small file, whose size may be known. If this is cut short, the file has both names."""
+        content = self.read(path, 0, size) if size else self.content(path)
+        if content is None:
+            raise FileNotFoundError(path)
+        self.write(to, content)
+        self.remove(path)
+
     def remove_all(self, paths: list[str]) -> set[str]:
         """Remove files, and return those for which that is denied."""
         return set(itertools.compress(paths, self.each(paths, self._resists_removal)))
@@ -361,6 +369,10 @@ class LocalStore(Store):
                 os.link(self.folder / path, temporary)
             except OSError:  # not every file system has hard links
                 shutil.copyfile(self.folder / path, temporary)
+
+    def move(self, path: str, to: str, size: int | None = None) -> None:
+        """Leave the sync to the caller, which moves many."""
+        os.rename(self._prefix + path, self._prefix + to)
 
     def remove_all(self, paths: list[str]) -> set[str]:
         return set(durability.in_threads(paths, lambda part: list(filter(self._resists_removal, part))))

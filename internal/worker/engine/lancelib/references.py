@@ -17,7 +17,7 @@ from typing import cast
 import lance
 from lance import LanceDataset
 
-from engine.lancelib import manifest, protobuf
+from engine.lancelib import manifest, protobuf, retired
 from engine.lancelib.errors import brief
 from engine.lancelib.files import Entry
 from engine.lancelib.manifest import LAST_VERSION, ManifestFile
@@ -45,6 +45,7 @@ class References:
     def __init__(self, table: Table, files: Mapping[str, Entry], check: Check = lambda *_: None) -> None:
         """`check` may refuse a manifest. It does not see the fragments that an earlier one had."""
         self.manifests: dict[int, str] = {}  # by version
+        self.retired: set[int] = set()  # the versions whose manifests are not under those paths now
         self.transactions: dict[int, str] = {}
         self.committed: dict[int, datetime] = {}
         self._table = table
@@ -60,8 +61,17 @@ class References:
         self._head_fields = b""  # the same without the fragments
 
     def read(self, ds: LanceDataset) -> None:
-        """Take in the versions that have come since the last call."""
-        self.read_versions(sorted(ref["version"] for ref in ds.version_refs() if ref["version"] > self._version))
+        """Take in the versions that have come since the last call. The first call also takes the retired ones."""
+        versions = {ref["version"] for ref in ds.version_refs() if ref["version"] > self._version}
+        if not self._version:
+            found = map(manifest.version_of, retired.among(self._files))
+            self.retired.update(version for version in found if version not in versions and version < ds.version)
+            versions |= self.retired
+        self.read_versions(sorted(versions))
+
+    def location(self, version: int) -> str:
+        path = self.manifests[version]
+        return retired.path_of(path) if version in self.retired else path
 
     def read_versions(self, versions: list[int]) -> None:
         """Take in some later versions, given in order."""
@@ -75,6 +85,8 @@ class References:
                 except (AttributeError, LookupError, OSError, RuntimeError, TypeError, ValueError) as error:
                     why = f"{self._table.uri}/{path} cannot be read: {brief(error)}"
                     failure = Failure(Outcome.FAILED, why, retry=True)  # a sync may still be writing it
+                    if version in self.retired:
+                        raise failure.then("delete it, since its version is removed already") from error
                     raise failure.then("see what can be done with", lancemaster("repair", TABLE)) from error
 
     def paths(self, versions: list[int]) -> Iterator[str]:
@@ -90,6 +102,8 @@ class References:
 
     def _listed(self, version: int) -> Entry | None:
         newer, older = manifest.paths_for(version)
+        if version in self.retired:
+            newer, older = retired.path_of(newer), retired.path_of(older)
         return self._files.get(newer) or self._files.get(older)
 
     def _content(self, version: int) -> tuple[str, bytes]:
@@ -123,7 +137,7 @@ class References:
         if section not in self._indexes:
             self._end(self._indexes, set())
             self._indexes[section] = self._begin(stored.index_paths(), version)
-        self.manifests[version] = path
+        self.manifests[version] = next(iter(retired.among([path])), path)
         self.committed[version] = cast(datetime, decoded.get_version()["timestamp"]).astimezone()
         if stored.transaction_file:
             self.transactions[version] = f"_transactions/{stored.transaction_file}"

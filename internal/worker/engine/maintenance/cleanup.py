@@ -1,6 +1,7 @@
 """Removes old versions of a table, and old files that no version has.
 
 Lance's own cleanup is not used. It goes by file times, which a copy changes, and it knows nothing of stale handles.
+Versions go first, and their files only after the roots were read again; see retirement.py.
 """
 
 from __future__ import annotations
@@ -19,18 +20,19 @@ from engine.erasure.ledger import Ledger
 from engine.indexes import shelf
 from engine.integrity.record import Past
 from engine.job import Job
-from engine.lancelib import disk, errors, manifest
+from engine.lancelib import disk, errors, manifest, retired
 from engine.lancelib.errors import DENIED
 from engine.lancelib.files import Entry
 from engine.lancelib.references import References
 from engine.lancelib.table import Table
-from engine.maintenance import erased, marker
+from engine.maintenance import erased, marker, recoverable
+from engine.maintenance.retirement import Retirement
 from engine.maintenance.report import report
 from engine.maintenance.witnesses import Witnesses
-from engine.message import Message, Reason, Severity, note
+from engine.message import TABLE, Message, Reason, Severity, lancemaster, note
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Result
-from engine.report import counted
+from engine.report import counted, some
 from engine.safety import formats, links, liveness, orphans
 from engine.safety.liveness import Liveness, unit
 
@@ -39,92 +41,139 @@ FOLDERS = ("_versions", "_transactions", "data", "_deletions", "_indices", "_blo
 
 def cleanup(job: Job) -> Result:
     job.supervisor.progress("cleaning up")
-    ds = job.table.open()
-    retention = timedelta(milliseconds=job.request["older_than_ms"])
-    files = job.table.files.inventory(ds)
-    references = References(job.table, files, formats.check_manifest)
-    references.read(ds)
-    expired = expired_versions(references, datetime.now().astimezone() - retention)
-    live = Liveness(job, files, unneeded(job, ds, expired), references)
-    run = Run(job, live)
     job.count(bytes_freed=0)
-    if live.going:
-        check_deletes(job)
-        links.check(job, live, live.dead()[0] if links.linked(job) else [])
-        gates.check_cleanup(job, live.ds, live.going)
-    ledger = erased.keep_history(job, live)
-    run.remove_leftovers(retention)  # first, since they would pass for those of a writer that a barrier waits for
-    if live.going:
-        run.remove_versions()
-    notices = run.notices(len(expired))
-    if ledger and job.erasure is not None:
-        notices = run.erase(ledger, retention, max(expired, default=0) + 1) or notices
-    return report(job, ds, run.done, notices)
+    run = Run(job)
+    run.prepare()
+    if run.live.going:
+        with marker.kept(job, run.live.files, run.witnesses.columns_replaced):
+            run.remove_versions()
+            if run.without_room:
+                run = Run(job, earlier=run)
+                run.remove_versions()
+    notices = run.notices()
+    if run.ledger and job.erasure is not None and not run.waiting:
+        notices = run.erase(run.ledger) or notices
+    return report(job, run.ds, run.summary(), [*run.recoverable, *notices])
 
 
 class Run:
-    """One cleanup."""
+    """One pass over a table. A second one follows only on a full disk."""
 
-    def __init__(self, job: Job, live: Liveness) -> None:
+    def __init__(self, job: Job, earlier: Run | None = None) -> None:
         self.job = job
-        self.live = live
-        self.delete = commit.prepare_deletes(job, live)
-        self.witnesses = Witnesses(job, live)
+        self.retention = timedelta(milliseconds=job.request["older_than_ms"])
+        self.ds = job.table.open()
+        files = job.table.files.inventory(self.ds)
+        references = References(job.table, files, formats.check_manifest)
+        references.read(self.ds)
+        self.expired = expired_versions(references, datetime.now().astimezone() - self.retention)
+        going = earlier.without_room if earlier else unneeded(job, self.ds, self.expired)
+        self.live = Liveness(job, files, going, references)
+        self.live.keep(job.request.get("keep_versions", []))
+        self.recoverable = recoverable.keep(self.live)
+        self.delete = commit.prepare_deletes(job, self.live)
+        self.retirement = Retirement(job, self.live)
+        self.retirement.put_back()  # what has become a root since an earlier cleanup
+        self.witnesses = Witnesses(job, self.live)
+        self.ledger: Ledger | None = earlier.ledger if earlier else None
         self.postponed: Message | None = None  # why the witnesses stay
+        self.without_room: set[int] = going if earlier else set()  # the witnesses whose barrier did not fit
+        self.waiting = 0  # retired versions whose files stay until the next cleanup
         self.removed: set[str] = set()  # paths
-        self.freed = 0  # bytes
-        self.versions = 0  # that are gone
-        self.done: list[str] = []
+        self.versions: int = earlier.versions if earlier else 0  # that are gone
+        self.freed: int = earlier.freed if earlier else 0  # bytes of those
+        self.done: list[str] = earlier.done if earlier else []
+
+    def prepare(self) -> None:
+        """Check the table, and remove its leftovers: they would pass for those of a writer that a barrier waits for."""
+        job, live = self.job, self.live
+        if live.going:
+            check_deletes(job)
+            links.check(job, live, live.dead()[0] if links.linked(job) else [])
+            gates.check_cleanup(job, live.ds, live.going - live.retired)
+        self.ledger = erased.keep_history(job, live)
+        self.remove_leftovers(self.retention)
 
     def remove_versions(self) -> None:
-        before = self.freed
-        with marker.kept(self.job, self.live.files, self.witnesses.columns_replaced):
-            self.replace_witnesses()
-            self.remove_all_but(set())
-        if self.versions:
-            self.done.insert(0, f"freed {size(self.freed - before)} in {counted(self.versions, 'version')}")
+        """On a full disk, make room for the barrier: with all else that goes, and in the second pass with witnesses."""
+        if not self.replace_witnesses() and not self.without_room:
+            self.without_room = set(self.witnesses.versions)
+            self.witnesses.keep()
+        if not self.retire():
+            self.waiting = len(self.live.going)
+            self.job.count(versions_retired=self.waiting)
+            return
+        self.remove_files()
+        self.replace_witnesses()
+        self.remove_manifests()
+        if not self.replace_witnesses():
+            raise disk.NoSpace("there is no room for the commit that protects stale handles").after(self.summary())
+        self.check_denied(self.retirement.denied)
 
-    def replace_witnesses(self) -> None:
-        """On a full disk, make room for the barrier: with all else that goes, and at last with the witnesses."""
-        full = False
-        for staying in (set(self.witnesses.versions), set()):
-            try:
-                self.postponed = self.witnesses.replace()
-                break
-            except (Failure, OSError, ValueError) as error:
-                if not errors.is_full(str(error)):
-                    raise
-            full = True
-            self.remove_all_but(staying)
-        else:
-            self.postponed = self.witnesses.replace()
-        if self.postponed and full:  # the witnesses cannot stay without their files
+    def replace_witnesses(self) -> bool:
+        """Commit the barriers that are still needed, or let the witnesses stay. Say whether there was room."""
+        try:
+            self.postponed = self.witnesses.replace() or self.postponed
+        except (Failure, OSError, ValueError) as error:
+            if not errors.is_full(str(error)):
+                raise
+            return False
+        self.witnesses.keep()
+        if self.postponed and self.witnesses.versions:
             why = replace(self.postponed, code=Reason.OF_OUTCOME)
             raise Failure(Outcome.CONFLICT, why, retry=True).within("the cleanup is not finished")
-        self.witnesses.keep()
+        return True
 
-    def remove_all_but(self, witnesses: set[int]) -> None:
-        """Remove the files of the versions that go, and then the manifests, which prove that those files are dead."""
+    def retire(self) -> bool:
+        """Take the versions out of the table, and say whether their files may go now."""
         live = self.live
         live.catch_up()
-        going = sorted(live.going - witnesses)
-        transactions = {live.transactions.get(version) for version in live.going}
-        released = live.dead()[0]
-        self.remove([file for file in released if file.path not in transactions])
-        if going and manifest.HINT in live.files and manifest.hinted(self.job.table.files) <= going[-1]:
+        if manifest.HINT in live.files and manifest.hinted(live.table.files) <= max(live.going, default=-1):
             # An older writer has left it behind. Lance would take the last version before the gap for the newest.
-            self.remove([live.files[manifest.HINT]])
-        manifests = [live.files[live.manifests[version]] for version in going if live.manifests[version] in live.files]
-        self.versions += sum(file.path not in self.removed for file in manifests)
-        self.remove(manifests)
-        own = {live.transactions.get(version) for version in going}
-        self.remove([file for file in released if file.path in own])
+            self.freed += self.remove([live.files[manifest.HINT]])
+        try:
+            self.retirement.retire()
+            return self.retirement.confirm(may_wait=not (self.without_room or self.retirement.denied))
+        except BaseException:
+            self.retirement.undo()
+            raise
+
+    def remove_files(self) -> None:
+        """Blobs go first, since only the rows prove that they are dead."""
+        live = self.live
+        released = [file for file in live.dead()[0] if not file.path.startswith("_transactions/")]
+        if not released:
+            return
+        self.freed += self.remove([file for file in released if file.path.endswith(".blob")])
+        self.freed += self.remove(released)
+        live.catch_up()
+        if lost := [file.path for file in released if file.path in self.removed and live.is_named(file.path)]:
+            self.remove_manifests()  # or a restore could bring such a version back
+            why = f"a tag, a branch or a commit was under way for a version that is removed, and lacks {some(lost, 2)}"
+            raise Failure(Outcome.DAMAGED, why).then("see what is affected with", lancemaster("verify", TABLE))
+        self.retirement.put_back()
+
+    def remove_manifests(self) -> None:
+        """They go last, since they prove to the next cleanup that the other files are dead."""
+        live = self.live
+        transactions = {live.transactions.get(version, "") for version in live.going} & live.files.keys()
+        self.freed += self.remove([live.files[path] for path in transactions if not live.is_alive(path)])
+        files = []
+        for version in sorted(live.retired):
+            path = live.manifests[version]
+            listed = live.files.get(path) or live.files.get(retired.path_of(path))
+            files.append(Entry(retired.path_of(path), listed.size if listed else 0, 0, 0))
+            self.removed.add(path)
+        self.freed += self.remove(files)
+        self.versions += len(files)
 
     def remove_leftovers(self, retention: timedelta) -> None:
         job, live = self.job, self.live
         if parts := shelf.sweep(job.table, live.ds, live.files, live.is_alive):
             job.count(bytes_freed=parts)
             self.done.append(f"removed {size(parts)} of abandoned builds")
+        twins = [path for path in retired.among(live.files) if path in live.files]  # of a move that was cut short
+        self.remove([live.files[retired.path_of(path)] for path in twins if live.is_alive(path)])
         checkpoints = shelf.folders(live.files)
         unnamed = [file for file in live.dead()[1] if unit(file.path) not in checkpoints]
         old = orphans.expired(job, live, unnamed, retention)
@@ -135,13 +184,13 @@ class Run:
         if freed := self.remove([file for file in old if not file.path.startswith(linked)]):
             self.done.append(f"removed {size(freed)} in files that no version names")
 
-    def erase(self, ledger: Ledger, retention: timedelta, retained: int) -> list[Message]:
+    def erase(self, ledger: Ledger) -> list[Message]:
         """Remove our own copies of removed values, and name what still has some."""
-        before = self.freed
-        checkpoints = erased.remove_kept(self.job, self.live, ledger, retention, self.remove)
-        if checkpoints or self.freed > before:
+        before = len(self.removed)
+        checkpoints = erased.remove_kept(self.job, self.live, ledger, self.retention, self.remove)
+        if checkpoints or len(self.removed) > before:
             self.done.append("removed what repairs and builds had kept")
-        why = Kept(retained, self.witnesses.for_columns, self.postponed)
+        why = Kept(max(self.expired, default=0) + 1, self.witnesses.for_columns, self.postponed)
         return erased.settle(self.job, self.live, ledger, self.removed | checkpoints, why)
 
     def remove(self, files: list[Entry]) -> int:
@@ -152,22 +201,28 @@ class Run:
         denied = self.delete([file.path for file in files])
         self.removed.update(file.path for file in files)
         freed = sum(file.size for file in files if file.path not in denied)
-        self.freed += freed
         self.job.count(bytes_freed=freed)
-        if denied:
-            why = f"{counted(len(denied), 'file')} could not be deleted"
-            raise (
-                Failure(Outcome.DENIED, why)
-                .then(f"allow the worker to delete in {self.job.table.uri}")
-                .after(self.done)
-            )
+        self.check_denied(denied)
         return freed
 
-    def notices(self, expired: int) -> list[Message]:
+    def check_denied(self, denied: set[str]) -> None:
+        if denied:
+            why = f"{counted(len(denied), 'file')} could not be deleted, such as {min(denied)}"
+            cure = f"allow the worker to delete in {self.job.table.uri}"
+            raise Failure(Outcome.DENIED, why).then(cure).after(self.summary())
+
+    def summary(self) -> list[str]:
+        if self.waiting:
+            return [f"removed {counted(self.waiting, 'version')}, whose files go after a search for clones", *self.done]
+        if self.versions:
+            return [f"freed {size(self.freed)} in {counted(self.versions, 'version')}", *self.done]
+        return self.done
+
+    def notices(self) -> list[Message]:
         """Say why versions stay."""
-        left = expired - self.versions
-        if not left:
-            return [] if self.done else [note(Reason.NOT_WORTHWHILE, "nothing is old enough")]
+        left = len(self.expired - self.live.retired)
+        if not left or self.job.request.get("files_only"):
+            return [] if self.summary() else [note(Reason.NOT_WORTHWHILE, "nothing is old enough")]
         spared = f"spared {counted(left, 'old version')} for open handles, tags, branches, clones or jobs"
         notices = [note(Reason.NOT_WORTHWHILE, spared)]
         if self.postponed:
@@ -186,8 +241,8 @@ def unneeded(job: Job, ds: LanceDataset, expired: set[int]) -> set[int]:
     """Leave out the versions of tags and branches, and those that the master names for handles, jobs and clones."""
     keep_from = min(job.request.get("keep_from_version", job.admitted), ds.version)
     going = {version for version in expired if version < keep_from}.difference(job.request.get("keep_versions", []))
-    if not going:
-        return going
+    if not going or job.request.get("files_only"):
+        return set()
     maybe_tagged = max(Past.of(job.table.files).lost_tags(job.table.files).values(), default=0)
     return {version for version in going if version > maybe_tagged} - liveness.pinned(ds)
 

@@ -43,6 +43,7 @@ class Commit:
     operation: int
     conflicts: Conflicts
     fails_appends: bool = False
+    is_barrier: bool = False
 
 
 def writer(stored: ManifestFile) -> compatibility.Version:
@@ -59,7 +60,7 @@ class Witnesses:
         self.commits = self._read_commits() if live.going else []
         self.columns_replaced = self._columns_replaced()  # when, or 0 if that was long ago
         self.for_columns = next((c.version for c in self.commits if c.fails_appends and self.columns_replaced), 0)
-        live.keep([self.for_columns])
+        live.keep({self.for_columns} - live.retired)
         self._keep_overwrite()
         if job.table.through_dynamodb:
             self._keep_for_builds()
@@ -70,12 +71,13 @@ class Witnesses:
             self.versions = []
 
     def keep(self) -> None:
-        self.live.keep(self.versions)
-        self.versions = []
+        """Let them stay. Those that a cleanup has retired to make room still need their barrier."""
+        self.live.keep(set(self.versions) - self.live.retired)
+        self.versions = [version for version in self.versions if version in self.live.retired]
 
     def _may_stay(self, version: int) -> bool:
         """An erasure leaves no predicate, and no file that stays only for another version."""
-        if not self.live.holds_nothing(version):
+        if version in self.live.retired or not self.live.holds_nothing(version):
             return False
         erases = self.job.erasure is not None
         return not (erases and holders.version_has_values(self.live, version, holders.newest_units(self.live)))
@@ -93,7 +95,7 @@ class Witnesses:
         later: set[conflicts.Cell] = set()
         for one in self.commits:
             if conflicts.fragments_of(one.conflicts.cells - later) & fragments:
-                self.live.keep([one.version])
+                self.live.keep({one.version} - self.live.retired)
             later |= one.conflicts.cells
 
     def _is_barrier_seen(self) -> bool:
@@ -124,7 +126,7 @@ class Witnesses:
             fails_appends = writer(self._manifest(version)) >= CHECKS_NULLABILITY  # an older one does not say
         found = conflicts.of(transaction, keyed)
         found.some_builds |= operation == Operation.OVERWRITE and self._oldest_staying < version
-        return Commit(version, operation, found, fails_appends)
+        return Commit(version, operation, found, fails_appends, transactions.is_barrier(transaction))
 
     def _transaction(self, version: int) -> bytes:
         file = self.live.files.get(self.live.transactions.get(version, ""))
@@ -140,7 +142,9 @@ class Witnesses:
             raise Failure(Outcome.CONFLICT, "somebody else is cleaning up the table", retry=True) from error
 
     def _manifest(self, version: int) -> ManifestFile:
-        return manifest.stored(self.job.table, version)[1]
+        if content := self.job.table.files.content(self.live.location(version)):
+            return ManifestFile(content)
+        raise FileNotFoundError(f"the manifest of version {version} is gone")
 
     def _columns_replaced(self) -> int:
         """Return when a commit that fails appends last changed the columns. A marker outlasts the version before it."""
@@ -159,7 +163,10 @@ class Witnesses:
     def _find(self) -> list[int]:
         found = []
         later = Conflicts()
+        barrier = next((one.version for one in self.commits if one.is_barrier), 0)
         for one in self.commits:
+            if one.version in self.live.retired and (one.version < barrier or not one.operation):
+                continue  # the cleanup that retired it has seen to its conflicts
             if one.version in self.live.going:
                 if later.covers(one.conflicts):
                     continue

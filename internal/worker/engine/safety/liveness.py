@@ -1,7 +1,7 @@
 """The one answer to which files of a table are alive. Each deletion is checked against it.
 
-A file is alive if a root names it: a version that stays, or any manifest of a branch. The master names the versions
-that hold the files of clones. internal/lance/liveness.go predicts the same.
+A file is alive if a root names it. Each manifest in the table's folder is a root, unless its version was chosen to go.
+The master names the versions that hold the files of clones. internal/lance/liveness.go predicts the same.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from engine.job import Job
 from engine.lancelib import managed, manifest
 from engine.lancelib.files import Entry
 from engine.lancelib.manifest import ManifestFile
-from engine.lancelib.references import References
+from engine.lancelib.references import MANIFEST, References
 from engine.lancelib.table import Table
 from engine.message import TABLE, lancemaster
 from engine.outcome import Failure, Outcome
@@ -31,7 +31,10 @@ OF_LANCE = re.compile(
     | (data|data/[^/]+|_blobs|_deletions|_transactions|_versions)/(\.tmp[^/]+ | [^/]+\#\d+)""",
     re.VERBOSE,
 )
-UNLISTED_MANIFEST = re.compile(r"(tree/.+/)?_versions/(d\d+\.manifest|\d+\.manifest-.+)")  # detached or staged
+# Of the table, of a branch, or of a table inside it, which may be a clone. A MemWAL's own tables borrow nothing.
+ANY_MANIFEST = re.compile(
+    r"(?!_mem_wal/|_lancemaster)(?P<folder>.+/)?_versions/(?P<detached>d)?(?P<number>\d+)\.manifest(?P<staged>-[^/]+)?"
+)
 BRANCH_MANIFEST = re.compile(r"tree/.+/_versions/\d+\.manifest")
 
 
@@ -77,20 +80,30 @@ class Liveness:
         self.going = set(going)
         self._references = references or References(job.table, files, check_manifest)
         self.manifests = self._references.manifests  # by version
+        self.retired = self._references.retired
+        self.location = self._references.location
+        self.listed: Collection[str] = files  # has the manifests that were there at the last look
         self.transactions = self._references.transactions
         self._counted = 0  # the newest version whose files are in the two sets
         self._alive: set[str] = set()  # units
         self._named: set[str] = set()
-        self._branch_manifests: set[str] = set()
+        self._other_roots: set[str] = set()  # manifests
         self._managed_blobs = False
         self.blobs = managed.BlobReferences(job.table, files)  # of the roots
-        self.ds = self.catch_up()
-        self.blobs.add(filter(UNLISTED_MANIFEST.fullmatch, files))
+        self.ds = self._read_versions()
+        self.retired_earlier = frozenset(self.retired)  # so their files may be gone
+        self._read_other_roots()
         self._going_blobs = managed.BlobReferences(job.table, files)  # the first dead() reads them
-        self._going_blobs.add(self.manifests[version] for version in sorted(self.going))
+        self._going_blobs.add(map(self.location, sorted(self.going)))
 
     def catch_up(self) -> LanceDataset:
         """Take in the roots that have come since the last call, and return the newest version."""
+        self.listed = {*self.table.files.under("_versions"), *self.table.files.under("tree")}
+        self._read_versions()
+        self._read_other_roots()
+        return self.ds
+
+    def _read_versions(self) -> LanceDataset:
         self.ds = self.table.open()
         flags = manifest.flags(self.ds)
         check_flags(flags)
@@ -102,33 +115,44 @@ class Liveness:
         self._count_versions()
         self.going &= self.manifests.keys()
         self.keep(pinned(self.ds) if self.going else ())
-        self._read_branches()
         return self.ds
 
     def _count_versions(self) -> None:
         new = [version for version in self.manifests if version > self._counted]
         if not new:
             return
+        self.going |= self.retired.intersection(new)
         self._named.update(map(unit, self._references.paths(new)))
         self._alive.update(map(unit, self._references.paths([version for version in new if version not in self.going])))
         self._alive |= tracked_units(self.ds, self.ds.version)  # a second opinion, where a mistake would cost most
         self.blobs.add(self.manifests[version] for version in new if version not in self.going)
         self._counted = new[-1]
 
-    def _read_branches(self) -> None:
+    def _read_other_roots(self) -> None:
         """Go by the folders. A branch has no file in _refs yet while it is created, and may have lost it."""
-        paths = set(filter(BRANCH_MANIFEST.fullmatch, self.table.files.under("tree"))) - self._branch_manifests
-        for units in self.table.files.each(sorted(paths), lambda path: stored_units(self.table, path)):
+        paths = sorted(set(filter(self._is_other_root, self.listed)) - self._other_roots)
+        for units in self.table.files.each(paths, lambda path: stored_units(self.table, path)):
             self._alive |= units
         self.blobs.add(paths)
-        self._branch_manifests |= paths
+        self._other_roots.update(paths)
+
+    def _is_other_root(self, path: str) -> bool:
+        """A manifest that is staged for DynamoDB has won or lost once its number is taken."""
+        name = ANY_MANIFEST.fullmatch(path) if ".manifest" in path else None
+        if not name:
+            return False
+        undecided = name["staged"] and manifest.version_of(name["number"]) > self.ds.version
+        return bool(name["folder"] or name["detached"] or undecided)
 
     def keep(self, versions: Iterable[int]) -> None:
         """Let some of the versions stay after all."""
-        for version in self.going.intersection(versions):
-            self._alive |= stored_units(self.table, self.manifests[version])
-            self.blobs.add([self.manifests[version]])
-            self.going.remove(version)
+        if kept := sorted(self.going.intersection(versions)):
+            self.keep_files(self._references.paths(kept))
+            self.blobs.add(self.manifests[version] for version in kept)
+            self.going.difference_update(kept)
+
+    def keep_files(self, paths: Iterable[str]) -> None:
+        self._alive.update(map(unit, paths))
 
     def holds_nothing(self, version: int) -> bool:
         """Say whether all rows and indexes of a version are in files that stay anyway."""
@@ -139,8 +163,12 @@ class Liveness:
                 return False
         return not any(name.startswith(("data/", "_indices/")) for name in own)
 
+    def is_named(self, path: str) -> bool:
+        """Say whether the manifest of a root names a file."""
+        return unit(path) in self._alive
+
     def is_alive(self, path: str) -> bool:
-        return unit(path) in self._alive or (path.endswith(".blob") and self.blobs.may_need(path))
+        return self.is_named(path) or (path.endswith(".blob") and self.blobs.may_need(path))
 
     def dead(self) -> tuple[list[Entry], list[Entry]]:
         """Return the files that only the versions which go have named, and those that no version names."""
@@ -197,7 +225,9 @@ def stored_units(table: Table, path: str) -> set[str]:
         units = set(map(unit, stored.own_paths())).union(*map(fragment_units, stored.fragments()))
     except (AttributeError, LookupError, TypeError, ValueError) as error:
         why = f"nothing was removed: {table.uri}/{path} is damaged, so it is not known which files it needs"
-        raise Failure(Outcome.DAMAGED, why).then("see what can be done with", lancemaster("repair", TABLE)) from error
+        if MANIFEST.fullmatch(path) or BRANCH_MANIFEST.fullmatch(path):
+            raise Failure(Outcome.DAMAGED, why).then("see what can be done with", lancemaster("repair", TABLE)) from error
+        raise Failure(Outcome.DAMAGED, why).then("restore it, or delete it if nobody needs that version") from error
     check_manifest(path, stored)
     return units
 

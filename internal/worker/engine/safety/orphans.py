@@ -6,7 +6,6 @@ stay. internal/lance/liveness.go predicts the same.
 
 from __future__ import annotations
 
-import re
 import time
 from collections import defaultdict
 from datetime import timedelta
@@ -19,7 +18,6 @@ from engine.safety.liveness import Liveness, unit
 from engine.safety.writers import open_elsewhere
 
 AGE = timedelta(days=7)  # as in Lance
-UNLISTED_VERSION = re.compile(r"_versions/(?:d\d+\.manifest|(\d+)\.manifest-.+)")  # detached, or staged for DynamoDB
 
 
 def expired(job: Job, live: Liveness, unnamed: list[Entry], retention: timedelta) -> list[Entry]:
@@ -41,11 +39,8 @@ def expired(job: Job, live: Liveness, unnamed: list[Entry], retention: timedelta
 
 
 def may_lack_a_version(job: Job, live: Liveness) -> bool:
-    """Say whether a manifest is lost or not listed. A repair, a tag or a clone may need its files."""
+    """Say whether a manifest is lost. A repair, a tag or a clone may need its files."""
     newest = max(live.manifests)
-    for found in filter(None, map(UNLISTED_VERSION.fullmatch, live.files)):
-        if not found[1] or manifest.version_of(found[1]) > newest:
-            return True
     needed = liveness.tagged(live.ds) | (set(job.request.get("keep_versions", [])) - liveness.forks(live.ds))
     return manifest.hinted(job.table.files) > newest or not needed.issubset(live.manifests)
 

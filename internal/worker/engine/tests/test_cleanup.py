@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import errno
 import os
 import shutil
 import time
@@ -11,11 +10,13 @@ from pathlib import Path
 import lance
 import pyarrow as pa
 import pytest
+from lance.fragment import write_fragments
 
 from engine.damage import gates
 from engine.lancelib import manifest, staging
 from engine.lancelib.table import Table
 from engine.outcome import Outcome
+from engine.tests import opinion
 from engine.tests.conftest import ROWS, rows
 from engine.tests.test_engine import append, compact
 from engine.tests.test_maintenance import keep, versions
@@ -51,6 +52,32 @@ def test_a_branch_keeps_its_files_by_its_own_manifests(uri, tmp_path, lost):
     (tmp_path / "lost").rename(Path(uri, lost))
     branch = lance.dataset(uri).checkout_version(("dev", None))
     assert (branch.to_table().num_rows, branch.to_table(filter="id < 5").num_rows) == (ROWS, 5)
+
+
+def detach(uri: str) -> lance.LanceDataset:
+    operation = lance.LanceOperation.Append(write_fragments(rows(10), uri))
+    return lance.LanceDataset.commit(uri, operation, read_version=lance.dataset(uri).version, detached=True)
+
+
+@pytest.mark.parametrize("late", [False, True])
+def test_a_detached_version_keeps_its_files(uri, monkeypatch, late):
+    version = detach(uri).version
+    compact(uri)
+    if late:
+        path = Path(uri, f"_versions/d{version}.manifest")
+        held = path.rename(Path(uri).with_name("held"))
+        monkeypatch.setattr(gates, "check_cleanup", lambda *_: held.rename(path))
+    with opinion.disputed(Path(uri)) as disputed:
+        assert keep(uri, "CLEANUP", reclaim=True, orphan_age_ms=0)["outcome"] == Outcome.DONE
+    assert (disputed, versions(uri)) == ([], [3])
+    assert lance.dataset(uri, version).to_table().num_rows == ROWS + 10
+
+
+def test_a_clone_inside_the_table_keeps_its_files(uri):
+    lance.dataset(uri).shallow_clone(f"{uri}/copies/one", 1)
+    compact(uri)
+    assert keep(uri, "CLEANUP")["outcome"] == Outcome.DONE
+    assert lance.dataset(f"{uri}/copies/one").to_table().num_rows == ROWS
 
 
 def test_a_damaged_manifest_of_a_branch_stops_it(uri):
@@ -118,17 +145,6 @@ def test_managed_blobs_go_with_their_last_row(tmp_path):
     keep(uri, "CLEANUP")
     (blob,) = lance.dataset(uri).take_blobs("blob", indices=[0])
     assert (blob.read(), len(list(tmp_path.rglob("*.blob")))) == (b"\2" * 200_000, 1)
-
-
-def test_denied_deletes_fail_the_job_and_leave_the_version(uri, monkeypatch):
-    def denied(*_, **__):
-        raise PermissionError(errno.EPERM, "Operation not permitted")
-
-    lance.write_dataset(rows(10), uri, mode="overwrite")
-    monkeypatch.setattr(os, "unlink", denied)
-    ended = keep(uri, "CLEANUP")
-    assert (ended["outcome"], ended["retry"], versions(uri)) == (Outcome.DENIED, False, [1, 2])
-    assert ended["message"].startswith("3 files could not be deleted")
 
 
 def test_no_version_goes_whose_files_cannot(uri, monkeypatch):

@@ -49,6 +49,39 @@ def test_a_version_that_holds_no_files_stays_in_place_of_a_commit(uri):
     assert lance.dataset(uri, 3).to_table().num_rows == ROWS - 7
 
 
+def patch(uri: str, column: str = "text") -> None:
+    """Replace a column of fragment 0 in place, as a partial upsert can."""
+    ds = lance.dataset(uri)
+    fragment, fields = ds.get_fragment(0).update_columns(rows(5).select(["id", column]), "id")
+    operation = lance.LanceOperation.Update(updated_fragments=[fragment], fields_modified=fields)
+    lance.LanceDataset.commit(uri, operation, read_version=ds.version)
+
+
+def test_only_another_change_of_the_same_column_stands_for_one_in_place(uri):
+    for column in ("text", "text", "tags"):
+        patch(uri, column)
+    lance.dataset(uri).delete("id < 5")
+    lance.dataset(uri).add_columns({"new": "text"})
+    keep(uri, "CLEANUP")
+    assert versions(uri) == [3, 4, 6]
+
+
+def test_a_barrier_stops_index_builds_only_on_fragments_whose_values_were_replaced(uri):
+    patch(uri)
+    lance.dataset(uri).update({"text": "'new'"}, "id = 250")
+    outdate(uri)
+    last, handle = versions(uri)[-1], lance.dataset(uri)
+    keep(uri, "CLEANUP")
+    handle.delete("id = 10")
+    ds = lance.dataset(uri)
+    rewrite, update = (ds.read_transaction(last + later).operation for later in (1, 2))
+    assert [f.id for group in rewrite.groups for f in group.old_fragments] == [0, 2, 3]
+    assert ([f.id for f in update.updated_fragments], len(update.new_fragments)) == ([1], 1)
+    assert ds.count_rows() == ds.checkout_version(last).count_rows() - 1
+    keep(uri, "CLEANUP")
+    assert versions(uri) == [last + 1, last + 2, last + 3]
+
+
 def test_a_barrier_changes_nothing_and_names_what_the_removed_versions_changed(uri):
     lance.dataset(uri).create_scalar_index("id", "BTREE")
     outdate(uri)
@@ -137,12 +170,36 @@ def test_a_full_disk_gets_room_before_the_barrier(uri, monkeypatch):
     def unless_full(store, path, content):
         if len(list(Path(uri, "data").iterdir())) == data:
             raise OSError(errno.ENOSPC, "No space left on device")
-        assert path.startswith("_lancemaster") or {2, 3} < set(versions(uri))
+        for version in versions(uri):
+            lance.dataset(uri, version).to_table()
         write(store, path, content)
 
     monkeypatch.setattr(LocalStore, "write", unless_full)
     assert keep(uri, "CLEANUP", oldest_reader="7.0.0")["outcome"] == Outcome.DONE
     assert (versions(uri), transactions.kind(newest(uri))) == ([4, 5], "Barrier")
+
+
+def test_the_witnesses_stay_until_the_barrier_if_other_versions_make_room(uri, monkeypatch):
+    outdate(uri)
+    write, seen = LocalStore.write, []
+
+    def unless_full(store, path, content):
+        if 1 in versions(uri):
+            raise OSError(errno.ENOSPC, "No space left on device")
+        seen.append(versions(uri))
+        write(store, path, content)
+
+    monkeypatch.setattr(LocalStore, "write", unless_full)
+    assert keep(uri, "CLEANUP")["outcome"] == Outcome.DONE
+    assert (seen[-1], versions(uri)) == ([2, 3, 4], [4, 5])
+
+
+def test_a_cleanup_that_was_killed_while_it_made_room_still_gets_its_barrier(uri):
+    outdate(uri)
+    for path in manifests(uri)[1:]:
+        path.rename(path.with_name(f"retired.{path.stem}"))
+    keep(uri, "CLEANUP")
+    assert (versions(uri), newest(uri).operation.deleted_fragment_ids) == ([4, 5], [2])
 
 
 def test_the_witnesses_make_room_if_nothing_else_does(uri, monkeypatch):
@@ -160,16 +217,20 @@ def test_the_witnesses_make_room_if_nothing_else_does(uri, monkeypatch):
 
 
 @pytest.mark.parametrize("way", ["empty", "truncated"])
-@pytest.mark.parametrize("operation", [lance.LanceOperation.Delete, lance.LanceOperation.Merge])
+@pytest.mark.parametrize("operation", ["Delete", "Merge", "Update", "Rewrite"])
 def test_a_damaged_barrier_is_repaired_without_a_question(uri, operation, way):
     lance.dataset(uri).create_scalar_index("id", "BTREE")
-    if operation is lance.LanceOperation.Merge:
+    if operation == "Rewrite":
+        patch(uri)
+    if operation == "Update":
+        lance.dataset(uri).update({"text": "'new'"}, "id = 250")
+    if operation == "Merge":
         lance.dataset(uri).alter_columns({"path": "tags", "name": "labels"})
         lance.dataset(uri).alter_columns({"path": "labels", "name": "tags"})
     lance.dataset(uri).update_schema_metadata({"embedding_functions": "[]"})
     outdate(uri)
     keep(uri, "CLEANUP")
-    assert isinstance(newest(uri).operation, operation)
+    assert type(newest(uri).operation).__name__ == operation
     check_restored(uri, manifests(uri)[0], way)
     assert transactions.kind(newest(uri)) == "Barrier"
 

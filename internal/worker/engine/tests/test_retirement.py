@@ -1,0 +1,171 @@
+"""A cleanup removes versions, reads the roots again, and only then deletes files."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+import shutil
+from pathlib import Path
+
+import lance
+import pytest
+
+from engine import operations
+from engine.lancelib import protobuf
+from engine.lancelib.files import LocalStore
+from engine.lancelib.transactions import Operation
+from engine.outcome import Outcome
+from engine.protocol import Supervisor
+from engine.tests.conftest import ROWS, rows
+from engine.tests.opinion import files
+from engine.tests.test_engine import request
+from engine.tests.test_maintenance import keep, versions
+
+ROOTS = {
+    "tag": (lambda ds: ds.tags.create("late", 1), "late"),
+    "branch": (lambda ds: ds.create_branch("late", 1), ("late", None)),
+    "restore": (lambda ds: ds.checkout_version(1).restore(), 4),
+}
+
+
+@pytest.fixture
+def uri(uri) -> str:
+    """Each of three versions has files of its own."""
+    for count in (20, 10):
+        lance.write_dataset(rows(count), uri, mode="overwrite")
+    return uri
+
+
+@contextlib.contextmanager
+def before_removals(act):
+    """Call a function with the path of each file of a table that is about to be deleted or renamed."""
+
+    def intercepted(call):
+        def remove(path, *more, **options):
+            if Path(path).parent.name in ("_versions", "data", "_transactions") and ".tmp" not in str(path):
+                act(str(path))
+            return call(path, *more, **options)
+
+        return remove
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(os, "unlink", intercepted(os.unlink))
+        patch.setattr(os, "rename", intercepted(os.rename))
+        yield
+
+
+def once(act, at=""):
+    left = [act]
+    return lambda path: left.pop()() if left and at in path else None
+
+
+def counts(uri: str) -> dict[int, int]:
+    return {version: lance.dataset(uri, version).to_table().num_rows for version in versions(uri)}
+
+
+def is_clean(uri: str) -> bool:
+    named = {path for batch in lance.dataset(uri).tracked_files() for path in batch["path"].to_pylist()}
+    return files(Path(uri)) - named <= {"_versions/latest_version_hint.json"}
+
+
+@pytest.mark.parametrize("root", ROOTS)
+def test_a_root_that_lands_just_before_the_first_delete_is_whole(uri, root):
+    add, name = ROOTS[root]
+    with before_removals(once(lambda: add(lance.dataset(uri)))):
+        assert keep(uri, "CLEANUP")["outcome"] == Outcome.DONE
+    assert lance.dataset(uri).checkout_version(name).to_table().num_rows == ROWS
+    assert 2 not in counts(uri)
+
+
+def test_a_restore_in_flight_keeps_its_version(uri):
+    restore = protobuf.delimited(Operation.RESTORE, protobuf.numeric(1, 1))
+    with before_removals(once(lambda: Path(uri, "_transactions/3-late.txn").write_bytes(restore))):
+        keep(uri, "CLEANUP")
+    assert counts(uri) == {1: ROWS, 3: 10}
+
+
+def test_a_tag_that_was_under_way_all_the_time_is_reported(uri, tmp_path):
+    lance.dataset(uri).tags.create("late", 1)
+    held = Path(uri, "_refs").rename(tmp_path / "refs")
+    with before_removals(once(lambda: held.rename(Path(uri, "_refs")), at="/data/")):
+        ended = keep(uri, "CLEANUP")
+    keep(uri, "CLEANUP")
+    assert (ended["outcome"], counts(uri)) == (Outcome.DAMAGED, {3: 10})
+
+
+@pytest.mark.parametrize(("folder", "left"), [("/data/", [3]), ("/_transactions/", [3]), ("/_versions/", [1, 3])])
+def test_after_one_denied_delete_each_version_is_whole_or_gone(uri, folder, left):
+    def deny():
+        raise PermissionError(errno.EPERM, "Operation not permitted")
+
+    with before_removals(once(deny, at=folder)):
+        ended = keep(uri, "CLEANUP")
+    assert (ended["outcome"], ended["retry"], list(counts(uri))) == (Outcome.DENIED, False, left)
+    assert "1 file could not be deleted" in ended["message"]
+    assert (keep(uri, "CLEANUP")["outcome"], versions(uri), is_clean(uri)) == (Outcome.DONE, [3], True)
+
+
+@pytest.mark.parametrize("tagged", [False, True])
+def test_the_next_cleanup_finishes_after_a_kill_at_any_step(uri, tmp_path, tagged):
+    copies = []
+
+    def snapshot(_):
+        if tagged and not copies:
+            lance.dataset(uri).tags.create("late", 1)
+        copies.append(str(shutil.copytree(uri, tmp_path / str(len(copies)))))
+
+    with before_removals(snapshot):
+        keep(uri, "CLEANUP")
+    assert len(copies) > 5
+    for copy in copies:
+        assert counts(copy).items() <= {1: ROWS, 2: 20, 3: 10}.items()
+        keep(copy, "CLEANUP")
+        assert (counts(copy), files(Path(copy))) == (counts(uri), files(Path(uri)))
+
+
+def test_a_store_without_room_for_a_retired_manifest_is_freed(uri, monkeypatch):
+    tag = once(lambda: lance.dataset(uri).tags.create("late", 1))
+
+    def full(_, path, *__):
+        tag(path)
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr(LocalStore, "move", full)
+    assert keep(uri, "CLEANUP")["outcome"] == Outcome.DONE
+    assert (counts(uri), len(list(Path(uri, "data").iterdir()))) == ({1: ROWS, 3: 10}, 4)
+
+
+class Leader(Supervisor):
+    """Gives some answers to the question for clones, and notes which versions were there at the time."""
+
+    def __init__(self, uri, *answers):
+        self.uri = uri
+        self.answers = iter(answers)
+        self.saw = []
+
+    def lent_versions(self, question):
+        self.saw.append((versions(self.uri), question["retired"], question["just_retired"]))
+        return next(self.answers)
+
+    def clean_up(self, **more):
+        asked = request(self.uri, "CLEANUP", "", "", index_name="", older_than_ms=0, rechecks_clones=True)
+        return operations.run(asked | more, self)
+
+
+def test_files_wait_for_a_search_for_clones_that_begins_without_their_versions(uri):
+    clone = lance.dataset(uri).shallow_clone(f"{uri}-clone", 1)
+    leader = Leader(uri, {"later": True}, {"versions": [1]})
+    data = files(Path(uri, "data"))
+    assert leader.clean_up()["figures"]["versions_retired"] == 2
+    assert files(Path(uri, "data")) == data
+    assert "versions_retired" not in leader.clean_up(files_only=True)["figures"]
+    digest = leader.saw[0][1]
+    assert leader.saw == [([3], digest, True), ([3], digest, False)]
+    assert (counts(uri), clone.to_table().num_rows, is_clean(uri)) == ({1: ROWS, 3: 10}, ROWS, True)
+
+
+def test_the_versions_come_back_if_the_search_for_clones_fails(uri):
+    before = files(Path(uri))
+    ended = Leader(uri, {"error": "a catalog cannot be read"}).clean_up()
+    assert ("a catalog cannot be read" in ended["message"], files(Path(uri))) == (True, before)
