@@ -24,11 +24,37 @@ from engine.protocol import Request, Supervisor
 from engine.safety import writers
 from engine.tests import opinion
 
+
+def patch(ds: lance.LanceDataset) -> None:
+    """Replace a column of the first fragment in place, as a partial upsert can."""
+    fragment, fields = ds.get_fragments()[0].update_columns(rows(ds, 0).select([0, 1]), "id")
+    operation = lance.LanceOperation.Update(updated_fragments=[fragment], fields_modified=fields)
+    lance.LanceDataset.commit(ds, operation, read_version=ds.version)
+
+
+def detach(ds: lance.LanceDataset) -> None:
+    operation = lance.LanceOperation.Append(write_fragments(rows(ds, 0), ds.uri))
+    lance.LanceDataset.commit(ds.uri, operation, read_version=ds.version, detached=True)
+
+
+def drop_and_return(ds: lance.LanceDataset) -> None:
+    path = f"data/{ds.get_fragments()[0].data_files()[0].path}"
+    record(ds).add(dropped=[[path, 1]])
+    record(ds).commit("", ds.version)
+    ds.delete("id < 20")
+    Path(ds.uri, path).touch()
+
+
+def retire_version_1(ds: lance.LanceDataset) -> None:
+    path = Path(ds.uri, f"_versions/{2**64 - 2}.manifest")
+    path.rename(path.with_name(f"retired.{path.stem}"))
+
+
 STEPS = {
     "append": lambda ds: ds.insert(rows(ds, 100 + ds.version * 20)),
     "delete": lambda ds: ds.delete(f"id % 17 = {ds.version % 17}"),
     "upsert": lambda ds: ds.merge_insert("id").when_matched_update_all().execute(rows(ds, 0)),
-    "patch": lambda ds: patch(ds),
+    "patch": patch,
     "compact": lambda ds: ds.optimize.compact_files(),
     "index": lambda ds: ds.create_scalar_index("id", "BTREE", replace=True),
     "widen": lambda ds: ds.add_columns({f"c{ds.version}": "id"}),
@@ -40,7 +66,7 @@ STEPS = {
     "tag": lambda ds: ds.tags.create(uuid.uuid4().hex, ds.version),
     "branch": lambda ds: ds.create_branch(uuid.uuid4().hex).delete("id = 3"),
     "orphan": lambda ds: write_fragments(rows(ds, 0), ds.uri),
-    "detach": lambda ds: detach(ds),
+    "detach": detach,
     "clean": lambda ds: clean(Path(ds.uri)),
 }
 # Of the named cases only.
@@ -54,9 +80,9 @@ EVENTS = {
     "tag-again": lambda ds: ds.tags.create("lost", 2),
     "undo-repair": lambda ds: record(ds).add(undone=["job"]),
     "cut-record": lambda ds: os.truncate(Path(ds.uri, record(ds).folder, "record.json"), 20),
-    "retire-version-1": lambda ds: os.rename(f"{ds.uri}/_versions/{2**64 - 2}.manifest", f"{ds.uri}/_versions/retired.{2**64 - 2}"),
+    "retire-version-1": retire_version_1,
     "clone-inside": lambda ds: ds.shallow_clone(f"{ds.uri}/inner", ds.version),
-    "drop-and-return": lambda ds: drop_and_return(ds),
+    "drop-and-return": drop_and_return,
     "key": lambda ds: ds.update_field_metadata({"id": {"lance-schema:unenforced-primary-key": "true"}}),
 }
 CASES = [
@@ -94,26 +120,6 @@ CASES = [
 
 def rows(ds: lance.LanceDataset, first: int) -> pa.Table:
     return pa.table(dict.fromkeys(ds.schema.names, range(first, first + 20)), ds.schema)
-
-
-def patch(ds: lance.LanceDataset) -> None:
-    """Replace a column of the first fragment in place, as a partial upsert can."""
-    fragment, fields = ds.get_fragments()[0].update_columns(rows(ds, 0).select([0, 1]), "id")
-    operation = lance.LanceOperation.Update(updated_fragments=[fragment], fields_modified=fields)
-    lance.LanceDataset.commit(ds, operation, read_version=ds.version)
-
-
-def detach(ds: lance.LanceDataset) -> None:
-    operation = lance.LanceOperation.Append(write_fragments(rows(ds, 0), ds.uri))
-    lance.LanceDataset.commit(ds.uri, operation, read_version=ds.version, detached=True)
-
-
-def drop_and_return(ds: lance.LanceDataset) -> None:
-    path = f"data/{ds.get_fragments()[0].data_files()[0].path}"
-    record(ds).add(dropped=[[path, 1]])
-    record(ds).commit("", ds.version)
-    ds.delete("id < 20")
-    Path(ds.uri, path).touch()
 
 
 def record(ds: lance.LanceDataset) -> Record:

@@ -33,7 +33,16 @@ NEWER = [
     ("upsert a column", "delete another", "append"),
     ("upsert a column", "append", "delete another", "delete the appended", "append"),
 ]
-STALE = ("append one", "delete one", "update one", "upsert one", "add another column", "drop a column", "optimize", "index the values")
+STALE = (
+    "append one",
+    "delete one",
+    "update one",
+    "upsert one",
+    "add another column",
+    "drop a column",
+    "optimize",
+    "index the values",
+)
 JOBS = {"cleanup": ("cleanup", "cleanup"), "reclaim": ("cleanup", "compact", "cleanup", "cleanup")}
 REBASES = (0, 39)  # from this Lance on, a delete retries after a conflict
 Content = list[str] | None

@@ -70,6 +70,10 @@ class Application:
     def upsert(self, path: Path, rows: Rows) -> None:
         upsert(opened(path), rows)
 
+    def partial_upsert(self, path: Path, rows: Rows) -> None:
+        table = opened(path)
+        table.merge_insert("id").when_matched_update_all().execute(arrow(rows, table.schema).drop_columns("note"))
+
     def update(self, path: Path, where: str, note: int) -> None:
         opened(path).update(where=where, values={"note": note})
 
@@ -123,6 +127,9 @@ class Application:
 
     def held_delete(self, _: Path, where: str) -> None:
         self.held.delete(where)
+
+    def held_index(self, _: Path) -> None:
+        self.held.create_scalar_index("kind", index_type=INDEX_TYPES["kind"])
 
     def held_add_column(self, _: Path, name: str) -> None:
         self.held.add_columns({name: EXTRA_SQL})

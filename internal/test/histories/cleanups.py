@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
+import runpy
 
 from lance import LanceOperation
 
@@ -11,9 +13,11 @@ import jobs
 import spared
 from model import Skip, Violation
 from table import DAY, Table, of_kind
-from worker import Result
+from worker import ROOT, Result
 
 WITNESSES = 8  # the most old versions that stay, so that a stale handle still sees their conflicts
+# By its path, since the engine under test may be that of an older revision.
+disputed = runpy.run_path(str(ROOT / "internal/worker/engine/tests/opinion.py"))["disputed"]
 
 
 def maintain(table: Table, job: str) -> None:
@@ -34,7 +38,10 @@ def clean_up(table: Table, **fields: object) -> None:
     expired = {number for number in table.manifests() if number < newest}.difference(keep, table.model.tags.values())
     doomed = files_of(table, expired)
     fields |= {"keep_from_version": newest, "keep_versions": keep, "admitted_dataset_version": min([newest, *keep])}
-    result = jobs.run(table, "CLEANUP", older_than_ms=0, **fields)
+    with disputed(table.path) if not table.model.originals else contextlib.nullcontext([]) as files:
+        result = jobs.run(table, "CLEANUP", older_than_ms=0, **fields)
+    if files:
+        raise Violation("a cleanup deletes what Lance would keep", f"{len(files)}, such as {files[0]}")
     if leaves_no_doubt(table):
         if not waits_for_a_write(table, result):
             check_versions_gone(table, expired)

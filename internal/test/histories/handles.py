@@ -91,3 +91,10 @@ def held_add_column(table: Table) -> None:
         raise Skip
     with attempt(table):
         columns.add_column(table, "held_add_column")
+
+
+def held_index(table: Table) -> None:
+    if not table.model.held:
+        raise Skip
+    with attempt(table):
+        table.call("held_index")

@@ -30,6 +30,7 @@ WRITES = by_name(
     writes.create,
     writes.append,
     writes.upsert,
+    writes.partial_upsert,
     writes.update,
     writes.delete,
     writes.lose,
@@ -53,6 +54,7 @@ WRITES = by_name(
     handles.held_update,
     handles.held_delete,
     handles.held_add_column,
+    handles.held_index,
     copies.half_sync,
     copies.end_sync,
 )

@@ -41,6 +41,18 @@ def upsert(table: Table, percent: int, count: int) -> None:
     upsert_keys(table, table.model.keys_at(percent, count))
 
 
+def partial_upsert(table: Table, percent: int, count: int) -> None:
+    """Write all columns but the note. With an index on the key, Lance replaces them in place."""
+    model = table.model
+    old = model.rows_in(model.keys_at(percent, count))
+    if not old:
+        raise Skip
+    seed = model.next_write()
+    rows = [row._replace(seed=seed) for row in sorted(old)]
+    table.call("partial_upsert", rows)
+    model.rewrite("upsert", (model.rows - old).union(rows))
+
+
 def update(table: Table, percent: int, count: int) -> None:
     update_keys(table, table.model.keys_at(percent, count))
 

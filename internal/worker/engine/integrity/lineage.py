@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Collection
 
-from lance import LanceOperation
 from lance.fragment import FragmentMetadata
 
 from engine.damage.structure import CorruptError, deleted_rows

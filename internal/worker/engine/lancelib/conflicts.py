@@ -40,7 +40,7 @@ class Conflicts:
 
     rows: bool = False  # those that write all rows again, as add_columns does
     fragments: set[int] = field(default_factory=set)  # those that change or compact one of these
-    updated: set[int] = field(default_factory=set)  # those that replace a data file of one of these, which rows have left
+    updated: set[int] = field(default_factory=set)  # backfills of one of these, from which rows have moved
     columns: bool = False  # those that drop or rename a column
     keys: bool = False  # upserts by a primary key, which an append may have inserted
     all_writes: bool = False  # all of the above
@@ -161,7 +161,7 @@ def fragment_id(fragment: bytes) -> int:
 def split(conflicts: Conflicts, live: set[int]) -> list[Conflicts]:
     """Divide conflicts among the barriers that carry them, given the fragments of the newest version.
 
-    Only a rewrite stops an index build. It gets no more live fragments than it must, since it stops a current build too.
+    Only a rewrite stops an index build. It gets no more live fragments than it must, as it stops a current build too.
     """
     outdated = conflicts.rewritten | fragments_of(conflicts.cells) | (live if conflicts.some_builds else set())
     blocked = outdated & live

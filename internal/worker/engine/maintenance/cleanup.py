@@ -26,8 +26,8 @@ from engine.lancelib.files import Entry
 from engine.lancelib.references import References
 from engine.lancelib.table import Table
 from engine.maintenance import erased, marker, recoverable
-from engine.maintenance.retirement import Retirement
 from engine.maintenance.report import report
+from engine.maintenance.retirement import Retirement
 from engine.maintenance.witnesses import Witnesses
 from engine.message import TABLE, Message, Reason, Severity, lancemaster, note
 from engine.outcome import Failure, Outcome, size

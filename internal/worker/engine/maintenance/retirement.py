@@ -92,7 +92,9 @@ class Retirement:
         if not self.job.request.get("rechecks_clones") or not self.live.retired:
             return []
         digest = hashlib.sha256(str(sorted(self.live.retired)).encode()).hexdigest()
-        question = Retired(retired=digest, just_retired=bool(self.own), may_wait=may_wait, versions=len(self.live.manifests))
+        question = Retired(
+            retired=digest, just_retired=bool(self.own), may_wait=may_wait, versions=len(self.live.manifests)
+        )
         self.job.supervisor.progress("searching for clones")
         answer = self.job.supervisor.lent_versions(question)
         self.job.supervisor.progress("cleaning up")

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from engine import commit
 from engine.erasure import holders
 from engine.job import ROUNDS, Job
-from engine.lancelib import conflicts, manifest, transactions
+from engine.lancelib import conflicts, transactions
 from engine.lancelib.conflicts import REPLACING, Conflicts
 from engine.lancelib.history import LOOK_BACK
 from engine.lancelib.manifest import ManifestFile

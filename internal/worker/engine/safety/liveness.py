@@ -225,9 +225,10 @@ def stored_units(table: Table, path: str) -> set[str]:
         units = set(map(unit, stored.own_paths())).union(*map(fragment_units, stored.fragments()))
     except (AttributeError, LookupError, TypeError, ValueError) as error:
         why = f"nothing was removed: {table.uri}/{path} is damaged, so it is not known which files it needs"
+        failure = Failure(Outcome.DAMAGED, why)
         if MANIFEST.fullmatch(path) or BRANCH_MANIFEST.fullmatch(path):
-            raise Failure(Outcome.DAMAGED, why).then("see what can be done with", lancemaster("repair", TABLE)) from error
-        raise Failure(Outcome.DAMAGED, why).then("restore it, or delete it if nobody needs that version") from error
+            raise failure.then("see what can be done with", lancemaster("repair", TABLE)) from error
+        raise failure.then("restore it, or delete it if nobody needs that version") from error
     check_manifest(path, stored)
     return units
 
