@@ -91,8 +91,8 @@ func sameTable(state Requests, sub job.Submission, t job.Target) (same bool) {
 
 func sameWork(sub job.Submission, r *job.Record) bool {
 	s := r.Spec
-	onlyOldOptions := sub.Recall == 0 && sub.MaxSize == 0 && sub.Filters == nil && len(sub.Queries) == 0 && sub.Engine == "" && sub.OlderThan == 0 &&
-		!sub.FreshHandles && !sub.Reclaim && !sub.Erase && sub.OrphanAge == 0 && sub.OldestReader == s.OldestReader
+	onlyOldOptions := sub.Recall == 0 && sub.MaxSize == 0 && sub.Filters == nil && len(sub.Queries) == 0 && sub.Engine == "" &&
+		reflect.DeepEqual(sub.Options, job.Options{OldestReader: s.OldestReader})
 	return onlyOldOptions && cmp.Or(sub.Mutation, mutation.Create) == s.Mutation &&
 		sub.IfNotExists == s.IfNotExists && sub.IfExists == s.IfExists &&
 		indextype.NormalizeName(cmp.Or(sub.IndexName, sub.Column+"_idx")) == r.Target.IndexKey &&

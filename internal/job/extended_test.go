@@ -208,7 +208,7 @@ func checkFeatures(s *job.Spec, snapshot job.Snapshot) *refuse.Refusal {
 
 func TestFeaturesThatOldReadersLack(t *testing.T) {
 	doubles := job.Snapshot{SchemaContract: `{"flds":[{"nt":"fixed_size_list","vet":"float64"}]}`}
-	flat := job.Spec{Mutation: mutation.Create, IndexType: indextype.IVFFlat, OldestReader: readers.Lance(4, 0)}
+	flat := job.Spec{Mutation: mutation.Create, IndexType: indextype.IVFFlat, Options: job.Options{OldestReader: readers.Lance(4, 0)}}
 	if checkFeatures(&flat, doubles) == nil || checkFeatures(&flat, job.Snapshot{}) != nil {
 		t.Error("IVF_FLAT needs Lance 6 on float64 alone")
 	}

@@ -6,7 +6,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
-	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -86,40 +85,22 @@ type Spec struct {
 	MaxNumSubVectors int32          `cbor:"8,keyasint" json:"max_num_sub_vectors"`
 	ExecuteDeadline  times.Duration `cbor:"9,keyasint" json:"execute_deadline"`
 	UUID             string         `cbor:"10,keyasint,omitzero" json:"uuid,omitzero" max:"64"` // random; by what derives from it a commit is recognized
-	OlderThan        times.Duration `cbor:"11,keyasint,omitzero" json:"older_than,omitzero"`    // CLEANUP: the age of the versions to remove
 	Engine           string         `cbor:"12,keyasint,omitzero" json:"engine,omitzero"`        // that the worker must have; empty: any
 
-	OldestReader readers.LanceVersion `cbor:"13,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest Lance that must be able to use the result; missing: a current one"`
-	KeepSince    times.Millis         `cbor:"14,keyasint,omitzero" json:"keep_since,omitzero" level:"2" doc:"the job must not have the table's own automatic cleanup remove versions that were written since"`
-	Origin       Origin               `cbor:"15,keyasint,omitzero" json:"origin,omitzero" level:"2" doc:"of a job that maintenance ordered, and of a retry"`
-	Goal         indextype.Goal       `cbor:"16,keyasint,omitzero" json:"goal,omitzero" level:"2"`
+	Options
+
+	KeepSince times.Millis   `cbor:"14,keyasint,omitzero" json:"keep_since,omitzero" level:"2" doc:"the job must not have the table's own automatic cleanup remove versions that were written since"`
+	Origin    Origin         `cbor:"15,keyasint,omitzero" json:"origin,omitzero" level:"2" doc:"of a job that maintenance ordered, and of a retry"`
+	Goal      indextype.Goal `cbor:"16,keyasint,omitzero" json:"goal,omitzero" level:"2"`
 	// Queries are the caller's own vectors for a CHECK: little-endian float32, one after the other, in base64. The
 	// result takes their place.
 	Queries string `cbor:"17,keyasint,omitzero" json:"-" level:"2" max:"393216"`
 
 	Extended bool `cbor:"18,keyasint,omitzero" json:"extended,omitzero" level:"2" doc:"the index has a type, column type or parameter that other backends and older workers do not build, or the compaction must spare an index"`
 
-	FreshHandles bool `cbor:"19,keyasint,omitzero" json:"fresh_handles,omitzero" level:"3" doc:"CLEANUP: it keeps no versions for open handles"`
-
-	Integrity integrity.Options `cbor:"20,keyasint,omitzero" json:"integrity,omitzero" level:"3" doc:"of VERIFY and REPAIR"`
-	Undoes    Undone            `cbor:"21,keyasint,omitzero" json:"undoes,omitzero" level:"3" doc:"UNDO: the job that it takes back"`
-
-	Reclaim   bool           `cbor:"22,keyasint,omitzero" json:"reclaim,omitzero" level:"4" doc:"CLEANUP and COMPACT: it is to free space at once"`
-	OrphanAge times.Duration `cbor:"23,keyasint,omitzero" json:"orphan_age,omitzero" level:"4" doc:"CLEANUP: files that no version names go once none of them was written for so long"`
-
-	Routine Routine `cbor:"24,keyasint,omitzero" json:"routine,omitzero" level:"4" doc:"of a rule's OPTIMIZE, COMPACT or CHECK"`
+	Undoes Undone `cbor:"21,keyasint,omitzero" json:"undoes,omitzero" level:"3" doc:"UNDO: the job that it takes back"`
 
 	MetricSource indextype.MetricSource `cbor:"25,keyasint,omitzero" json:"metric_source,omitzero" level:"5" enum:"request,rule,queries,index,application,unknown" doc:"of the build of a vector index: the evidence for its metric"`
-
-	Erase bool `cbor:"26,keyasint,omitzero" json:"erase,omitzero" level:"5" doc:"COMPACT and CLEANUP: it takes deleted and overwritten values out of the files"`
-}
-
-// Routine is what a rule's plan tells a job, so that it does no more than pays.
-type Routine struct {
-	MergeFloor int64   `cbor:"1,keyasint,omitzero" json:"merge_floor,omitzero" doc:"segments and fragments below so many bytes are merged eagerly"`
-	MergeOnly  bool    `cbor:"2,keyasint,omitzero" json:"merge_only,omitzero" doc:"it only merges what is small, and the table can do without it"`
-	Target     float64 `cbor:"3,keyasint,omitzero" json:"target,omitzero" doc:"CHECK: it stops once it is certain on which side of this the recall is"`
-	MergeRoom  int64   `cbor:"4,keyasint,omitzero" json:"merge_room,omitzero" doc:"the bytes that the space budget has left for merges; a COMPACT with it merges one group of larger fragments"`
 }
 
 // mergesNewRows reports whether a compaction takes only unindexed fragments, for which the space budget is not asked.

@@ -1,7 +1,9 @@
 package job_test
 
 import (
+	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"maps"
 	"reflect"
 	"testing"
@@ -20,10 +22,13 @@ func TestRequestHash(t *testing.T) {
 	}
 	hash := job.RequestHash(base)
 	seen := map[job.Hash]string{hash: "the base"}
-	for i := range reflect.TypeFor[job.Submission]().NumField() {
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[job.Submission]()) {
+		if field.Anonymous {
+			continue
+		}
 		changed := base
-		name := reflect.TypeFor[job.Submission]().Field(i).Name
-		switch f := reflect.ValueOf(&changed).Elem().Field(i); f.Kind() {
+		name := field.Name
+		switch f := reflect.ValueOf(&changed).Elem().FieldByIndex(field.Index); f.Kind() {
 		case reflect.String:
 			f.SetString(f.String() + "x")
 		case reflect.Bool:
@@ -73,5 +78,18 @@ func TestRequestHashPinned(t *testing.T) {
 	h := job.RequestHash(job.Submission{Table: "lake/t", IndexName: "i", Mutation: mutation.Drop})
 	if got, want := hex.EncodeToString(h[:]), "944a5181040ff964007cd21f11b29bef41f8c096a5ed08d3f965f7c702c81b51"; got != want {
 		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+func TestTheOptionsAreHashedInTheirReleasedOrder(t *testing.T) {
+	body := []byte(`{"table":"t","engine":"ray","older_than":"1s","fresh_handles":true,"oldest_reader":"lance-3.0",` +
+		`"reclaim":true,"orphan_age":"2s","erase":true,"integrity":{"accept":"x"},"undo":1}`)
+	var s job.Submission
+	if err := json.Unmarshal(body, &s); err != nil {
+		t.Fatal(err)
+	}
+	if job.RequestHash(s) != sha256.Sum256(body) {
+		now, _ := json.Marshal(s)
+		t.Errorf("the hash is that of %s", now)
 	}
 }

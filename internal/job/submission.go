@@ -9,9 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/estimate"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
-	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
-	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -21,10 +19,9 @@ import (
 // Submission is a request to change an index or to keep a table healthy, as its caller made it. CREATE and REPLACE need a
 // table and a column, DROP a table and an index, and the others only a table.
 type Submission struct {
-	Actor   string  `json:"-"` // who asks; becomes the job's creator
-	Access  Access  `json:"-"`
-	Origin  Origin  `json:"-"`
-	Routine Routine `json:"-"`
+	Actor  string `json:"-"` // who asks; becomes the job's creator
+	Access Access `json:"-"`
+	Origin Origin `json:"-"`
 
 	MetricSource    indextype.MetricSource `json:"-"` // of a rule's build
 	RequestID       string                 `json:"request_id,omitempty" doc:"makes it safe to send the request again: the same id gives the same job"`
@@ -42,17 +39,11 @@ type Submission struct {
 	Queries         [][]float32            `json:"queries,omitempty" doc:"CHECK: up to 200 vectors to measure recall with, 73,728 numbers in all; default: a sample of the table's own"`
 	Engine          string                 `json:"engine,omitempty" enum:"ray" doc:"CREATE and REPLACE: ray: only a worker that spreads builds over a Ray cluster; default: any worker"`
 	ExecuteDeadline times.Duration         `json:"execute_deadline,omitzero" doc:"how long the job may run, such as 90m; default: the setting dispatch.execute_deadline"`
-	OlderThan       times.Duration         `json:"older_than,omitzero" doc:"CLEANUP: remove versions older than this; default: 168h"`
-	FreshHandles    bool                   `json:"fresh_handles,omitempty" doc:"CLEANUP: no application has an old version open, so the last one that it wrote may go, too; default: what the table's rule says"`
-	OldestReader    readers.LanceVersion   `json:"oldest_reader,omitzero" doc:"the oldest library that uses the table, as lancedb-0.30.0, node-0.26.2 or lance-3.0; default: its oldest recent writer, or what its rule says"`
 	DryRun          bool                   `json:"dry_run,omitempty" doc:"check the request and show the job, but start nothing"`
 
-	Reclaim   bool           `json:"reclaim,omitempty" doc:"free space at once. CLEANUP: older_than defaults to 0, and a dry run says what holds the table's space; COMPACT: it may use the disk's reserve"`
-	OrphanAge times.Duration `json:"orphan_age,omitzero" doc:"CLEANUP: remove the files that no version names, once none of them was written for so long; default: each after 7 days"`
-	Erase     bool           `json:"erase,omitempty" doc:"COMPACT: rewrite just the fragments and indexes that may have deleted or overwritten values; CLEANUP: remove predicates and our own copies of such values, and name what still has some"`
+	Options
 
-	Integrity integrity.Options `json:"integrity,omitzero" doc:"of VERIFY and REPAIR"`
-	Undo      ID                `json:"undo,omitempty" doc:"UNDO: the build, drop or repair to take back"`
+	Undo ID `json:"undo,omitempty" doc:"UNDO: the build, drop or repair to take back"`
 
 	// For tables that the master cannot read, or that no catalog's root is above.
 	Catalog         string `json:"catalog,omitempty" doc:"the catalog of an address, if no catalog's root is above it"`
@@ -116,6 +107,7 @@ func (s *Submission) Respell() error {
 // hashes are compared with new ones. So a new field must be left out of the JSON when it is not given.
 func RequestHash(s Submission) Hash {
 	s.RequestID, s.DryRun = "", false
+	s.Routine = Routine{}
 	body, _ := json.Marshal(s) // texts and numbers always encode
 	return sha256.Sum256(body)
 }

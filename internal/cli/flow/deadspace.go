@@ -238,7 +238,7 @@ func (r *runner) deadTable(ctx context.Context, rules ruleSet, locator string) D
 	if slices.ContainsFunc(table.Next, func(c planner.Chore) bool { return c.Why.Code == reason.FirstCleanup }) {
 		t.Waits = planner.FirstCleanupWaits
 	}
-	request := job.Submission{Mutation: mutation.Cleanup, Table: locator, Reclaim: true, OlderThan: t.Keeps, OrphanAge: DefaultOrphanAge}
+	request := job.Submission{Mutation: mutation.Cleanup, Table: locator, Options: job.Options{Reclaim: true, OlderThan: t.Keeps, OrphanAge: DefaultOrphanAge}}
 	t.Space, _ = r.space(ctx, request) // see findDeadSpace
 	if t.Protected && protecting.Allows(mutation.Cleanup) && t.Retention+t.Compactable() < t.Removable()+t.Handles {
 		t.Protected = false

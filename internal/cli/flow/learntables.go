@@ -187,7 +187,7 @@ func (l *learner) findKeys(ctx context.Context) {
 	tables := slices.DeleteFunc(slices.Clone(l.tables), func(t *watchedTable) bool { return !t.lacksKey() })
 	var tasks []*task
 	for _, t := range tables {
-		tasks = append(tasks, &task{request: job.Submission{Table: t.name, Mutation: mutation.Verify, Integrity: integrity.Options{KeyOnly: true}}})
+		tasks = append(tasks, &task{request: job.Submission{Table: t.name, Mutation: mutation.Verify, Options: job.Options{Integrity: integrity.Options{KeyOnly: true}}}})
 	}
 	limited, cancel := context.WithTimeout(ctx, keyTime)
 	defer cancel()

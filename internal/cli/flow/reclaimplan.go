@@ -190,7 +190,7 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 	}
 	t.Keeps = max(r.OlderThan, protecting.KeepVersions)
 	t.cleanup = job.Submission{
-		Mutation: mutation.Cleanup, Table: name, Reclaim: true, OlderThan: t.Keeps, OrphanAge: r.OrphanAge, FreshHandles: !r.KeepHandles,
+		Mutation: mutation.Cleanup, Table: name, Options: job.Options{Reclaim: true, OlderThan: t.Keeps, OrphanAge: r.OrphanAge, FreshHandles: !r.KeepHandles},
 	}
 	space, err := r.space(ctx, t.cleanup)
 	if err != nil {
@@ -237,5 +237,5 @@ func (r *reclaimer) planCompaction(ctx context.Context, t *ReclaimedTable, prote
 }
 
 func (t *ReclaimedTable) compaction() job.Submission {
-	return job.Submission{Mutation: mutation.Compact, Table: t.cleanup.Table, Reclaim: true}
+	return job.Submission{Mutation: mutation.Compact, Table: t.cleanup.Table, Options: job.Options{Reclaim: true}}
 }

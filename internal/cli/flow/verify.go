@@ -171,7 +171,7 @@ func (v *verifier) findTables(ctx context.Context) error {
 			t.State = StateFailed
 			t.status = exit.Failed
 		default:
-			t.verify = &task{request: job.Submission{Mutation: mutation.Verify, Table: found.Table, Integrity: v.options}}
+			t.verify = &task{request: job.Submission{Mutation: mutation.Verify, Table: found.Table, Options: job.Options{Integrity: v.options}}}
 		}
 		v.result.Tables = append(v.result.Tables, t)
 	}
@@ -199,7 +199,7 @@ func (v *verifier) repair(ctx context.Context) error {
 	var repairs []*task
 	for _, t := range tables {
 		t.Accepted = true
-		request := job.Submission{Mutation: mutation.Repair, Table: t.verify.request.Table, Integrity: t.Options.Accepting(t.Report)}
+		request := job.Submission{Mutation: mutation.Repair, Table: t.verify.request.Table, Options: job.Options{Integrity: t.Options.Accepting(t.Report)}}
 		repairs = append(repairs, &task{request: request})
 	}
 	err := v.carryOut(ctx, repairs...)

@@ -53,8 +53,7 @@ func checkRequest(p *plan) error {
 		MaxNumPartitions: p.settings.MaxNumPartitions, MaxNumSubVectors: p.settings.MaxNumSubVectors,
 		ExecuteDeadline: deadline, Engine: sub.Engine,
 	}
-	p.takeOrigin()
-	if refusal := cmp.Or(mutation.CheckLevel(p.level, sub.Mutation), job.CheckEngine(p.spec)); refusal != nil {
+	if refusal := cmp.Or(p.takeOptions(), mutation.CheckLevel(p.level, sub.Mutation), job.CheckEngine(p.spec)); refusal != nil {
 		return refusal
 	}
 	if err := takeIntegrity(p); err != nil {
@@ -65,8 +64,6 @@ func checkRequest(p *plan) error {
 			return err
 		}
 	}
-	p.spec.Reclaim, p.spec.OrphanAge = p.sub.Reclaim, p.sub.OrphanAge
-	p.spec.Erase = p.sub.Erase
 	if refusal := job.CheckOlderThan(p.level, p.settings, p.spec); refusal != nil {
 		return refusal
 	}
@@ -79,14 +76,23 @@ func checkRequest(p *plan) error {
 	return nil
 }
 
-// takeOrigin notes what a rule says of its job, as far as the feature level has fields for that.
-func (p *plan) takeOrigin() {
+// takeOptions gives the job the request's options and origin, as far as the feature level has fields for what a rule says.
+func (p *plan) takeOptions() *refuse.Refusal {
+	if p.sub.Routine != (job.Routine{}) && p.sub.Origin.Rule == "" {
+		return invalid("leave it out", "only a rule's job has a routine")
+	}
+	p.spec.Options = p.sub.Options
+	p.spec.OldestReader = 0       // guardReaders decides
+	if !p.sub.Mutation.Upkeep() { // released clients may send these with a build or a drop
+		p.spec.OlderThan, p.spec.FreshHandles = 0, false
+	}
 	if p.level >= 2 {
 		p.spec.Origin = p.sub.Origin
 	}
-	if p.level >= job.RoutineLevel {
-		p.spec.Routine = p.sub.Routine
+	if p.level < job.RoutineLevel {
+		p.spec.Routine = job.Routine{}
 	}
+	return nil
 }
 
 func checkText(what, value string) error {

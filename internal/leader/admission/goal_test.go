@@ -38,7 +38,7 @@ func TestGoalOfARequest(t *testing.T) {
 	}{
 		"nothing named":     {request{Table: "typed", Column: "vec"}, choose, indextype.IVFPQ, false},
 		"a scalar column":   {request{Table: "typed", Column: "id"}, choose, indextype.BTree, false},
-		"only the metric":   {request{Table: "typed", Column: "vec", Properties: cosine, OldestReader: readers.CurrentLance}, choose, indextype.IVFPQ, false},
+		"only the metric":   {request{Table: "typed", Column: "vec", Properties: cosine, Options: job.Options{OldestReader: readers.CurrentLance}}, choose, indextype.IVFPQ, false},
 		"a type":            {request{Table: "typed", Column: "vec", IndexType: "ivf_pq"}, indextype.Goal{}, indextype.IVFPQ, false},
 		"a parameter":       {request{Table: "typed", Column: "vec", Properties: map[string]string{"num_partitions": "2"}}, indextype.Goal{}, indextype.IVFPQ, false},
 		"a target":          {request{Table: "typed", Column: "vec", Recall: 1}, indextype.Goal{Choose: true, Recall: 1}, indextype.IVFPQ, true},
@@ -118,7 +118,7 @@ func TestGoalsNeedTheLevelAndAWorker(t *testing.T) {
 }
 
 func TestACheckRunsBesideOtherJobs(t *testing.T) {
-	check := job.Submission{Table: "indexed", Mutation: mutation.Check, IndexName: "vec_ivfpq", OldestReader: readers.Lance(0, 20)}
+	check := job.Submission{Table: "indexed", Mutation: mutation.Check, IndexName: "vec_ivfpq", Options: job.Options{OldestReader: readers.Lance(0, 20)}}
 	for _, other := range []job.Submission{
 		{Table: "indexed", Mutation: mutation.Compact},
 		{Table: "indexed", Mutation: mutation.Replace, Column: "vec"},

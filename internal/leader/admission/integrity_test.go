@@ -37,7 +37,7 @@ func TestOnlyVerifyAndRepairGetThroughToADamagedTable(t *testing.T) {
 	}{
 		{job.Submission{Mutation: mutation.Compact, Table: "rooted/items"}, refuse.CodeDatasetDamaged},
 		{job.Submission{Mutation: mutation.Verify, Table: "rooted/absent"}, refuse.CodeDatasetMissing},
-		{job.Submission{Mutation: mutation.Repair, Table: "rooted/items", Integrity: itself}, refuse.CodeInvalid},
+		{job.Submission{Mutation: mutation.Repair, Table: "rooted/items", Options: job.Options{Integrity: itself}}, refuse.CodeInvalid},
 		{job.Submission{Mutation: mutation.Undo, Undo: 99}, refuse.CodeNotFound},
 	} {
 		asked.Catalog = "rooted"
@@ -61,7 +61,7 @@ func TestACopyOutsideOfAllCatalogsIsBlamed(t *testing.T) {
 		Name: "store", Options: []catalog.Option{{Key: "endpoint", Value: "http://127.0.0.1:1"}},
 		Refresher: catalog.Refresher{Kind: catalog.RefresherNone},
 	})
-	_, err := c.submit(job.Submission{Mutation: mutation.Verify, Catalog: "store", Table: "s3://lake/t.lance", Integrity: integrity.Options{Copy: "s3://backup/db"}})
+	_, err := c.submit(job.Submission{Mutation: mutation.Verify, Catalog: "store", Table: "s3://lake/t.lance", Options: job.Options{Integrity: integrity.Options{Copy: "s3://backup/db"}}})
 	r, refused := refuse.As(err)
 	if !refused || !strings.Contains(r.Message, "the copy s3://backup/db") || !strings.Contains(r.Next, "catalog create") {
 		t.Errorf("the error is %v", err)
@@ -186,7 +186,7 @@ func TestWhichVerificationsLookForTheKey(t *testing.T) {
 		keyed := rule.Rule{Tables: "rooted/**", Learned: []rule.Use{{Column: "id", Key: true}}}
 		cluster.must(job.ChangeRules{Header: job.Header{At: 7000, Actor: "ops"}, Put: []rule.Rule{keyed}})
 
-		out, err := cluster.service.Submit(t.Context(), job.Submission{Actor: c.actor, Mutation: mutation.Verify, Table: "rooted/behind", Integrity: c.asked})
+		out, err := cluster.service.Submit(t.Context(), job.Submission{Actor: c.actor, Mutation: mutation.Verify, Table: "rooted/behind", Options: job.Options{Integrity: c.asked}})
 
 		if err != nil || !reflect.DeepEqual(out.Job.Spec.Integrity, c.want) {
 			t.Errorf("%s: %+v, %v", name, out.Job, err)

@@ -37,10 +37,10 @@ func requestOf(old *job.Record) job.Submission {
 		Origin: job.Origin{Rule: spec.Origin.Rule, Reason: fmt.Sprintf("a retry of job %d", old.ID)},
 		Table:  t.Locator, Catalog: t.Catalog, Database: t.Database, Name: t.Table, IndexName: t.IndexName,
 		Mutation: spec.Mutation, IfNotExists: spec.IfNotExists, IfExists: spec.IfExists, Column: spec.Column,
-		Engine: spec.Engine, ExecuteDeadline: spec.ExecuteDeadline, OlderThan: spec.OlderThan, FreshHandles: spec.FreshHandles,
-		IndexType: string(spec.IndexType), Properties: spec.Properties(), Integrity: spec.Integrity, Undo: spec.Undoes.Job,
-		Reclaim: spec.Reclaim, OrphanAge: spec.OrphanAge, Erase: spec.Erase,
+		Engine: spec.Engine, ExecuteDeadline: spec.ExecuteDeadline, Options: spec.Options,
+		IndexType: string(spec.IndexType), Properties: spec.Properties(), Undo: spec.Undoes.Job,
 	}
+	sub.OldestReader = 0 // it would override the table's; see plan.oldestReader
 	if spec.Goal.Choose || !spec.Goal.Inherited {
 		sub.Recall, sub.MaxSize = spec.Goal.Recall, spec.Goal.MaxSize
 	}

@@ -38,7 +38,7 @@ func TestARetryAsksForTheSame(t *testing.T) {
 		"the worker chooses":   {Table: "typed", Column: "vec", Properties: map[string]string{"metric": "cosine"}, Recall: 0.9, MaxSize: 1 << 30},
 		"a scalar column":      {Table: "typed", Column: "entityid", IfNotExists: true, ExecuteDeadline: times.Duration(time.Minute)},
 		"type and parameters":  {Table: "typed", Column: "vec", IndexName: "Mine", IndexType: "ivf_hnsw_sq", Properties: map[string]string{"m": "8"}},
-		"full text":            {Table: "typed", Column: "title", IndexType: "fts", OldestReader: readers.Lance(3, 0)},
+		"full text":            {Table: "typed", Column: "title", IndexType: "fts", Options: job.Options{OldestReader: readers.Lance(3, 0)}},
 		"a nested column":      {Table: "typed", Column: "meta.userId", Database: "db", Name: "things"},
 		"a rebuild":            {Table: "indexed", Column: "vec", Mutation: replace},
 		"a rebuild, full text": {Table: "nested", Column: "text", Mutation: replace},
@@ -48,7 +48,7 @@ func TestARetryAsksForTheSame(t *testing.T) {
 		"a drop":               {Table: "indexed", IndexName: "vec_ivfpq", Mutation: mutation.Drop},
 		"an optimize":          {Table: "indexed", IndexName: "vec_ivfpq", Mutation: mutation.Optimize},
 		"a compaction":         {Table: "behind", Mutation: mutation.Compact},
-		"a cleanup":            {Table: "behind", Mutation: mutation.Cleanup, OlderThan: times.Duration(900 * time.Hour)},
+		"a cleanup":            {Table: "behind", Mutation: mutation.Cleanup, Options: job.Options{OlderThan: times.Duration(900 * time.Hour)}},
 		"a check":              {Table: "indexed", Mutation: mutation.Check},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -70,6 +70,22 @@ func TestARetryAsksForTheSame(t *testing.T) {
 				t.Errorf("beside the first retry: %v", err)
 			}
 		})
+	}
+}
+
+func TestARetryKeepsTheBoundsOfAMerge(t *testing.T) {
+	c := newCluster(t)
+	c.catalog(catalog.Catalog{Name: "rooted", Root: dataset(t, ""), Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
+	c.must(job.ChangeRules{Header: job.Header{At: 1000, Actor: "alice"}, Put: []rule.Rule{{Tables: "rooted/**"}}})
+	merge := job.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: mutation.Compact}
+	merge.Routine = job.Routine{MergeOnly: true, MergeFloor: 1 << 20, MergeRoom: 1 << 30}
+	if _, err := c.submit(merge); !refuse.Is(err, refuse.CodeInvalid) {
+		t.Fatalf("a person's job with a routine: %v", err)
+	}
+	merge.Actor, merge.Origin.Rule = job.ActorSystem, "rooted/**"
+	out, err := c.service.Retry(t.Context(), "bob", job.Access{}, "", c.cancelled(merge))
+	if err != nil || out.Job.Spec.Routine != merge.Routine {
+		t.Errorf("the retry: %+v, %v", out.Job, err)
 	}
 }
 

@@ -173,7 +173,7 @@ func TestAdmitsAgainstARealDataset(t *testing.T) {
 		Spec: job.Spec{
 			Mutation: mutation.Create, IndexType: indextype.IVFPQ, Column: "vec",
 			PropertiesJSON:   `{"index_type":"IVF_PQ","metric":"l2","num_bits":"8","num_partitions":"2","num_sub_vectors":"4"}`,
-			MaxNumPartitions: 4096, MaxNumSubVectors: 256, ExecuteDeadline: times.Duration(24 * time.Hour), OldestReader: readers.Lance(8, 0),
+			MaxNumPartitions: 4096, MaxNumSubVectors: 256, ExecuteDeadline: times.Duration(24 * time.Hour), Options: job.Options{OldestReader: readers.Lance(8, 0)},
 			MetricSource: indextype.MetricUnknown,
 		},
 		Snapshot: job.Snapshot{

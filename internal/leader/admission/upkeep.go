@@ -27,8 +27,6 @@ func checkUpkeep(p *plan) error {
 	case sub.DatasetVersion != 0 || sub.StoredIndexName != "" || sub.SchemaContract != "":
 		return invalid("leave the table's version and what belongs to it out", "%s needs a table that the master can read", sub.Mutation)
 	}
-	p.spec.OlderThan = p.sub.OlderThan
-	p.spec.FreshHandles = p.sub.FreshHandles
 	if p.sub.Mutation == mutation.Cleanup && p.sub.OlderThan == 0 && !p.sub.Reclaim {
 		p.spec.OlderThan = max(times.Duration(keepVersions), job.LeastRetention(p.level, p.settings))
 	}

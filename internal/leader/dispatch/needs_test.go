@@ -44,7 +44,7 @@ func TestWhoWritesDoesNotDependOnThePin(t *testing.T) {
 func TestOnlyAWorkerThatErasesGetsAnErasure(t *testing.T) {
 	for protocol, want := range map[int32]string{job.FilterProtocol: "is too old to erase; upgrade it", job.WorkerProtocol: ""} {
 		w := &job.WorkerInfo{Mutations: []string{"COMPACT"}, Protocol: protocol}
-		if why := Unable(w, &job.Record{Spec: job.Spec{Mutation: mutation.Compact, Erase: true}}, settings.Settings{}, true); why != want {
+		if why := Unable(w, &job.Record{Spec: job.Spec{Mutation: mutation.Compact, Options: job.Options{Erase: true}}}, settings.Settings{}, true); why != want {
 			t.Errorf("with protocol %d: %q", protocol, why)
 		}
 	}

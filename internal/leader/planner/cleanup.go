@@ -33,7 +33,7 @@ func (p *planner) cleanup() (list []Chore, overdue bool) {
 	turn, every := rule.CleanupTurn(keep), rule.CleanupEvery(keep)
 	c := Chore{
 		Mutation: mutation.Cleanup, Text: "remove versions older than " + keep.InDays(), Reason: "the rule keeps versions for " + keep.InDays(),
-		OlderThan: keep,
+		Options: job.Options{OlderThan: keep},
 	}
 	switch {
 	case released:
@@ -56,7 +56,7 @@ func (p *planner) orphans(keep times.Duration) []Chore {
 		return nil
 	}
 	c := Chore{
-		Mutation: mutation.Cleanup, Text: "remove files that no version needs", Reason: "the table has files of failed writes", OlderThan: keep,
+		Mutation: mutation.Cleanup, Text: "remove files that no version needs", Reason: "the table has files of failed writes", Options: job.Options{OlderThan: keep},
 	}
 	p.delayFirst(&c)
 	return []Chore{c}

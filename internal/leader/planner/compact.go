@@ -56,7 +56,7 @@ func (p *planner) neededCompaction(builds []Chore) []Chore {
 		Mutation: mutation.Compact, At: times.MillisOf(p.paced(p.last(mutation.Compact), p.interval())),
 		Text: "compact " + counted(small, "small fragment"), Reason: fmt.Sprintf("the table has %d small fragments, and the limit is %d", small, health.SmallFragments),
 	}
-	c.routine.MergeFloor = p.floor
+	c.Options.Routine.MergeFloor = p.floor
 	gain := 1.0
 	if small < health.SmallFragments || p.report.Tiered {
 		gain = min(1, health.DeletedShareOfWorn(p.Manifest)/worthAllRoom)

@@ -109,7 +109,7 @@ func (p *planner) withErasure(compactions []Chore) []Chore {
 	c := Chore{
 		Mutation: mutation.Compact, Text: "rewrite the fragments and indexes that have removed values",
 		Reason: "the rule erases them within " + p.Rule.EraseWithin.InDays(),
-		At:     times.MillisOf(max(e.Unwritten, e.Since).Time().Add(p.Rule.RewriteAfter())), erase: true,
+		At:     times.MillisOf(max(e.Unwritten, e.Since).Time().Add(p.Rule.RewriteAfter())), Options: job.Options{Erase: true},
 	}
 	c.spared = p.sparedIndexes(nil)
 	if backoff := p.status.Backoff(mutation.Compact, ""); !c.Due(p.Now) || backoff.TriedAt != 0 && backoff.TriedAt == e.TriedAt {
@@ -125,15 +125,15 @@ func (p *planner) erasing(cleanups []Chore) []Chore {
 	}
 	keep := p.retention()
 	c := Chore{
-		Mutation: mutation.Cleanup, Text: "remove versions older than " + keep.InDays(), OlderThan: keep,
+		Mutation: mutation.Cleanup, Text: "remove versions older than " + keep.InDays(), Options: job.Options{OlderThan: keep},
 		Reason: "the rule erases removed values within " + p.Rule.EraseWithin.InDays(), At: times.MillisOf(p.nextErasingCleanup(keep)),
 	}
 	if p.delayFirst(&c); len(cleanups) > 0 && cleanups[0].At <= c.At {
 		c = cleanups[0]
 	}
-	c.erase = true
+	c.Options.Erase = true
 	if time.Duration(keep) < lance.OrphanAge { // the files of a lost compaction must not outlast the versions
-		c.orphanAge = max(keep, times.Duration(times.Day))
+		c.Options.OrphanAge = max(keep, times.Duration(times.Day))
 	}
 	return []Chore{c}
 }

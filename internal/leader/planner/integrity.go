@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -62,13 +63,13 @@ func (p *planner) againstDamage() []Chore {
 	if !p.verifies() || !p.Rule.Allows(mutation.Verify) && !p.Rule.Repair {
 		return nil
 	}
-	c := Chore{Mutation: mutation.Verify, Text: "verify the table", Rows: max(p.report.Rows, 0), options: integrity.Options{Suspects: st.Suspects}}
+	c := Chore{Mutation: mutation.Verify, Text: "verify the table", Rows: max(p.report.Rows, 0), Options: job.Options{Integrity: integrity.Options{Suspects: st.Suspects}}}
 	found := st.Last.Damage
 	switch {
 	case st.Doubt.Since != 0:
 		c.Reason = st.Doubt.Reason
 		if st.Doubt.ReadAll {
-			c.options.ReadShare = 1
+			c.Options.Integrity.ReadShare = 1
 		}
 	case found != nil && found.Automatic && p.Rule.Repair && p.status.HoldOn("") == nil:
 		c.Mutation = mutation.Repair
@@ -128,7 +129,7 @@ func (p *planner) verify(cleanup []Chore) []Chore {
 		return nil
 	case !next.After(p.Now):
 		c.Reason = "the rule verifies it every " + p.Rule.VerifyEvery().InDays()
-		c.options = integrity.Options{ReadBytes: p.Rule.VerifyBudget(), ReadFrom: st.ReadNext}
+		c.Options.Integrity = integrity.Options{ReadBytes: p.Rule.VerifyBudget(), ReadFrom: st.ReadNext}
 	case len(cleanup) > 0 && cleanup[0].Due(p.Now) && !p.keepsVerified(cleanup[0]):
 		c.Reason = "a cleanup is about to delete versions that a repair could need"
 	default:
@@ -141,5 +142,5 @@ func (p *planner) verify(cleanup []Chore) []Chore {
 // busy table needs one verification for each retention period, and not one for each cleanup.
 func (p *planner) keepsVerified(cleanup Chore) bool {
 	verified := p.status.Integrity.Last.At.Time()
-	return p.Written.Before(verified) || p.Now.Sub(verified) < max(time.Duration(cleanup.OlderThan), verifiedFor)
+	return p.Written.Before(verified) || p.Now.Sub(verified) < max(time.Duration(cleanup.Options.OlderThan), verifiedFor)
 }

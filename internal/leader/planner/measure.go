@@ -60,7 +60,7 @@ func (p *planner) measure(builds []Chore) (list []Chore) {
 
 // checkOf says why and when an index is to be measured. Without a reason, it is not.
 func (p *planner) checkOf(st job.IndexStatus) Chore {
-	c := Chore{Mutation: mutation.Check, Index: st.Name, Text: "measure the recall of " + st.Name, routine: job.Routine{Target: p.quality(st.Name).Target}}
+	c := Chore{Mutation: mutation.Check, Index: st.Name, Text: "measure the recall of " + st.Name, Options: job.Options{Routine: job.Routine{Target: p.quality(st.Name).Target}}}
 	last := st.Quality.Newest()
 	if last == nil || last.Version == 0 {
 		c.Reason = "it has not been measured"

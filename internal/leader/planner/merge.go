@@ -44,14 +44,14 @@ func (p *planner) mergeFragments(builds, optimizes []Chore) (c Chore, pays bool)
 	switch {
 	case bulk.Appended && c.Due(p.Now) && p.optimizedSince(last) && slices.ContainsFunc(optimizes, p.beginsNow):
 		c.Text = "merge new fragments before they are indexed"
-		c.routine = job.Routine{MergeOnly: true, MergeRoom: health.LargestBulk}
+		c.Options.Routine = job.Routine{MergeOnly: true, MergeRoom: health.LargestBulk}
 	case small.Saves > 0 && float64(small.Bytes) <= fragmentsShare*p.roomToMerge():
 		c.Text = "merge small fragments"
-		c.routine = job.Routine{MergeOnly: true, MergeFloor: p.floor}
+		c.Options.Routine = job.Routine{MergeOnly: true, MergeFloor: p.floor}
 		saves = small.Saves
 	case bulk.Segments > 0 && float64(bulk.Bytes) <= p.roomForBulk(bulk):
 		c.Text = "merge fragments"
-		c.routine = job.Routine{MergeOnly: true, MergeFloor: p.floor, MergeRoom: int64(p.roomForBulk(bulk))}
+		c.Options.Routine = job.Routine{MergeOnly: true, MergeFloor: p.floor, MergeRoom: int64(p.roomForBulk(bulk))}
 	default:
 		return c, false
 	}
@@ -90,13 +90,13 @@ func (p *planner) freesWhatItReplaces() bool {
 // mergeSegments returns the optimize of an index without new rows, if it has segments that are worth one.
 func (p *planner) mergeSegments(x health.IndexHealth) (c Chore, pays bool) {
 	c = Chore{Mutation: mutation.Optimize, Index: x.Name, At: times.MillisOf(p.Now), Reason: "each segment of an index slows its queries down"}
-	c.routine = job.Routine{MergeFloor: p.floor, MergeOnly: true}
+	c.Options.Routine = job.Routine{MergeFloor: p.floor, MergeOnly: true}
 	count := p.segmentsToMerge(x)
 	idle := p.appWrote().Add(idleAfter)
 	if (count == 0 || !idle.After(p.Now)) && p.index(x.Name).OptimizedAt.Time().Before(idle) && p.paysAsOne(x) {
 		count = x.Segments
 		c.notBefore(idle, reason.TableBusy.With("it pays only after a day without writes"))
-		c.routine.MergeRoom = int64(p.roomToMerge())
+		c.Options.Routine.MergeRoom = int64(p.roomToMerge())
 	}
 	c.Text = fmt.Sprintf("merge %d segments of %s", count, x.Name)
 	return c, count > 0

@@ -131,7 +131,7 @@ func TestFragmentsAboveTheFloorAreMerged(t *testing.T) {
 		got := ""
 		if tasks := For(in).Tasks; len(tasks) > 0 && tasks[0].Mutation == mutation.Compact {
 			got = tasks[0].Text
-			routine := tasks[0].routine
+			routine := tasks[0].Options.Routine
 			if !tasks[0].Due(in.Now) || !routine.MergeOnly || routine.MergeRoom < 92e6 || (routine.MergeFloor == 0) != (got == fresh) {
 				t.Errorf("%s: %+v", name, tasks[0])
 			}
@@ -171,7 +171,7 @@ func TestAnIndexThatIsProbedWholeIsMergedOnceItsTableIsIdle(t *testing.T) {
 		in.CatchUp = in.Now
 		c.change(&in)
 		merged := slices.ContainsFunc(For(in).Tasks, func(task Chore) bool {
-			return task.routine.MergeOnly && task.routine.MergeRoom > 0 && task.At == times.MillisOf(in.Manifest.Timestamp.Add(idleAfter))
+			return task.Options.Routine.MergeOnly && task.Options.Routine.MergeRoom > 0 && task.At == times.MillisOf(in.Manifest.Timestamp.Add(idleAfter))
 		})
 		if merged != c.merged {
 			t.Errorf("%s: got %+v", name, For(in).Tasks)
@@ -216,7 +216,7 @@ func TestMergesDoNotSlowTheIndexingOfNewRows(t *testing.T) {
 func TestAMergeDoesNotRestartTheWaitOfACompaction(t *testing.T) {
 	before := &job.PlannerStatus{Compaction: job.CompactionStatus{NeededSince: 5}}
 	after := before.After(&job.Record{
-		State: job.StateCommitted, Spec: job.Spec{Mutation: mutation.Compact, Routine: job.Routine{MergeFloor: 1, MergeOnly: true}},
+		State: job.StateCommitted, Spec: job.Spec{Mutation: mutation.Compact, Options: job.Options{Routine: job.Routine{MergeFloor: 1, MergeOnly: true}}},
 		Result: &job.Result{At: 9, Work: job.Work{Amount: 8}, Figures: job.Figures{{Name: job.FigureBytesWritten, Value: 1}}},
 	}, time.Minute)
 	if after.Compaction != before.Compaction || len(after.Charges) != 1 {

@@ -53,7 +53,7 @@ func (p *planner) optimize(builds []Chore) (list []Chore) {
 			c.WaitFor(why)
 			c.Wrong = st.Futile >= attention
 		}
-		if !c.routine.MergeOnly || p.isFree(c) {
+		if !c.Options.Routine.MergeOnly || p.isFree(c) {
 			list = append(list, c)
 		}
 	}
@@ -69,7 +69,7 @@ func (p *planner) unoptimizable(x health.IndexHealth) bool {
 // optimizeOf says what an index needs, and when: at once if many rows are unindexed, else before they lag too long.
 func (p *planner) optimizeOf(x health.IndexHealth) (c Chore, needed bool) {
 	c = Chore{Mutation: mutation.Optimize, Index: x.Name, Text: "index new rows in " + x.Name}
-	c.routine = job.Routine{MergeFloor: p.floor, MergeRoom: int64(p.roomToMerge())}
+	c.Options.Routine = job.Routine{MergeFloor: p.floor, MergeRoom: int64(p.roomToMerge())}
 	st, lag := p.index(x.Name), p.Rule.MaxLag()
 	var at time.Time
 	switch {

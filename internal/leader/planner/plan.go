@@ -177,7 +177,7 @@ func (p *planner) tasks() []Chore {
 	list := slices.Concat(p.withErasure(p.compact(builds, optimizes)), builds, optimizes)
 	cleanup, overdue := p.cleanup()
 	cleanup = p.erasing(cleanup)
-	overdue = overdue || len(cleanup) > 0 && cleanup[0].erase && cleanup[0].Due(p.Now)
+	overdue = overdue || len(cleanup) > 0 && cleanup[0].Options.Erase && cleanup[0].Due(p.Now)
 	cleanup = append(p.verify(cleanup), cleanup...)
 	if overdue {
 		list = slices.Concat(cleanup, list, p.measure(builds)) // or it would never have its turn while workers are busy

@@ -81,7 +81,7 @@ func (p *planner) check(c *Chore) {
 	} else if err != nil {
 		c.scope = joinedOnly
 	}
-	spec := job.Spec{Mutation: c.Mutation, OldestReader: p.reader, IndexType: c.kind, Extended: len(c.spared) > 0}
+	spec := job.Spec{Mutation: c.Mutation, Options: job.Options{OldestReader: p.reader}, IndexType: c.kind, Extended: len(c.spared) > 0}
 	if c.Mutation == mutation.Replace && p.index(c.Index).Set != nil {
 		spec.PropertiesJSON = "{}" // it inherits them
 	}
@@ -89,7 +89,7 @@ func (p *planner) check(c *Chore) {
 	if c.Mutation == mutation.Optimize {
 		have = append(have, p.index(c.Index).Set...)
 	}
-	if c.erase {
+	if c.Options.Erase {
 		have = append(have, readers.ByName)
 	}
 	if c.choosesNew() {

@@ -161,7 +161,7 @@ func TestAChargeLastsAsLongAsTheReplacedFiles(t *testing.T) {
 			Result: &job.Result{At: minute(c.ended), Figures: job.Figures{{Name: job.FigureBytesWritten, Value: 1}}},
 		}
 		cleanup := &job.Record{
-			Spec: job.Spec{Mutation: mutation.Cleanup, OlderThan: times.Duration(c.olderThan)}, State: job.StateCommitted,
+			Spec: job.Spec{Mutation: mutation.Cleanup, Options: job.Options{OlderThan: times.Duration(c.olderThan)}}, State: job.StateCommitted,
 			CreatedAt: minute(100), Result: &job.Result{At: minute(105)},
 		}
 		plan := For(Input{

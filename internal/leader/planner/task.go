@@ -7,7 +7,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
-	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -36,21 +35,16 @@ type Chore struct {
 	MetricSource indextype.MetricSource `json:"metric_source,omitzero" enum:"request,rule,queries,index,application,unknown" doc:"the evidence for that metric"`
 	Optional     bool                   `json:"optional,omitzero" doc:"the index would serve observed queries, and no rule names it; it fails nothing if it cannot be built"`
 
-	Rows      int64          `json:"-"` // that wait for it
-	OlderThan times.Duration `json:"-"` // of a cleanup
-	AnyHour   bool           `json:"-"` // it may begin outside of the rule's hours
+	Rows    int64       `json:"-"` // that wait for it
+	Options job.Options `json:"-"`
+	AnyHour bool        `json:"-"` // it may begin outside of the rule's hours
 
 	exclusive bool // no other task begins while it is due
 
-	options integrity.Options // of a verification or a repair
-	routine job.Routine       // of an optimize, a compaction or a check
-	build   *rule.Index       // the definition of what it builds
-	kind    indextype.Type    // that a new index gets
-	spared  []string          // the indexes whose fragments a compaction leaves out
-	scope   scope
-
-	erase     bool           // of a compaction or a cleanup
-	orphanAge times.Duration // of a cleanup
+	build  *rule.Index    // the definition of what it builds
+	kind   indextype.Type // that a new index gets
+	spared []string       // the indexes whose fragments a compaction leaves out
+	scope  scope
 }
 
 // scope says whether an optimize may be done by a job on all indexes.
@@ -129,9 +123,8 @@ func (c *Chore) notBefore(at time.Time, why reason.Reason) {
 // Submission returns the request that does the task on a table.
 func (c *Chore) Submission(table job.Target, rule *rule.Rule) job.Submission {
 	s := job.Submission{
-		Actor: job.ActorSystem, Table: table.Locator, Catalog: table.Catalog, Mutation: c.Mutation, IndexName: c.Index, OlderThan: c.OlderThan,
-		Origin: job.Origin{Rule: rule.Tables, Reason: safetext.SanitizeMessage(c.Reason)}, Integrity: c.options, Routine: c.routine,
-		Erase: c.erase, OrphanAge: c.orphanAge,
+		Actor: job.ActorSystem, Table: table.Locator, Catalog: table.Catalog, Mutation: c.Mutation, IndexName: c.Index, Options: c.Options,
+		Origin: job.Origin{Rule: rule.Tables, Reason: safetext.SanitizeMessage(c.Reason)},
 	}
 	if c.scope == joinedOnly {
 		s.IndexName = ""
@@ -163,10 +156,10 @@ func Candidates(tasks []Chore, now time.Time) []Chore {
 			continue
 		}
 		if reasons = append(reasons, c.Reason); first < 0 {
-			first, all.routine = i, c.routine
+			first, all.Options.Routine = i, c.Options.Routine
 		}
-		all.routine.MergeOnly = all.routine.MergeOnly && c.routine.MergeOnly
-		all.routine.MergeRoom = max(all.routine.MergeRoom, c.routine.MergeRoom)
+		all.Options.Routine.MergeOnly = all.Options.Routine.MergeOnly && c.Options.Routine.MergeOnly
+		all.Options.Routine.MergeRoom = max(all.Options.Routine.MergeRoom, c.Options.Routine.MergeRoom)
 	}
 	if len(reasons) < 2 {
 		return due

@@ -230,7 +230,7 @@ func TestARuleDoesNotRedoAnUndoneRepair(t *testing.T) {
 		v.damage, v.automatic = []integrity.Finding{corruptData}, true
 		w.fill(2)
 		w.keep(rule.Rule{Tables: "lake/t", Repair: true, Never: []string{"CLEANUP"}})
-		w.ask(job.Submission{Mutation: mutation.Verify, Integrity: integrity.Options{ReadShare: 1}})
+		w.ask(job.Submission{Mutation: mutation.Verify, Options: job.Options{Integrity: integrity.Options{ReadShare: 1}}})
 		repair := w.expectOrder(hour, "verify repair")
 		w.expectHealthy()
 		w.ask(job.Submission{Mutation: mutation.Undo, Undo: repair})
@@ -283,7 +283,7 @@ func TestALookForTheKeyIsNoVerification(t *testing.T) {
 		w.fill(2)
 		w.keep(rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
 
-		w.ask(job.Submission{Mutation: mutation.Verify, Integrity: integrity.Options{KeyOnly: true}})
+		w.ask(job.Submission{Mutation: mutation.Verify, Options: job.Options{Integrity: integrity.Options{KeyOnly: true}}})
 
 		w.expectOrder(time.Hour, "verify")
 		if verified := w.show("t").Verified; verified != nil {

@@ -200,7 +200,7 @@ func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 	}
 	for _, c := range plan.Tasks {
 		if c.Mutation == mutation.Cleanup && c.At.Time().Sub(v.read) <= 2*job.FirstCleanupWait {
-			spec := job.Spec{OlderThan: c.OlderThan, FreshHandles: v.rule.FreshHandles}
+			spec := job.Spec{Options: job.Options{OlderThan: c.Options.OlderThan, FreshHandles: v.rule.FreshHandles}}
 			p.Cleanups = append(p.Cleanups, report.PlannedCleanup{Table: name, Rule: v.rule.Tables, Never: v.rule.Never, At: c.At, Target: v.target, Spec: spec})
 		}
 		if !c.At.Time().After(v.rule.Opens(v.read)) {

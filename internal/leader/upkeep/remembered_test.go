@@ -126,7 +126,7 @@ func TestDamageThatNoVerificationOfARuleFinds(t *testing.T) {
 		v.automatic = true
 		w.ask(job.Submission{Mutation: mutation.Compact})
 		w.expectTroubles(time.Minute, "lake/t TABLE_DAMAGED")
-		w.ask(job.Submission{Mutation: mutation.Repair, Integrity: integrity.Options{ReadShare: 1}})
+		w.ask(job.Submission{Mutation: mutation.Repair, Options: job.Options{Integrity: integrity.Options{ReadShare: 1}}})
 		w.expectTroubles(time.Minute)
 	})
 }

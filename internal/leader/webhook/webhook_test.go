@@ -447,7 +447,7 @@ func TestMaintenanceTellsOfNewDamageAndOfRepairs(t *testing.T) {
 		"old versions": {report: integrity.Report{Findings: []integrity.Finding{{File: "data/b.lance", Scope: integrity.History}}}},
 		"a repair":     {report: integrity.Report{Findings: damage, Repaired: true}, suspects: []string{"data/a.lance"}, told: true},
 	} {
-		rec := &job.Record{Spec: job.Spec{Integrity: integrity.Options{Suspects: c.suspects}}, Result: &job.Result{Integrity: &c.report}}
+		rec := &job.Record{Spec: job.Spec{Options: job.Options{Integrity: integrity.Options{Suspects: c.suspects}}}, Result: &job.Result{Integrity: &c.report}}
 		if remarkable(rec) != c.told {
 			t.Errorf("%s: told is %t", name, !c.told)
 		}

@@ -98,8 +98,8 @@ func show(text *strings.Builder, path string, v reflect.Value) {
 	case v.Kind() == reflect.Pointer:
 		show(text, path, v.Elem())
 	case v.Kind() == reflect.Struct:
-		for i := range v.NumField() {
-			show(text, strings.TrimPrefix(path+"."+v.Type().Field(i).Name, "."), v.Field(i))
+		for _, f := range pinnedFields(v.Type()) {
+			show(text, strings.TrimPrefix(path+"."+f.Name, "."), v.FieldByIndex(f.Index))
 		}
 	case v.Kind() == reflect.Slice:
 		for i := range v.Len() {

@@ -3,6 +3,7 @@ package journal
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -66,18 +67,19 @@ func fill(s source, path string, v reflect.Value) {
 	}
 	switch v.Kind() {
 	case reflect.Struct:
-		for i := range v.NumField() {
-			name := path + "." + v.Type().Field(i).Name
-			if f := v.Type().Field(i); f.Name != "Header" && job.FieldLevel(f) > levelOf(s) {
+		for _, f := range pinnedFields(v.Type()) {
+			field := v.FieldByIndex(f.Index)
+			name := path + "." + f.Name
+			if f.Name != "Header" && job.FieldLevel(f) > levelOf(s) {
 				continue
 			}
 			if strings.HasSuffix(name, ".Level") {
-				v.Field(i).SetInt(1) // a higher one is refused
+				field.SetInt(1) // a higher one is refused
 				continue
 			}
-			fill(s, name, v.Field(i))
-			if limit, err := strconv.Atoi(v.Type().Field(i).Tag.Get("max")); err == nil && v.Field(i).Kind() == reflect.String && v.Field(i).Len() > limit {
-				v.Field(i).SetString(v.Field(i).String()[:limit])
+			fill(s, name, field)
+			if limit, err := strconv.Atoi(f.Tag.Get("max")); err == nil && field.Kind() == reflect.String && field.Len() > limit {
+				field.SetString(field.String()[:limit])
 			}
 		}
 	case reflect.Pointer:
@@ -107,6 +109,21 @@ func fill(s source, path string, v reflect.Value) {
 	default:
 		panic(fmt.Sprintf("no way to fill %s of type %s", path, v.Type()))
 	}
+}
+
+// pinnedFields lists a struct's fields as the golden files do. A job's options stand among the others, by their numbers.
+func pinnedFields(t reflect.Type) []reflect.StructField {
+	if t != reflect.TypeFor[job.Spec]() {
+		return slices.Collect(t.Fields())
+	}
+	number := func(f reflect.StructField) int {
+		text, _, _ := strings.Cut(f.Tag.Get("cbor"), ",")
+		n, _ := strconv.Atoi(text)
+		return n
+	}
+	fields := slices.DeleteFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool { return f.Anonymous })
+	slices.SortFunc(fields, func(a, b reflect.StructField) int { return number(a) - number(b) })
+	return fields
 }
 
 // full makes every field different from its zero, and from its neighbours'.

@@ -481,7 +481,7 @@ func TestBackendWithoutTLS(t *testing.T) {
 // Each mutation has the same name on the wire as in the journal, though upkeep has other numbers there.
 func TestMutationsOnTheWire(t *testing.T) {
 	for m := mutation.Create; m.Valid(); m++ {
-		d := dispatchOf(&job.Invocation{Record: &job.Record{Spec: job.Spec{Mutation: m, OlderThan: times.Duration(time.Hour)}}})
+		d := dispatchOf(&job.Invocation{Record: &job.Record{Spec: job.Spec{Mutation: m, Options: job.Options{OlderThan: times.Duration(time.Hour)}}}})
 		if d.MutationType.String() != m.String() || d.GetOlderThanMs() != 3_600_000 {
 			t.Errorf("%s is sent as %s", m, d.MutationType)
 		}
