@@ -134,6 +134,8 @@ struct TLanceIndexJobDispatch {
    * object says why versions are spared, so that the report can name what holds such values.
    */
   20031: optional string erasure_json
+  /** Call permitLanceIndexJob before each commit and each delete. */
+  20032: optional bool needs_permits
 }
 
 /**
@@ -200,7 +202,7 @@ struct TBackendInfo {
   /**
    * 2: it heeds the dispatch's fields up to 20016, and a REPLACE takes from the
    * old index what properties_json leaves out. 3: it heeds filter_columns, too.
-   * 4: and erasure_json.
+   * 4: and erasure_json. 5: and needs_permits.
    */
   20009: optional i32 protocol
   /** How many jobs that build no index it runs beside the builds. */

@@ -68,7 +68,20 @@ struct TLanceIndexJobTerminationReport {
   6: optional string invocation_secret
 }
 
+struct TLanceIndexJobPermitRequest {
+  1: required i64 job_id
+  2: required i64 dispatch_revision
+  3: required string invocation_id
+  4: required i64 be_process_epoch
+  5: optional string invocation_secret
+}
+
 service ReportService {
   shared.TStatus reportLanceIndexJobResult(1: TLanceIndexJobReport report)
   shared.TStatus reportLanceIndexJobTermination(1: TLanceIndexJobTerminationReport report)
+  /**
+   * For lancemaster's own workers, and only after a dispatch with needs_permits. OK permits
+   * the next commit or delete. After any other status the invocation must stop.
+   */
+  shared.TStatus permitLanceIndexJob(1: TLanceIndexJobPermitRequest request)
 }

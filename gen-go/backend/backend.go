@@ -101,6 +101,7 @@ var _ = shared.GoUnusedProtection__
 //   - ErasureJSON: COMPACT and CLEANUP: take deleted and overwritten values out of the files. The JSON
 //
 // object says why versions are spared, so that the report can name what holds such values.
+//   - NeedsPermits: Call permitLanceIndexJob before each commit and each delete.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -153,6 +154,7 @@ type TLanceIndexJobDispatch struct {
 	MetricIsSent         *bool             `thrift:"metric_is_sent,20029" db:"metric_is_sent" json:"metric_is_sent,omitempty"`
 	MetricIsNamed        *bool             `thrift:"metric_is_named,20030" db:"metric_is_named" json:"metric_is_named,omitempty"`
 	ErasureJSON          *string           `thrift:"erasure_json,20031" db:"erasure_json" json:"erasure_json,omitempty"`
+	NeedsPermits         *bool             `thrift:"needs_permits,20032" db:"needs_permits" json:"needs_permits,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -533,6 +535,15 @@ func (p *TLanceIndexJobDispatch) GetErasureJSON() string {
 	}
 	return *p.ErasureJSON
 }
+
+var TLanceIndexJobDispatch_NeedsPermits_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetNeedsPermits() bool {
+	if !p.IsSetNeedsPermits() {
+		return TLanceIndexJobDispatch_NeedsPermits_DEFAULT
+	}
+	return *p.NeedsPermits
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -683,6 +694,10 @@ func (p *TLanceIndexJobDispatch) IsSetMetricIsNamed() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetErasureJSON() bool {
 	return p.ErasureJSON != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetNeedsPermits() bool {
+	return p.NeedsPermits != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1217,6 +1232,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20031:
 			if fieldTypeId == thrift.STRING {
 				if err := p.ReadField20031(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20032:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20032(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1803,6 +1828,15 @@ func (p *TLanceIndexJobDispatch) ReadField20031(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20032(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20032: ", err)
+	} else {
+		p.NeedsPermits = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -1956,6 +1990,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20031(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20032(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -2740,6 +2777,21 @@ func (p *TLanceIndexJobDispatch) writeField20031(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20032(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetNeedsPermits() {
+		if err := oprot.WriteFieldBegin(ctx, "needs_permits", thrift.BOOL, 20032); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20032:needs_permits: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.NeedsPermits)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.needs_permits (20032) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20032:needs_permits: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -3088,6 +3140,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.ErasureJSON) != (*other.ErasureJSON) {
+			return false
+		}
+	}
+	if p.NeedsPermits != other.NeedsPermits {
+		if p.NeedsPermits == nil || other.NeedsPermits == nil {
+			return false
+		}
+		if (*p.NeedsPermits) != (*other.NeedsPermits) {
 			return false
 		}
 	}
@@ -4268,7 +4328,7 @@ func (p *TLanceIndexJobProgress) String() string {
 //   - Protocol: 2: it heeds the dispatch's fields up to 20016, and a REPLACE takes from the
 //
 // old index what properties_json leaves out. 3: it heeds filter_columns, too.
-// 4: and erasure_json.
+// 4: and erasure_json. 5: and needs_permits.
 //   - ShortSlots: How many jobs that build no index it runs beside the builds.
 type TBackendInfo struct {
 	BePort      int32   `thrift:"be_port,1,required" db:"be_port" json:"be_port"`

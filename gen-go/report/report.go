@@ -2082,6 +2082,330 @@ func (p *TLanceIndexJobTerminationReport) String() string {
 	return fmt.Sprintf("TLanceIndexJobTerminationReport(%+v)", *p)
 }
 
+// Attributes:
+//   - JobID
+//   - DispatchRevision
+//   - InvocationID
+//   - BeProcessEpoch
+//   - InvocationSecret
+type TLanceIndexJobPermitRequest struct {
+	JobID            int64   `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
+	DispatchRevision int64   `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
+	InvocationID     string  `thrift:"invocation_id,3,required" db:"invocation_id" json:"invocation_id"`
+	BeProcessEpoch   int64   `thrift:"be_process_epoch,4,required" db:"be_process_epoch" json:"be_process_epoch"`
+	InvocationSecret *string `thrift:"invocation_secret,5" db:"invocation_secret" json:"invocation_secret,omitempty"`
+}
+
+func NewTLanceIndexJobPermitRequest() *TLanceIndexJobPermitRequest {
+	return &TLanceIndexJobPermitRequest{}
+}
+
+func (p *TLanceIndexJobPermitRequest) GetJobID() int64 {
+	return p.JobID
+}
+
+func (p *TLanceIndexJobPermitRequest) GetDispatchRevision() int64 {
+	return p.DispatchRevision
+}
+
+func (p *TLanceIndexJobPermitRequest) GetInvocationID() string {
+	return p.InvocationID
+}
+
+func (p *TLanceIndexJobPermitRequest) GetBeProcessEpoch() int64 {
+	return p.BeProcessEpoch
+}
+
+var TLanceIndexJobPermitRequest_InvocationSecret_DEFAULT string
+
+func (p *TLanceIndexJobPermitRequest) GetInvocationSecret() string {
+	if !p.IsSetInvocationSecret() {
+		return TLanceIndexJobPermitRequest_InvocationSecret_DEFAULT
+	}
+	return *p.InvocationSecret
+}
+func (p *TLanceIndexJobPermitRequest) IsSetInvocationSecret() bool {
+	return p.InvocationSecret != nil
+}
+
+func (p *TLanceIndexJobPermitRequest) Read(ctx context.Context, iprot thrift.TProtocol) error {
+	if _, err := iprot.ReadStructBegin(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read error: ", p), err)
+	}
+
+	var issetJobID bool = false
+	var issetDispatchRevision bool = false
+	var issetInvocationID bool = false
+	var issetBeProcessEpoch bool = false
+
+	for {
+		_, fieldTypeId, fieldId, err := iprot.ReadFieldBegin(ctx)
+		if err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T field %d read error: ", p, fieldId), err)
+		}
+		if fieldTypeId == thrift.STOP {
+			break
+		}
+		switch fieldId {
+		case 1:
+			if fieldTypeId == thrift.I64 {
+				if err := p.ReadField1(ctx, iprot); err != nil {
+					return err
+				}
+				issetJobID = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 2:
+			if fieldTypeId == thrift.I64 {
+				if err := p.ReadField2(ctx, iprot); err != nil {
+					return err
+				}
+				issetDispatchRevision = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 3:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField3(ctx, iprot); err != nil {
+					return err
+				}
+				issetInvocationID = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 4:
+			if fieldTypeId == thrift.I64 {
+				if err := p.ReadField4(ctx, iprot); err != nil {
+					return err
+				}
+				issetBeProcessEpoch = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 5:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField5(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		default:
+			if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+				return err
+			}
+		}
+		if err := iprot.ReadFieldEnd(ctx); err != nil {
+			return err
+		}
+	}
+	if err := iprot.ReadStructEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read struct end error: ", p), err)
+	}
+	if !issetJobID {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field JobID is not set"))
+	}
+	if !issetDispatchRevision {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field DispatchRevision is not set"))
+	}
+	if !issetInvocationID {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field InvocationID is not set"))
+	}
+	if !issetBeProcessEpoch {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field BeProcessEpoch is not set"))
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobPermitRequest) ReadField1(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI64(ctx); err != nil {
+		return thrift.PrependError("error reading field 1: ", err)
+	} else {
+		p.JobID = v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobPermitRequest) ReadField2(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI64(ctx); err != nil {
+		return thrift.PrependError("error reading field 2: ", err)
+	} else {
+		p.DispatchRevision = v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobPermitRequest) ReadField3(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 3: ", err)
+	} else {
+		p.InvocationID = v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobPermitRequest) ReadField4(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI64(ctx); err != nil {
+		return thrift.PrependError("error reading field 4: ", err)
+	} else {
+		p.BeProcessEpoch = v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobPermitRequest) ReadField5(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 5: ", err)
+	} else {
+		p.InvocationSecret = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobPermitRequest) Write(ctx context.Context, oprot thrift.TProtocol) error {
+	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobPermitRequest"); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
+	}
+	if p != nil {
+		if err := p.writeField1(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField2(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField3(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField4(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField5(ctx, oprot); err != nil {
+			return err
+		}
+	}
+	if err := oprot.WriteFieldStop(ctx); err != nil {
+		return thrift.PrependError("write field stop error: ", err)
+	}
+	if err := oprot.WriteStructEnd(ctx); err != nil {
+		return thrift.PrependError("write struct stop error: ", err)
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobPermitRequest) writeField1(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "job_id", thrift.I64, 1); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 1:job_id: ", p), err)
+	}
+	if err := oprot.WriteI64(ctx, int64(p.JobID)); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T.job_id (1) field write error: ", p), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 1:job_id: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobPermitRequest) writeField2(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "dispatch_revision", thrift.I64, 2); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 2:dispatch_revision: ", p), err)
+	}
+	if err := oprot.WriteI64(ctx, int64(p.DispatchRevision)); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T.dispatch_revision (2) field write error: ", p), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 2:dispatch_revision: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobPermitRequest) writeField3(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "invocation_id", thrift.STRING, 3); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 3:invocation_id: ", p), err)
+	}
+	if err := oprot.WriteString(ctx, string(p.InvocationID)); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T.invocation_id (3) field write error: ", p), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 3:invocation_id: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobPermitRequest) writeField4(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "be_process_epoch", thrift.I64, 4); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 4:be_process_epoch: ", p), err)
+	}
+	if err := oprot.WriteI64(ctx, int64(p.BeProcessEpoch)); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T.be_process_epoch (4) field write error: ", p), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 4:be_process_epoch: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobPermitRequest) writeField5(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetInvocationSecret() {
+		if err := oprot.WriteFieldBegin(ctx, "invocation_secret", thrift.STRING, 5); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 5:invocation_secret: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.InvocationSecret)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.invocation_secret (5) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 5:invocation_secret: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobPermitRequest) Equals(other *TLanceIndexJobPermitRequest) bool {
+	if p == other {
+		return true
+	} else if p == nil || other == nil {
+		return false
+	}
+	if p.JobID != other.JobID {
+		return false
+	}
+	if p.DispatchRevision != other.DispatchRevision {
+		return false
+	}
+	if p.InvocationID != other.InvocationID {
+		return false
+	}
+	if p.BeProcessEpoch != other.BeProcessEpoch {
+		return false
+	}
+	if p.InvocationSecret != other.InvocationSecret {
+		if p.InvocationSecret == nil || other.InvocationSecret == nil {
+			return false
+		}
+		if (*p.InvocationSecret) != (*other.InvocationSecret) {
+			return false
+		}
+	}
+	return true
+}
+
+func (p *TLanceIndexJobPermitRequest) String() string {
+	if p == nil {
+		return "<nil>"
+	}
+	return fmt.Sprintf("TLanceIndexJobPermitRequest(%+v)", *p)
+}
+
 type ReportService interface {
 	// Parameters:
 	//  - Report
@@ -2089,6 +2413,12 @@ type ReportService interface {
 	// Parameters:
 	//  - Report
 	ReportLanceIndexJobTermination(ctx context.Context, report *TLanceIndexJobTerminationReport) (_r *shared.TStatus, _err error)
+	// For lancemaster's own workers, and only after a dispatch with needs_permits. OK permits
+	// the next commit or delete. After any other status the invocation must stop.
+	//
+	// Parameters:
+	//  - Request
+	PermitLanceIndexJob(ctx context.Context, request *TLanceIndexJobPermitRequest) (_r *shared.TStatus, _err error)
 }
 
 type ReportServiceClient struct {
@@ -2162,6 +2492,27 @@ func (p *ReportServiceClient) ReportLanceIndexJobTermination(ctx context.Context
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "reportLanceIndexJobTermination failed: unknown result")
 }
 
+// For lancemaster's own workers, and only after a dispatch with needs_permits. OK permits
+// the next commit or delete. After any other status the invocation must stop.
+//
+// Parameters:
+//   - Request
+func (p *ReportServiceClient) PermitLanceIndexJob(ctx context.Context, request *TLanceIndexJobPermitRequest) (_r *shared.TStatus, _err error) {
+	var _args13 ReportServicePermitLanceIndexJobArgs
+	_args13.Request = request
+	var _result15 ReportServicePermitLanceIndexJobResult
+	var _meta14 thrift.ResponseMeta
+	_meta14, _err = p.Client_().Call(ctx, "permitLanceIndexJob", &_args13, &_result15)
+	p.SetLastResponseMeta_(_meta14)
+	if _err != nil {
+		return
+	}
+	if _ret16 := _result15.GetSuccess(); _ret16 != nil {
+		return _ret16, nil
+	}
+	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "permitLanceIndexJob failed: unknown result")
+}
+
 type ReportServiceProcessor struct {
 	processorMap map[string]thrift.TProcessorFunction
 	handler      ReportService
@@ -2182,10 +2533,11 @@ func (p *ReportServiceProcessor) ProcessorMap() map[string]thrift.TProcessorFunc
 
 func NewReportServiceProcessor(handler ReportService) *ReportServiceProcessor {
 
-	self13 := &ReportServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self13.processorMap["reportLanceIndexJobResult"] = &reportServiceProcessorReportLanceIndexJobResult_{handler: handler}
-	self13.processorMap["reportLanceIndexJobTermination"] = &reportServiceProcessorReportLanceIndexJobTermination{handler: handler}
-	return self13
+	self17 := &ReportServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self17.processorMap["reportLanceIndexJobResult"] = &reportServiceProcessorReportLanceIndexJobResult_{handler: handler}
+	self17.processorMap["reportLanceIndexJobTermination"] = &reportServiceProcessorReportLanceIndexJobTermination{handler: handler}
+	self17.processorMap["permitLanceIndexJob"] = &reportServiceProcessorPermitLanceIndexJob{handler: handler}
+	return self17
 }
 
 func (p *ReportServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -2198,12 +2550,12 @@ func (p *ReportServiceProcessor) Process(ctx context.Context, iprot, oprot thrif
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x14 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x18 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x14.Write(ctx, oprot)
+	x18.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x14
+	return false, x18
 
 }
 
@@ -2212,7 +2564,7 @@ type reportServiceProcessorReportLanceIndexJobResult_ struct {
 }
 
 func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err15 error
+	var _write_err19 error
 	args := ReportServiceReportLanceIndexJobResultArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -2258,21 +2610,21 @@ func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.C
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc16 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobResult: "+err2.Error())
+		_exc20 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobResult: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobResult", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err15 = thrift.WrapTException(err2)
+			_write_err19 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc16.Write(ctx, oprot); _write_err15 == nil && err2 != nil {
-			_write_err15 = thrift.WrapTException(err2)
+		if err2 := _exc20.Write(ctx, oprot); _write_err19 == nil && err2 != nil {
+			_write_err19 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err15 == nil && err2 != nil {
-			_write_err15 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err19 == nil && err2 != nil {
+			_write_err19 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err15 == nil && err2 != nil {
-			_write_err15 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err19 == nil && err2 != nil {
+			_write_err19 = thrift.WrapTException(err2)
 		}
-		if _write_err15 != nil {
-			return false, thrift.WrapTException(_write_err15)
+		if _write_err19 != nil {
+			return false, thrift.WrapTException(_write_err19)
 		}
 		return true, err
 	} else {
@@ -2280,19 +2632,19 @@ func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.C
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobResult", thrift.REPLY, seqId); err2 != nil {
-		_write_err15 = thrift.WrapTException(err2)
+		_write_err19 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err15 == nil && err2 != nil {
-		_write_err15 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err19 == nil && err2 != nil {
+		_write_err19 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err15 == nil && err2 != nil {
-		_write_err15 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err19 == nil && err2 != nil {
+		_write_err19 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err15 == nil && err2 != nil {
-		_write_err15 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err19 == nil && err2 != nil {
+		_write_err19 = thrift.WrapTException(err2)
 	}
-	if _write_err15 != nil {
-		return false, thrift.WrapTException(_write_err15)
+	if _write_err19 != nil {
+		return false, thrift.WrapTException(_write_err19)
 	}
 	return true, err
 }
@@ -2302,7 +2654,7 @@ type reportServiceProcessorReportLanceIndexJobTermination struct {
 }
 
 func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err17 error
+	var _write_err21 error
 	args := ReportServiceReportLanceIndexJobTerminationArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -2348,21 +2700,21 @@ func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx conte
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc18 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobTermination: "+err2.Error())
+		_exc22 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobTermination: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobTermination", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err17 = thrift.WrapTException(err2)
+			_write_err21 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc18.Write(ctx, oprot); _write_err17 == nil && err2 != nil {
-			_write_err17 = thrift.WrapTException(err2)
+		if err2 := _exc22.Write(ctx, oprot); _write_err21 == nil && err2 != nil {
+			_write_err21 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err17 == nil && err2 != nil {
-			_write_err17 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err21 == nil && err2 != nil {
+			_write_err21 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err17 == nil && err2 != nil {
-			_write_err17 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err21 == nil && err2 != nil {
+			_write_err21 = thrift.WrapTException(err2)
 		}
-		if _write_err17 != nil {
-			return false, thrift.WrapTException(_write_err17)
+		if _write_err21 != nil {
+			return false, thrift.WrapTException(_write_err21)
 		}
 		return true, err
 	} else {
@@ -2370,19 +2722,109 @@ func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx conte
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobTermination", thrift.REPLY, seqId); err2 != nil {
-		_write_err17 = thrift.WrapTException(err2)
+		_write_err21 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err17 == nil && err2 != nil {
-		_write_err17 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err21 == nil && err2 != nil {
+		_write_err21 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err17 == nil && err2 != nil {
-		_write_err17 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err21 == nil && err2 != nil {
+		_write_err21 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err17 == nil && err2 != nil {
-		_write_err17 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err21 == nil && err2 != nil {
+		_write_err21 = thrift.WrapTException(err2)
 	}
-	if _write_err17 != nil {
-		return false, thrift.WrapTException(_write_err17)
+	if _write_err21 != nil {
+		return false, thrift.WrapTException(_write_err21)
+	}
+	return true, err
+}
+
+type reportServiceProcessorPermitLanceIndexJob struct {
+	handler ReportService
+}
+
+func (p *reportServiceProcessorPermitLanceIndexJob) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
+	var _write_err23 error
+	args := ReportServicePermitLanceIndexJobArgs{}
+	if err2 := args.Read(ctx, iprot); err2 != nil {
+		iprot.ReadMessageEnd(ctx)
+		x := thrift.NewTApplicationException(thrift.PROTOCOL_ERROR, err2.Error())
+		oprot.WriteMessageBegin(ctx, "permitLanceIndexJob", thrift.EXCEPTION, seqId)
+		x.Write(ctx, oprot)
+		oprot.WriteMessageEnd(ctx)
+		oprot.Flush(ctx)
+		return false, thrift.WrapTException(err2)
+	}
+	iprot.ReadMessageEnd(ctx)
+
+	tickerCancel := func() {}
+	// Start a goroutine to do server side connectivity check.
+	if thrift.ServerConnectivityCheckInterval > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel()
+		var tickerCtx context.Context
+		tickerCtx, tickerCancel = context.WithCancel(context.Background())
+		defer tickerCancel()
+		go func(ctx context.Context, cancel context.CancelFunc) {
+			ticker := time.NewTicker(thrift.ServerConnectivityCheckInterval)
+			defer ticker.Stop()
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-ticker.C:
+					if !iprot.Transport().IsOpen() {
+						cancel()
+						return
+					}
+				}
+			}
+		}(tickerCtx, cancel)
+	}
+
+	result := ReportServicePermitLanceIndexJobResult{}
+	if retval, err2 := p.handler.PermitLanceIndexJob(ctx, args.Request); err2 != nil {
+		tickerCancel()
+		err = thrift.WrapTException(err2)
+		if errors.Is(err2, thrift.ErrAbandonRequest) {
+			return false, thrift.WrapTException(err2)
+		}
+		_exc24 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing permitLanceIndexJob: "+err2.Error())
+		if err2 := oprot.WriteMessageBegin(ctx, "permitLanceIndexJob", thrift.EXCEPTION, seqId); err2 != nil {
+			_write_err23 = thrift.WrapTException(err2)
+		}
+		if err2 := _exc24.Write(ctx, oprot); _write_err23 == nil && err2 != nil {
+			_write_err23 = thrift.WrapTException(err2)
+		}
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err23 == nil && err2 != nil {
+			_write_err23 = thrift.WrapTException(err2)
+		}
+		if err2 := oprot.Flush(ctx); _write_err23 == nil && err2 != nil {
+			_write_err23 = thrift.WrapTException(err2)
+		}
+		if _write_err23 != nil {
+			return false, thrift.WrapTException(_write_err23)
+		}
+		return true, err
+	} else {
+		result.Success = retval
+	}
+	tickerCancel()
+	if err2 := oprot.WriteMessageBegin(ctx, "permitLanceIndexJob", thrift.REPLY, seqId); err2 != nil {
+		_write_err23 = thrift.WrapTException(err2)
+	}
+	if err2 := result.Write(ctx, oprot); _write_err23 == nil && err2 != nil {
+		_write_err23 = thrift.WrapTException(err2)
+	}
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err23 == nil && err2 != nil {
+		_write_err23 = thrift.WrapTException(err2)
+	}
+	if err2 := oprot.Flush(ctx); _write_err23 == nil && err2 != nil {
+		_write_err23 = thrift.WrapTException(err2)
+	}
+	if _write_err23 != nil {
+		return false, thrift.WrapTException(_write_err23)
 	}
 	return true, err
 }
@@ -2819,4 +3261,220 @@ func (p *ReportServiceReportLanceIndexJobTerminationResult) String() string {
 		return "<nil>"
 	}
 	return fmt.Sprintf("ReportServiceReportLanceIndexJobTerminationResult(%+v)", *p)
+}
+
+// Attributes:
+//   - Request
+type ReportServicePermitLanceIndexJobArgs struct {
+	Request *TLanceIndexJobPermitRequest `thrift:"request,1" db:"request" json:"request"`
+}
+
+func NewReportServicePermitLanceIndexJobArgs() *ReportServicePermitLanceIndexJobArgs {
+	return &ReportServicePermitLanceIndexJobArgs{}
+}
+
+var ReportServicePermitLanceIndexJobArgs_Request_DEFAULT *TLanceIndexJobPermitRequest
+
+func (p *ReportServicePermitLanceIndexJobArgs) GetRequest() *TLanceIndexJobPermitRequest {
+	if !p.IsSetRequest() {
+		return ReportServicePermitLanceIndexJobArgs_Request_DEFAULT
+	}
+	return p.Request
+}
+func (p *ReportServicePermitLanceIndexJobArgs) IsSetRequest() bool {
+	return p.Request != nil
+}
+
+func (p *ReportServicePermitLanceIndexJobArgs) Read(ctx context.Context, iprot thrift.TProtocol) error {
+	if _, err := iprot.ReadStructBegin(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read error: ", p), err)
+	}
+
+	for {
+		_, fieldTypeId, fieldId, err := iprot.ReadFieldBegin(ctx)
+		if err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T field %d read error: ", p, fieldId), err)
+		}
+		if fieldTypeId == thrift.STOP {
+			break
+		}
+		switch fieldId {
+		case 1:
+			if fieldTypeId == thrift.STRUCT {
+				if err := p.ReadField1(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		default:
+			if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+				return err
+			}
+		}
+		if err := iprot.ReadFieldEnd(ctx); err != nil {
+			return err
+		}
+	}
+	if err := iprot.ReadStructEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read struct end error: ", p), err)
+	}
+	return nil
+}
+
+func (p *ReportServicePermitLanceIndexJobArgs) ReadField1(ctx context.Context, iprot thrift.TProtocol) error {
+	p.Request = &TLanceIndexJobPermitRequest{}
+	if err := p.Request.Read(ctx, iprot); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", p.Request), err)
+	}
+	return nil
+}
+
+func (p *ReportServicePermitLanceIndexJobArgs) Write(ctx context.Context, oprot thrift.TProtocol) error {
+	if err := oprot.WriteStructBegin(ctx, "permitLanceIndexJob_args"); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
+	}
+	if p != nil {
+		if err := p.writeField1(ctx, oprot); err != nil {
+			return err
+		}
+	}
+	if err := oprot.WriteFieldStop(ctx); err != nil {
+		return thrift.PrependError("write field stop error: ", err)
+	}
+	if err := oprot.WriteStructEnd(ctx); err != nil {
+		return thrift.PrependError("write struct stop error: ", err)
+	}
+	return nil
+}
+
+func (p *ReportServicePermitLanceIndexJobArgs) writeField1(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "request", thrift.STRUCT, 1); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 1:request: ", p), err)
+	}
+	if err := p.Request.Write(ctx, oprot); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T error writing struct: ", p.Request), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 1:request: ", p), err)
+	}
+	return err
+}
+
+func (p *ReportServicePermitLanceIndexJobArgs) String() string {
+	if p == nil {
+		return "<nil>"
+	}
+	return fmt.Sprintf("ReportServicePermitLanceIndexJobArgs(%+v)", *p)
+}
+
+// Attributes:
+//   - Success
+type ReportServicePermitLanceIndexJobResult struct {
+	Success *shared.TStatus `thrift:"success,0" db:"success" json:"success,omitempty"`
+}
+
+func NewReportServicePermitLanceIndexJobResult() *ReportServicePermitLanceIndexJobResult {
+	return &ReportServicePermitLanceIndexJobResult{}
+}
+
+var ReportServicePermitLanceIndexJobResult_Success_DEFAULT *shared.TStatus
+
+func (p *ReportServicePermitLanceIndexJobResult) GetSuccess() *shared.TStatus {
+	if !p.IsSetSuccess() {
+		return ReportServicePermitLanceIndexJobResult_Success_DEFAULT
+	}
+	return p.Success
+}
+func (p *ReportServicePermitLanceIndexJobResult) IsSetSuccess() bool {
+	return p.Success != nil
+}
+
+func (p *ReportServicePermitLanceIndexJobResult) Read(ctx context.Context, iprot thrift.TProtocol) error {
+	if _, err := iprot.ReadStructBegin(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read error: ", p), err)
+	}
+
+	for {
+		_, fieldTypeId, fieldId, err := iprot.ReadFieldBegin(ctx)
+		if err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T field %d read error: ", p, fieldId), err)
+		}
+		if fieldTypeId == thrift.STOP {
+			break
+		}
+		switch fieldId {
+		case 0:
+			if fieldTypeId == thrift.STRUCT {
+				if err := p.ReadField0(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		default:
+			if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+				return err
+			}
+		}
+		if err := iprot.ReadFieldEnd(ctx); err != nil {
+			return err
+		}
+	}
+	if err := iprot.ReadStructEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read struct end error: ", p), err)
+	}
+	return nil
+}
+
+func (p *ReportServicePermitLanceIndexJobResult) ReadField0(ctx context.Context, iprot thrift.TProtocol) error {
+	p.Success = &shared.TStatus{}
+	if err := p.Success.Read(ctx, iprot); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", p.Success), err)
+	}
+	return nil
+}
+
+func (p *ReportServicePermitLanceIndexJobResult) Write(ctx context.Context, oprot thrift.TProtocol) error {
+	if err := oprot.WriteStructBegin(ctx, "permitLanceIndexJob_result"); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
+	}
+	if p != nil {
+		if err := p.writeField0(ctx, oprot); err != nil {
+			return err
+		}
+	}
+	if err := oprot.WriteFieldStop(ctx); err != nil {
+		return thrift.PrependError("write field stop error: ", err)
+	}
+	if err := oprot.WriteStructEnd(ctx); err != nil {
+		return thrift.PrependError("write struct stop error: ", err)
+	}
+	return nil
+}
+
+func (p *ReportServicePermitLanceIndexJobResult) writeField0(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetSuccess() {
+		if err := oprot.WriteFieldBegin(ctx, "success", thrift.STRUCT, 0); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 0:success: ", p), err)
+		}
+		if err := p.Success.Write(ctx, oprot); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T error writing struct: ", p.Success), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 0:success: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *ReportServicePermitLanceIndexJobResult) String() string {
+	if p == nil {
+		return "<nil>"
+	}
+	return fmt.Sprintf("ReportServicePermitLanceIndexJobResult(%+v)", *p)
 }

@@ -37,6 +37,7 @@ type EditedRules struct {
 	Rules       []rule.Rule        `json:"rules" doc:"the edited rules, whole, and then the narrower ones that have gained a protection"`
 	Plan        report.Plan        `json:"plan,omitzero" doc:"missing if no rule was planned"`
 	Unprotected []rule.Unprotected `json:"unprotected,omitzero" doc:"rules that override an edited one, and lack a protection that it was given"`
+	Forbidden   []job.ForbiddenJob `json:"forbidden_jobs,omitzero" doc:"the open jobs that the edit stops, or is too late for"`
 }
 
 // EditPath is the route of an edit, below Prefix. A dry run has its own, since it is a read and needs no other role.
@@ -65,6 +66,7 @@ func EditRules(ctx context.Context, m Master, body EditRulesBody, dryRun bool) (
 		if p, ok := errors.AsType[*Problem](err); try < editTries && (ok && p.Code == refuse.CodeRevisionMismatch || refuse.Is(err, refuse.CodeRevisionMismatch)) {
 			continue
 		}
+		out.Forbidden = after.Forbidden
 		for i, r := range out.Rules {
 			if stored := rule.Find(after.Rules, r.Tables); rule.Same(stored, &r) {
 				out.Rules[i] = *stored // with the time of the change
@@ -200,18 +202,19 @@ func (s *Server) editRules(dryRun bool) func(context.Context, *struct{ Body Edit
 		}
 		out, err := EditRules(ctx, self{s}, in.Body, dryRun)
 		if err == nil && dryRun {
-			err = s.tryRules(out.Rules) // also those that were not planned
+			out.Forbidden, err = s.tryRules(ctx, out.Rules) // also those that were not planned
 		}
 		return out, err
 	}
 }
 
-// tryRules refuses what the journal would.
-func (s *Server) tryRules(rules []rule.Rule) (err error) {
-	s.cfg.State.Read(func(l *job.Live) {
-		if _, refusal := job.TryRules(l, rules); refusal != nil {
-			err = refusal
-		}
-	})
-	return err
+// tryRules refuses what the journal would, and returns the jobs that it would stop.
+func (s *Server) tryRules(ctx context.Context, rules []rule.Rule) (forbidden []job.ForbiddenJob, _ error) {
+	c := job.ChangeRules{Header: s.header(ctx), Put: rules}
+	var refusal *refuse.Refusal
+	s.cfg.State.Read(func(l *job.Live) { _, forbidden, refusal = c.Prepared(l) })
+	if refusal != nil {
+		return nil, refusal
+	}
+	return forbidden, nil
 }

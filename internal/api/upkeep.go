@@ -42,6 +42,8 @@ func (s *Server) registerUpkeep() {
 // Rules are all rules, by pattern. A file for lancemaster apply has the same form.
 type Rules struct {
 	Rules []rule.Rule `json:"rules"`
+
+	Forbidden []job.ForbiddenJob `json:"forbidden_jobs,omitzero" doc:"in the answer to a change: the open jobs that it has stopped, or was too late for"`
 }
 
 func (s *Server) listRules(ctx context.Context, _ *struct{}) (Rules, error) {
@@ -84,10 +86,13 @@ func (s *Server) changeRules(ctx context.Context, in *struct{ Body RulesBody }) 
 	if in.Body.stillHolds != nil && !in.Body.stillHolds(stored.Rules) {
 		return Rules{}, rule.ChangedMeanwhile(c.Put[0].Tables)
 	}
-	if _, err := s.cfg.Journal.Propose(ctx, c); err != nil {
+	s.cfg.State.Read(func(l *job.Live) { c, _, _ = c.Prepared(l) }) // only the journal's refusal counts
+	answer, err := s.cfg.Journal.Propose(ctx, c)
+	if err != nil {
 		return Rules{}, err
 	}
-	return s.listRules(ctx, nil)
+	stored, err = s.listRules(ctx, nil)
+	return Rules{Rules: stored.Rules, Forbidden: answer.Forbidden}, err
 }
 
 // RulesHistory has the newest change first.

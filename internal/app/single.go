@@ -170,23 +170,6 @@ func (s *Single) StartWorker(ctx context.Context, w Backend) error {
 	return s.register(ctx, true)
 }
 
-// CancelOutdated cancels the waiting jobs that their rule may not allow any more: it has changed, or its hours are over.
-func (s *Single) CancelOutdated(ctx context.Context) error {
-	header := singleHeader()
-	header.Actor = job.ActorSystem
-	now := header.At.Time()
-	return s.propose(ctx, func(l *job.Live) (commands []job.Command) {
-		for _, r := range l.Jobs() {
-			rule := job.RuleOf(l.Rules(), l.Catalogs(), r.Target)
-			outdated := rule == nil || rule.UpdatedAt > r.CreatedAt || rule.Opens(now).After(now)
-			if r.Creator == job.ActorSystem && r.Waiting() && r.Cancelled == nil && outdated {
-				commands = append(commands, job.Cancel{Header: header, Job: r.ID, Expected: r.Revision, Note: "its rule has changed, or its hours are over"})
-			}
-		}
-		return commands
-	})
-}
-
 // CancelLeftovers cancels the open jobs that rules have ordered, those that change nothing, and those of a reclaim. Whoever
 // needs one of them orders it again.
 func (s *Single) CancelLeftovers(ctx context.Context) error {

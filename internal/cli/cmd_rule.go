@@ -87,7 +87,7 @@ no maintenance, unless another rule matches. That one applies at once, without t
 			return c.ChangeRules(ctx, api.RulesBody{Remove: args})
 		}, func(out *output.Page, after api.Rules) {
 			out.Printf("removed the rule for %s\n", strings.Join(args, ", "))
-			view.TakenOver(out, before, after)
+			view.RemovedRules(out, before, after)
 		})
 	})
 }

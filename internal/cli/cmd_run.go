@@ -84,7 +84,7 @@ func (a *cli) runOn(ctx context.Context, s *flow.Session, o flow.RunOptions, for
 		shown.ServedBy()
 		return a.Print(removed.After, func(out *output.Page) {
 			out.Printf("removed the rule for %s\n", strings.Join(removed.Patterns, ", "))
-			view.TakenOver(out, removed.Before, removed.After)
+			view.RemovedRules(out, removed.Before, removed.After)
 		})
 	case dryRun:
 		plan, err := flow.Preview(ctx, s, o)

@@ -34,6 +34,7 @@ func admit(v View, p Position, c Admit) (Change, *refuse.Refusal) {
 		func() *refuse.Refusal { return checkSpec(v.Cluster().Level, v.Settings(), c.Spec) },
 		func() *refuse.Refusal { return checkSnapshot(c.Snapshot, c.Spec.Mutation) },
 		func() *refuse.Refusal { return checkStore(v, c.Target) },
+		func() *refuse.Refusal { return checkMandate(v, c) },
 		func() *refuse.Refusal { return CheckFence(v, c.Target) },
 		func() *refuse.Refusal { return CheckQuotas(v, c.Actor, c.Target) },
 	} {
@@ -45,6 +46,22 @@ func admit(v View, p Position, c Admit) (Change, *refuse.Refusal) {
 		c.Snapshot = keepFrom(v, c)
 	}
 	return admitted(v, p, c), nil
+}
+
+// checkMandate refuses a job whose rule has changed while the request was being prepared.
+func checkMandate(v View, c Admit) *refuse.Refusal {
+	if c.Spec.Mandate == nil {
+		return nil
+	}
+	return Rulebook{Rules: v.Rules(), Catalogs: v.Catalogs()}.CheckAdmission(&Record{State: StatePending, Target: c.Target, Spec: c.Spec})
+}
+
+// CheckAdmission refuses a new job that the rules forbid.
+func (b Rulebook) CheckAdmission(r *Record) *refuse.Refusal {
+	if why := b.Forbids(r); why != "" {
+		return refuse.New(refuse.CodeWrongState, "the job was not started: "+why, remedy.Run("see", remedy.Lancemaster("rule", "list")))
+	}
+	return nil
 }
 
 // keepFrom returns the oldest version that a cleanup must keep. An unfinished job needs all since its own admission, to

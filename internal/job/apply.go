@@ -35,6 +35,8 @@ func applyFormed(v View, p Position, c Command) (Change, *refuse.Refusal) {
 		return admit(v, p, c)
 	case MarkRunning:
 		return markRunning(v, p, c)
+	case Permit:
+		return permit(v, p, c)
 	case Complete:
 		change, refusal := complete(v, p, c)
 		if len(change.Jobs) > 0 {
@@ -111,7 +113,9 @@ func applyRegistry(v View, p Position, c Command) (Change, *refuse.Refusal) {
 	case RemoveToken:
 		return removeToken(v, c)
 	case ChangeRules:
-		return changeRules(v, c)
+		change, refusal := changeRules(v, c)
+		change.stopForbidden(v, p, c)
+		return change, refusal
 	case NoteTable:
 		return noteTable(v, c)
 	case Told:

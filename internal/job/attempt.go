@@ -133,6 +133,7 @@ func (r *Record) endDispatch(c Complete, outcome Outcome, level int32) {
 		return
 	}
 	r.InDoubt = r.InDoubt || outcome.State == StateUnknown && !d.Settle && !r.Spec.Mutation.Upkeep()
+	r.dispelDoubt()
 	ended := Attempt{
 		Number: r.NextAttempt(), Settle: d.Settle, BackendID: d.BackendID, StartedAt: d.StartedAt, EndedAt: c.At,
 		Code: c.Code, Message: c.Message, Outcome: c.Outcome, Why: c.Why, Parts: c.Parts,

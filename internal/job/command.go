@@ -67,6 +67,14 @@ type MarkRunning struct {
 	SecretHash   Hash         `cbor:"8,keyasint"`
 	DeadlineAt   times.Millis `cbor:"9,keyasint"`
 	Slots        int32        `cbor:"10,keyasint,omitzero"` // that a worker announced; 0: dispatch.max_inflight_per_backend counts
+
+	AsksForPermits bool `cbor:"11,keyasint,omitzero" level:"6"`
+}
+
+// Permit lets an attempt commit and delete.
+type Permit struct {
+	Header `level:"6"`
+	Identity
 }
 
 // Identity names one dispatch of one job; a command that concludes it must match
@@ -142,6 +150,8 @@ type Cancel struct {
 	Job      ID       `cbor:"3,keyasint"`
 	Expected Revision `cbor:"4,keyasint"`
 	Note     string   `cbor:"5,keyasint,omitzero"` // why; may be empty
+
+	Forbidden bool `cbor:"6,keyasint,omitzero" level:"6"` // by the rules; see Record.Stopped
 }
 
 // RejectBeforeDispatch ends a PENDING job that turned out to be impossible to
@@ -310,6 +320,8 @@ type ChangeRules struct {
 	Remove []string    `cbor:"4,keyasint,omitzero"` // the patterns of rules
 	// Expected is when the rules to put were last changed, or 0 if they are new. Without it they may be as they will.
 	Expected *times.Millis `cbor:"5,keyasint,omitzero"`
+
+	ClosedHours []string `cbor:"6,keyasint,omitzero" level:"6"` // see Rulebook
 }
 
 // Told says that the webhook has taken all events up to one.
@@ -329,6 +341,7 @@ type RaiseLevel struct {
 func (Form) Name() string                 { return "FORM" }
 func (Admit) Name() string                { return "ADMIT" }
 func (MarkRunning) Name() string          { return "MARK_RUNNING" }
+func (Permit) Name() string               { return "PERMIT" }
 func (Complete) Name() string             { return "COMPLETE" }
 func (RecordTermination) Name() string    { return "RECORD_TERMINATION" }
 func (RefreshStart) Name() string         { return "REFRESH_START" }

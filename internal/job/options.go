@@ -19,6 +19,8 @@ type Options struct {
 
 	Integrity integrity.Options `cbor:"20,keyasint,omitzero" json:"integrity,omitzero" level:"3" doc:"of VERIFY and REPAIR"`
 	Routine   Routine           `cbor:"24,keyasint,omitzero" json:"routine,omitzero" level:"4" readOnly:"true" doc:"of a rule's OPTIMIZE, COMPACT or CHECK; no request may set it"`
+
+	HeedRules bool `cbor:"27,keyasint,omitzero" json:"heed_rules,omitzero" level:"6" doc:"refuse or stop the job if never, keep_versions or hours of the table's rule stand against it"`
 }
 
 // Routine is what a rule's plan tells a job, so that it does no more than pays.

@@ -71,6 +71,10 @@ type Record struct {
 	InDoubt  bool      `cbor:"24,keyasint,omitzero" json:"in_doubt,omitzero" doc:"whether an ended attempt may still change the table"`
 	Memory   int64     `cbor:"26,keyasint,omitzero" json:"memory_bytes,omitzero" doc:"that was too little for an attempt"`
 	Settling string    `cbor:"25,keyasint,omitzero" json:"settling,omitzero" doc:"why the job ends, while a worker finds out how"`
+
+	// Permitted says that an attempt at a job with a mandate has got a permit, or went to a backend that asks for none.
+	Permitted bool `cbor:"27,keyasint,omitzero" json:"-" level:"6"`
+	Stopped   bool `cbor:"28,keyasint,omitzero" json:"stopped_by_rule,omitzero" level:"6" doc:"it was cancelled because the rules no longer permit it"`
 }
 
 // Spec says what is to be done.
@@ -101,6 +105,8 @@ type Spec struct {
 	Undoes Undone `cbor:"21,keyasint,omitzero" json:"undoes,omitzero" level:"3" doc:"UNDO: the job that it takes back"`
 
 	MetricSource indextype.MetricSource `cbor:"25,keyasint,omitzero" json:"metric_source,omitzero" level:"5" enum:"request,rule,queries,index,application,unknown" doc:"of the build of a vector index: the evidence for its metric"`
+
+	Mandate *Mandate `cbor:"28,keyasint,omitzero" json:"-" level:"6"`
 }
 
 // mergesNewRows reports whether a compaction takes only unindexed fragments, for which the space budget is not asked.
@@ -312,6 +318,7 @@ const (
 	EventQuarantined    EventKind = "QUARANTINED"
 	EventLeaderChanged  EventKind = "LEADER_CHANGED"
 	EventMoved          EventKind = "MOVED"
+	EventPermitted      EventKind = "PERMITTED"
 )
 
 // Event is one applied transition of one job. Index and Term are the position of

@@ -49,13 +49,13 @@ func TestRequestHash(t *testing.T) {
 				changed.Integrity.Accept = "x"
 			} else {
 				changed.Origin.Reason, changed.Routine.MergeOnly = "x", true
-				changed.Access.Maintains = true
+				changed.Access.Maintains, changed.Mandate.AnyHour = true, true
 			}
 		default:
 			t.Fatalf("no way to change %s", name)
 		}
 		got := job.RequestHash(changed)
-		if name == "Actor" || name == "Access" || name == "Origin" || name == "Routine" || name == "MetricSource" || name == "RequestID" || name == "DryRun" {
+		if name == "Actor" || name == "Access" || name == "Origin" || name == "Mandate" || name == "Routine" || name == "MetricSource" || name == "RequestID" || name == "DryRun" {
 			if got != hash {
 				t.Errorf("%s counts", name)
 			}

@@ -40,6 +40,7 @@ func markRunning(v View, p Position, c MarkRunning) (Change, *refuse.Refusal) {
 	}
 	change := transition(r, p, c.Header, EventRunning, fmt.Sprintf("backend %d", c.Backend), func(r *Record) {
 		r.State = StateRunning
+		r.Permitted = r.Permitted || r.Spec.Mandate != nil && !c.AsksForPermits
 		r.Dispatch = Dispatch{
 			BackendID: c.Backend, ProcessEpoch: c.ProcessEpoch, Revision: c.Expected + 1,
 			InvocationID: c.InvocationID, SecretHash: c.SecretHash,
@@ -110,7 +111,7 @@ func cancel(v View, p Position, c Cancel) (Change, *refuse.Refusal) {
 
 func cancelPending(v View, p Position, c Cancel) (Change, *refuse.Refusal) {
 	e := ending{
-		kind: EventCancelled, reason: ReasonCancelledBeforeDispatch, what: "cancelled",
+		kind: EventCancelled, reason: ReasonCancelledBeforeDispatch, what: "cancelled", stopped: c.Forbidden,
 		message: "cancelled before dispatch; nothing was sent", cancelled: &Release{Actor: c.Actor, At: c.At, Note: c.Note},
 	}
 	if c.Note != "" {
@@ -136,6 +137,8 @@ func cancelRunning(v View, p Position, c Cancel) (Change, *refuse.Refusal) {
 	}
 	return one(transition(r, p, c.Header, EventCancelled, safetext.FirstLine(c.Note), func(r *Record) {
 		r.Cancelled = &Release{Actor: c.Actor, At: c.At, Note: c.Note}
+		r.Stopped = c.Forbidden
+		r.dispelDoubt()
 		switch {
 		case !r.Waiting():
 		case r.InDoubt:
@@ -163,6 +166,7 @@ type ending struct {
 	what, message string
 	note          string // for the history; may be empty
 	cancelled     *Release
+	stopped       bool
 }
 
 func endPending(v View, p Position, h Header, id ID, expected Revision, e ending) (Change, *refuse.Refusal) {
@@ -179,6 +183,7 @@ func endPending(v View, p Position, h Header, id ID, expected Revision, e ending
 	}
 	return one(transition(r, p, h, e.kind, why, func(r *Record) {
 		r.State, r.Cancelled = StateNotCommitted, e.cancelled
+		r.Stopped = e.stopped
 		r.Result = &Result{Reason: e.reason, Message: e.message, At: h.At}
 	})), nil
 }

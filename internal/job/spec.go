@@ -52,8 +52,10 @@ const (
 	FilterProtocol = 3
 	// ErasureProtocol adds the jobs that erase.
 	ErasureProtocol = 4
+	// PermitProtocol adds permits.
+	PermitProtocol = 5
 	// WorkerProtocol is that of this build.
-	WorkerProtocol = ErasureProtocol
+	WorkerProtocol = PermitProtocol
 )
 
 // NeedsProtocol reports whether a worker that announces no protocol could harm the table with this job, or miss its goal.

@@ -19,9 +19,10 @@ import (
 // Submission is a request to change an index or to keep a table healthy, as its caller made it. CREATE and REPLACE need a
 // table and a column, DROP a table and an index, and the others only a table.
 type Submission struct {
-	Actor  string `json:"-"` // who asks; becomes the job's creator
-	Access Access `json:"-"`
-	Origin Origin `json:"-"`
+	Actor   string  `json:"-"` // who asks; becomes the job's creator
+	Access  Access  `json:"-"`
+	Origin  Origin  `json:"-"`
+	Mandate Mandate `json:"-"` // of a rule's job: the whole rule of its plan, and AnyHour
 
 	MetricSource    indextype.MetricSource `json:"-"` // of a rule's build
 	RequestID       string                 `json:"request_id,omitempty" doc:"makes it safe to send the request again: the same id gives the same job"`

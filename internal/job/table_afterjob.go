@@ -66,7 +66,7 @@ func (s *PlannerStatus) After(r *Record, interval time.Duration) *PlannerStatus 
 	case r.WentWell() && !r.lacksReport(): // without one, the same task is due again at once
 		s.clearBackoff(r.Spec.Mutation, r.Target.IndexName)
 		s.succeeded(r)
-	case r.Creator == ActorSystem:
+	case r.Creator == ActorSystem && !r.Stopped:
 		s.failed(r, interval)
 	}
 	return s.Next()

@@ -24,7 +24,7 @@ type SkippedIndex struct {
 // noteRefusals keeps why a worker has left work undone, whether its job failed or not. It follows After, from level 3 on.
 func (s *PlannerStatus) noteRefusals(r *Record, level int32, interval time.Duration) {
 	switch {
-	case r.Result == nil:
+	case r.Result == nil, r.Stopped && !r.WentWell():
 	case !r.WentWell():
 		s.noteFailure(r, level)
 	case r.Spec.Mutation == mutation.Compact && r.State != StateCommitted && !r.Spec.Routine.MergeOnly && !r.Spec.Erase:

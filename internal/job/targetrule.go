@@ -67,8 +67,9 @@ func ProtectingRule(rules []*rule.Rule, catalogs []*catalog.Catalog, locator, al
 }
 
 // FreshHandles reports whether a cleanup may remove the last version that an application wrote: its request says so, or the
-// rule that its table has now.
+// rule that its table has now. A job goes no further than its mandate, or nothing would stop it when the rule changes back.
 func FreshHandles(l *Live, r *Record) bool {
 	rule := RuleOf(l.Rules(), l.Catalogs(), r.Target)
-	return r.Spec.FreshHandles || rule != nil && rule.FreshHandles
+	mandated := r.Spec.Mandate == nil || r.Spec.Mandate.Rule.FreshHandles
+	return r.Spec.FreshHandles || mandated && rule != nil && rule.FreshHandles
 }

@@ -145,6 +145,8 @@ type Answer struct {
 	Member   *Member
 	Token    *Token
 	Count    int // jobs touched by TermStart, Quarantine, RemoveResolved; rules by ChangeRules
+
+	Forbidden []ForbiddenJob // by ChangeRules
 }
 
 // Cluster is the cluster's own replicated record.

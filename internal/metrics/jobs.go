@@ -26,7 +26,7 @@ const codeNone = "NONE"
 var events = []job.EventKind{
 	job.EventAdmitted, job.EventRunning, job.EventCompleted, job.EventTermination, job.EventRefreshRunning, job.EventRefreshDone,
 	job.EventRefreshFailed, job.EventRefreshReset, job.EventCancelled, job.EventRejected, job.EventForceReleased,
-	job.EventSlotReleased, job.EventLateResult, job.EventQuarantined, job.EventLeaderChanged, job.EventMoved,
+	job.EventSlotReleased, job.EventLateResult, job.EventQuarantined, job.EventLeaderChanged, job.EventMoved, job.EventPermitted,
 }
 
 var codes = []job.ResultCode{

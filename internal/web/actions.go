@@ -43,8 +43,11 @@ func act(v *visit) (_ string, _ any, err error) {
 		_, err = ask[api.Backend](v, http.MethodPost, "/backends/"+url.PathEscape(v.form("backend"))+"/"+what, nil, nil)
 		return "", seeOther("/workers"), err
 	case "forget":
-		_, err = once[api.Rules](v, http.MethodPatch, "/rules", api.RulesBody{Remove: []string{v.exact("tables")}})
-		return "", seeOther(back(v.r)), err
+		changed, err := once[api.Rules](v, http.MethodPatch, "/rules", api.RulesBody{Remove: []string{v.exact("tables")}})
+		if err != nil {
+			return "", nil, err
+		}
+		return afterRuleChange(changed.Forbidden, back(v.r))
 	}
 	return "", nil, &api.Problem{Status: http.StatusNotFound, Detail: "there is no such action"}
 }

@@ -131,6 +131,7 @@ func (d oneJob) Steps() []step {
 var events = map[job.EventKind]string{
 	job.EventCancelled: "Cancellation requested", job.EventForceReleased: "Lock released", job.EventSlotReleased: "Slot released",
 	job.EventLateResult: "A result arrived late", job.EventQuarantined: "Quarantined", job.EventMoved: "Its catalog moved",
+	job.EventPermitted: "Permitted to change the table",
 }
 
 func by(actor string) string {

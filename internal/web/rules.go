@@ -15,6 +15,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -177,14 +178,28 @@ func keep(v *visit) (string, any, error) {
 		e.Preview, err = v.preview(changes, digest(r))
 	default:
 		changes.IfUpdatedAt = &e.Seen
-		if _, err = v.editRule(changes, api.PlanNone, false); err == nil {
-			return "", seeOther(e.Back), nil
+		var edited api.EditedRules
+		if edited, err = v.editRule(changes, api.PlanNone, false); err == nil {
+			return afterRuleChange(edited.Forbidden, e.Back)
 		}
 	}
 	if err != nil {
 		e.Problem = problemOf(err)
 	}
 	return "rule.html", &e, nil
+}
+
+// stopped is the page of the jobs that a change of rules has met.
+type stopped struct {
+	Jobs   []job.ForbiddenJob
+	Onward string // the page that follows
+}
+
+func afterRuleChange(forbidden []job.ForbiddenJob, onward string) (string, any, error) {
+	if len(forbidden) > 0 {
+		return "stopped.html", stopped{forbidden, onward}, nil
+	}
+	return "", seeOther(onward), nil
 }
 
 func digest(r rule.Rule) string {
@@ -197,6 +212,7 @@ func digest(r rule.Rule) string {
 type preview struct {
 	report.Plan
 	Unprotected []rule.Unprotected
+	Forbidden   []job.ForbiddenJob
 	Digest      string
 	Changed     bool // the form was changed after the last preview, and so was not saved
 	TimedOut    bool
@@ -214,7 +230,7 @@ func (v *visit) preview(changes rule.Edit, digest string) (*preview, error) {
 		edited, err = v.editRule(changes, api.PlanNone, true)
 	}
 	p := &preview{
-		Plan: edited.Plan, Unprotected: edited.Unprotected, Jobs: edited.Plan.More,
+		Plan: edited.Plan, Unprotected: edited.Unprotected, Forbidden: edited.Forbidden, Jobs: edited.Plan.More,
 		Digest: digest, Changed: v.form("do") == "save", TimedOut: timedOut,
 	}
 	if err != nil && !p.TimedOut {

@@ -189,6 +189,7 @@ var places = map[string]struct{ title, section string }{
 	"rules.html": {"Rules", "/rules"}, "rule.html": {"", "/rules"}, "jobs.html": {"Jobs", "/jobs"}, "job.html": {"", "/jobs"},
 	"workers.html": {"Workers", "/workers"}, "cluster.html": {"Cluster", "/cluster"},
 	"login.html": {"Log in", ""}, "problem.html": {"That did not work", ""}, "submitted.html": {"Submitted", "/jobs"},
+	"stopped.html": {"Rules changed", "/rules"},
 }
 
 // content returns the template of a page and what it shows, or as data the way to another page.

@@ -54,8 +54,8 @@ func (s *site) words() template.FuncMap {
 		"memWAL":    text.MemWAL, "held": text.Held,
 		"expiry": text.Expiry,
 
-		"selfCleaning":   text.SelfCleaning,
-		"unprotected":    text.Unprotected,
+		"selfCleaning": text.SelfCleaning,
+		"unprotected":  text.Unprotected, "forbidden": text.Forbidden,
 		"protectCommand": text.ProtectCommand,
 
 		"verb":      verb,

@@ -31,6 +31,7 @@ var (
 type task struct {
 	dispatch *backend.TLanceIndexJobDispatch
 	access   access
+	masters  *endpoint.Endpoint
 	life     context.Context // its end kills the job's process
 	stop     context.CancelCauseFunc
 	probed   bool             // its store has passed the probe lately
@@ -60,7 +61,7 @@ func (w *Worker) run(ctx context.Context, d *backend.TLanceIndexJobDispatch, to 
 	defer cancel()
 	life, stop := context.WithCancelCause(life)
 	defer stop(nil)
-	t := &task{dispatch: d, access: accessOf(ctx, d), life: life, stop: stop, committing: d.GetSettle()}
+	t := &task{dispatch: d, access: accessOf(ctx, d), masters: to, life: life, stop: stop, committing: d.GetSettle()}
 	t.at = backend.TLanceIndexJobProgress{InvocationID: d.InvocationID, Stage: "waiting"}
 	w.mu.Lock()
 	w.tasks[d.InvocationID] = t
@@ -205,6 +206,8 @@ func (t *task) follow(c *child) event {
 			if !c.starved.Load() && t.mayCommit() {
 				c.send("commit")
 			}
+		case "permit":
+			t.askPermit(c)
 		case "object_version":
 			c.send(t.objectVersion(c, e))
 		case "noncurrent":
@@ -219,6 +222,24 @@ func (t *task) follow(c *child) event {
 		}
 	}
 	return event{}
+}
+
+// askPermit passes the leader's permit on to the job, and stops one that gets none. The job's deadline bounds the wait.
+func (t *task) askPermit(c *child) {
+	at := t.progress()
+	waited := false
+	err := t.masters.Permit(t.life, t.dispatch, func() {
+		waited = true
+		t.show(c.pid, event{Stage: "waiting for a permit"})
+	})
+	if err != nil {
+		t.stop(err)
+		return
+	}
+	if waited {
+		t.show(c.pid, event{Stage: at.Stage, Done: at.GetDone(), Total: at.GetTotal(), Unit: at.GetUnit()})
+	}
+	c.send("permitted")
 }
 
 // mayCommit lets the job commit, unless it was stopped. From here on it cannot be cancelled.

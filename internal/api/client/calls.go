@@ -277,6 +277,12 @@ func (c *Client) Node(ctx context.Context, address string) (out api.Node, err er
 	return out, nil
 }
 
+// FeatureLevel returns the one that is in force.
+func (c *Client) FeatureLevel(ctx context.Context) (int32, error) {
+	node, err := get[api.Node](ctx, c, "reading the feature level", nil, "/node")
+	return node.Level, err
+}
+
 // Live asks every master whether its process works. It tells them nothing, so on this machine no certificate is checked.
 func (c *Client) Live(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, askTime)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
@@ -100,4 +101,16 @@ func ProtectCommand(u rule.Unprotected) string {
 // SelfCleaning warns that no rule keeps the versions of a table that cleans itself.
 func SelfCleaning(table string) string {
 	return table + " removes old versions by itself when it is written, whatever its rule keeps; to stop that, call optimize.disable_auto_cleanup() on it in pylance"
+}
+
+// Forbidden says what a change of rules does to an open job, or would do.
+func Forbidden(f job.ForbiddenJob, dryRun bool) string {
+	which := fmt.Sprintf("job %d (%s of %s)", f.Job, strings.ToLower(f.Mutation.String()), f.Table)
+	switch {
+	case f.TooLate:
+		return fmt.Sprintf("too late for %s, which may have changed the table or may yet: %s", which, f.Reason)
+	case dryRun:
+		return fmt.Sprintf("would stop %s: %s", which, f.Reason)
+	}
+	return fmt.Sprintf("stopped %s before it changed the table: %s", which, f.Reason)
 }

@@ -28,6 +28,7 @@ var steps = map[job.EventKind]struct {
 	job.EventLateResult:     {"a result came too late to count", false},
 	job.EventQuarantined:    {"the cluster was restored or recovered", true},
 	job.EventLeaderChanged:  {"the leader changed", false},
+	job.EventPermitted:      {"permitted to change the table", false},
 	job.EventMoved:          {"the root of its catalog has moved", false},
 }
 

@@ -137,6 +137,7 @@ func (b *Batch) submit(ctx context.Context, t *task) error {
 	}
 	protecting := b.rules.protecting(health)
 	request := t.request
+	request.HeedRules = b.rules.enforced
 	skip := forbids(protecting, request.Mutation, b.Now())
 	if request.Mutation != mutation.Check && health.Blocker().Code != reason.LanceTooNew { // of that, admission knows what it allows
 		skip = cmp.Or(health.Blocked, skip)

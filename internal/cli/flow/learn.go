@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/learn"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -45,6 +46,8 @@ type LearnResult struct {
 	Plan      report.Plan    `json:"plan,omitzero"`
 	Warnings  []string       `json:"warnings,omitzero"`
 	Notices   reason.Notices `json:"notices,omitzero"`
+
+	Forbidden []job.ForbiddenJob `json:"forbidden_jobs,omitzero"` // by the saved rules
 
 	FirstRule bool        `json:"-"` // a table had none so far
 	HowToLog  remedy.Step `json:"-"`
@@ -193,7 +196,8 @@ func (l *learner) save(ctx context.Context) error {
 	if len(edits) == 0 {
 		return nil
 	}
-	_, err := l.Master.EditRules(ctx, api.EditRulesBody{Rules: edits, Plan: api.PlanNone}, false)
+	edited, err := l.Master.EditRules(ctx, api.EditRulesBody{Rules: edits, Plan: api.PlanNone}, false)
+	l.result.Forbidden = edited.Forbidden
 	return err
 }
 

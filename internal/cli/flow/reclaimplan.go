@@ -192,6 +192,7 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 	t.cleanup = job.Submission{
 		Mutation: mutation.Cleanup, Table: name, Options: job.Options{Reclaim: true, OlderThan: t.Keeps, OrphanAge: r.OrphanAge, FreshHandles: !r.KeepHandles},
 	}
+	t.cleanup.HeedRules = rules.enforced && !r.IgnoreRules
 	space, err := r.space(ctx, t.cleanup)
 	if err != nil {
 		return err
@@ -237,5 +238,5 @@ func (r *reclaimer) planCompaction(ctx context.Context, t *ReclaimedTable, prote
 }
 
 func (t *ReclaimedTable) compaction() job.Submission {
-	return job.Submission{Mutation: mutation.Compact, Table: t.cleanup.Table, Options: job.Options{Reclaim: true}}
+	return job.Submission{Mutation: mutation.Compact, Table: t.cleanup.Table, Options: job.Options{Reclaim: true, HeedRules: t.cleanup.HeedRules}}
 }

@@ -26,7 +26,7 @@ type Unprotected struct {
 
 // NewPlanResult completes a master's answer to edits. protect is the command that protects a narrower rule, without its flags.
 func NewPlanResult(edited api.EditedRules, edits []rule.Edit, protect func(tables string) remedy.Command) PlanResult {
-	result := PlanResult{Plan: edited.Plan, Dropped: droppedIndexes(edited.Plan, edits)}
+	result := PlanResult{Plan: edited.Plan, Forbidden: edited.Forbidden, Dropped: droppedIndexes(edited.Plan, edits)}
 	for _, u := range edited.Unprotected {
 		inFile := isInFile(edits, u.Rule)
 		result.Unprotected = append(result.Unprotected, Unprotected{Unprotected: u, Command: protect(u.Rule).String() + " " + u.Flags, InFile: inFile})
@@ -69,7 +69,8 @@ func SubmitDrops(ctx context.Context, c *client.Client, plan report.Plan) error 
 // PlanResult is what keep, plan, apply and the dry run of run print.
 type PlanResult struct {
 	report.Plan
-	Unprotected []Unprotected `json:"unprotected,omitzero"`
+	Unprotected []Unprotected      `json:"unprotected,omitzero"`
+	Forbidden   []job.ForbiddenJob `json:"forbidden_jobs,omitzero"`
 
 	Dropped []string `json:"-"` // see droppedIndexes
 }
@@ -78,6 +79,7 @@ type PlanResult struct {
 type ruleSet struct {
 	rules    []*rule.Rule
 	catalogs []*catalog.Catalog
+	enforced bool // the master knows job.Options.HeedRules
 }
 
 func readRuleSet(ctx context.Context, c *client.Client) (set ruleSet, _ error) {
@@ -88,6 +90,11 @@ func readRuleSet(ctx context.Context, c *client.Client) (set ruleSet, _ error) {
 	for i := range all.Rules {
 		set.rules = append(set.rules, &all.Rules[i])
 	}
+	level, err := c.FeatureLevel(ctx)
+	if err != nil {
+		return set, err
+	}
+	set.enforced = level >= job.MandateLevel
 	set.catalogs, err = Namer(c).Catalogs(ctx)
 	return set, err
 }

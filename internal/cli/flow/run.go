@@ -60,6 +60,8 @@ type RunResult struct {
 	Seconds  float64   `json:"seconds"`
 	Advice   string    `json:"advice,omitzero"` // what only the application can do
 
+	Forbidden []job.ForbiddenJob `json:"forbidden_jobs,omitzero"` // by the run's own change of rules
+
 	Unprotected   []Unprotected `json:"unprotected,omitzero"`
 	IndexWarnings []string      `json:"index_warnings,omitzero"` // of the workers that built or checked them
 	Prose         []ProseColumn `json:"full_text_columns,omitzero"`

@@ -110,13 +110,11 @@ func (r *runner) protectCommand(tables string) remedy.Command {
 
 func (r *runner) applyEdits(ctx context.Context) error {
 	edited, err := r.sendEdits(ctx, api.EditRulesBody{Plan: api.PlanChanged, CatchUp: true}, false)
-	if err == nil && r.Own != nil { // an earlier run may have left jobs
-		err = r.Own.CancelOutdated(ctx)
-	}
 	if err != nil {
 		return err
 	}
 	follows := NewPlanResult(edited, r.edits, r.protectCommand)
+	r.result.Forbidden = follows.Forbidden
 	r.result.Unprotected = follows.Unprotected
 	return r.observer.Applied(r.result.Rules, follows)
 }

@@ -86,6 +86,7 @@ func callsText(out *output.Page, t *learn.Table) {
 
 // Learned says what became of the rules.
 func Learned(out *output.Page, res *flow.LearnResult, s *local.Session) {
+	forbiddenText(out, res.Forbidden, false)
 	switch {
 	case res.Saved && s.Own == nil:
 		out.Printf("Saved. The master at %s builds the indexes.\n", s.Address)

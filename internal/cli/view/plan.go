@@ -23,6 +23,7 @@ func PrintPlan(c *output.Console, p flow.PlanResult, dryRun bool) error {
 		c.Aside(func(out *output.Page) {
 			unprotectedText(out, p.Unprotected)
 			droppedText(out, p.Dropped)
+			forbiddenText(out, p.Forbidden, dryRun)
 		})
 	}
 	return c.Print(p, func(out *output.Page) { planText(out, p, dryRun) })
@@ -36,6 +37,7 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 		out.Line("the rules are as they were")
 	}
 	protections(out, p)
+	forbiddenText(out, p.Forbidden, dryRun)
 	jobs := len(p.Work) + p.More
 	for _, w := range p.Work {
 		if w.Stuck {

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -53,8 +54,26 @@ func unprotectedText(out *output.Page, list []flow.Unprotected) {
 	}
 }
 
-// TakenOver warns of the protections that are lost where a wider rule takes over from a removed one.
-func TakenOver(out *output.Page, before, after api.Rules) {
+// forbiddenText names every job for which changed rules are too late, and the first of those that they stop.
+func forbiddenText(out *output.Page, jobs []job.ForbiddenJob, dryRun bool) {
+	var stopped []job.ForbiddenJob
+	for _, f := range jobs {
+		if f.TooLate {
+			out.Printf("warning: %s; see: %v\n", text.Forbidden(f, dryRun), f.Job.Command("show"))
+		} else {
+			stopped = append(stopped, f)
+		}
+	}
+	shown := output.First(out, output.Many, stopped)
+	for _, f := range shown {
+		out.Printf("%s\n", text.Forbidden(f, dryRun))
+	}
+	out.More("", len(stopped)-len(shown))
+}
+
+// RemovedRules names the jobs of removed rules, and warns of the protections that are lost where a wider rule takes over.
+func RemovedRules(out *output.Page, before, after api.Rules) {
+	forbiddenText(out, after.Forbidden, false)
 	for _, old := range before.Rules {
 		if rule.Find(after.Rules, old.Tables) != nil {
 			continue

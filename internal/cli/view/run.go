@@ -45,6 +45,7 @@ func (r *Run) Applied(rules []rule.Rule, follows flow.PlanResult) error {
 			}
 		}
 		protections(out, follows)
+		forbiddenText(out, follows.Forbidden, false)
 		workWarningsText(out, report.Plan{Work: follows.Work}) // the result of every run names the ignored filters
 		if out.Wide || slices.ContainsFunc(follows.Cleanups, func(c report.PlannedCleanup) bool { return c.Error != "" }) {
 			cleanupText(out, follows.Plan)

@@ -98,3 +98,17 @@ func (r *Rule) AskFor(words []string) {
 		r.Indexes = append(r.Indexes, x)
 	}
 }
+
+// StillAsksFor reports whether the rule asks for the indexes of an earlier one. Both are excerpts for one column. More
+// observations of its queries change nothing, unless they would change the scores.
+func (r *Rule) StillAsksFor(earlier *Rule) bool {
+	if !slices.EqualFunc(r.Indexes, earlier.Indexes, sameIndex) {
+		return false
+	}
+	if len(r.Learned) == 0 {
+		return len(earlier.Learned) == 0
+	}
+	now := r.Learned[0]
+	was := earlier.UseOf(now.Column)
+	return slices.Equal(now.Metrics, was.Metrics) && now.ExactDistances == was.ExactDistances
+}

@@ -33,6 +33,7 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 			return DatasetRefusal(err)
 		}
 		if history.AutoCleanup && p.spec.Mutation != mutation.Cleanup && !reads {
+			p.autoCleanup = true
 			if err := s.guardAutoCleanup(ctx, p, rule, history.LastWrite()); err != nil {
 				return err
 			}

@@ -41,6 +41,7 @@ func requestOf(old *job.Record) job.Submission {
 		IndexType: string(spec.IndexType), Properties: spec.Properties(), Undo: spec.Undoes.Job,
 	}
 	sub.OldestReader = 0 // it would override the table's; see plan.oldestReader
+	sub.Mandate.AnyHour = spec.Mandate != nil && spec.Mandate.AnyHour
 	if spec.Goal.Choose || !spec.Goal.Inherited {
 		sub.Recall, sub.MaxSize = spec.Goal.Recall, spec.Goal.MaxSize
 	}

@@ -133,6 +133,7 @@ func TestARetriedCleanupKeepsWhatItsRuleKeepsNow(t *testing.T) {
 	c := newCluster(t)
 	const month = times.Duration(30 * 24 * time.Hour)
 	c.catalog(catalog.Catalog{Name: "rooted", Root: dataset(t, ""), Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
+	c.must(job.ChangeRules{Header: job.Header{At: 1000, Actor: "ops"}, Put: []rule.Rule{{Tables: "rooted/**"}}})
 	old := c.cancelled(job.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: mutation.Cleanup, Origin: job.Origin{Rule: "rooted/**"}})
 	c.must(job.ChangeRules{Header: job.Header{At: 7000, Actor: "ops"}, Put: []rule.Rule{{Tables: "rooted/**", KeepVersions: month}}})
 	if out, err := c.service.Retry(t.Context(), "bob", job.Access{}, "", old); err != nil || out.Job.Spec.OlderThan != month {

@@ -148,9 +148,11 @@ func (s *Service) makeWay(ctx context.Context, sub job.Submission, holder job.ID
 // submit is answer for a request that was not known a moment ago.
 func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (job.SubmissionOutcome, error) {
 	sub, p := r.sub, &plan{request: r}
+	now := s.now()
 	var gate *refuse.Refusal
 	s.state.Read(func(l *job.Live) {
 		p.settings, gate = l.Settings(), job.CheckGate(l)
+		p.rules = job.RulebookAt(l, now)
 		backends := l.Backends()
 		p.workers = len(backends) == 0 || slices.ContainsFunc(backends, func(b *job.Backend) bool { return b.Worker })
 		p.onlyOthers, p.level = !p.workers, l.Cluster().Level
@@ -167,6 +169,9 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (job.Sub
 	}
 	if noop != "" {
 		return job.SubmissionOutcome{Kind: job.SubmissionNoop, Detail: noop}, nil
+	}
+	if refusal := p.takeMandate(); refusal != nil {
+		return job.SubmissionOutcome{}, refusal
 	}
 	limits := s.limits(p)
 	if !p.onlyOthers {
@@ -245,6 +250,11 @@ type plan struct {
 	choices    []indextype.Type // that a worker can build if it has the choice
 	detail     string           // what the caller may not expect
 	notices    reason.Notices   // what applications will notice
+
+	// For its mandate.
+	rules       job.Rulebook // before any check
+	found       tables.Found
+	autoCleanup bool
 }
 
 // prepare makes the checks between the gate and the limits. A non-empty noop

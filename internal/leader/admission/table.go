@@ -69,6 +69,7 @@ func (s *Service) locate(ctx context.Context, p *plan) error {
 	if refusal == nil && found.Locator != p.target.Locator { // an earlier release may have locked it as it was given
 		p.given = p.target
 	}
+	p.found = found
 	if p.target = found.Target; p.level < 2 {
 		p.target.Name = ""
 	}

@@ -24,6 +24,7 @@ type attempt struct {
 	spared  job.Spared
 	slots   int32         // of a worker
 	time    time.Duration // that it may run
+	asks    bool          // its worker asks for permits
 
 	began time.Duration // since boot, right before MarkRunning was proposed
 }
@@ -147,7 +148,7 @@ func (a *attempt) markRunning(e *send, invocation *job.Invocation) bool {
 	answer, how, err := r.propose(r.sends, job.MarkRunning{
 		Header: r.header(), Job: a.rec.ID, Expected: a.rec.Revision, Backend: a.backend.ID,
 		ProcessEpoch: a.epoch, InvocationID: invocation.InvocationID,
-		SecretHash: secretHash(invocation), DeadlineAt: invocation.DeadlineAt, Slots: a.slots,
+		SecretHash: secretHash(invocation), DeadlineAt: invocation.DeadlineAt, Slots: a.slots, AsksForPermits: a.asks,
 	})
 	switch how {
 	case applied:
@@ -178,6 +179,9 @@ func (a *attempt) hold() error {
 	}
 	if a.settings().DispatchPaused {
 		return errors.New("the setting dispatch.paused is true")
+	}
+	if why := a.forbidden(); why != "" {
+		return errors.New(why)
 	}
 	var err error
 	a.began, err = a.run.d.cfg.Clock.SinceBoot()
@@ -275,6 +279,9 @@ func (a *attempt) recheck(e *send) string {
 	}
 	if why := r.d.cfg.Unauthorized(a.backend); why != "" {
 		return fmt.Sprintf("worker %d %s", a.backend.ID, why)
+	}
+	if why := a.forbidden(); why != "" {
+		return why
 	}
 	rec, err := r.d.cfg.Reader.Job(a.rec.ID)
 	switch {

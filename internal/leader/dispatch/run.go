@@ -33,7 +33,10 @@ type run struct {
 	// it calls others, and they may wake it while they hold their own lock.
 	wokenAt atomic.Pointer[time.Time]
 
-	nextSweep time.Time // of the rounds' goroutine alone
+	// Of the rounds' goroutine alone.
+	nextSweep time.Time
+	judgedBy  job.Rulebook
+	permitted map[*job.Record]bool // by that
 
 	mu           sync.Mutex
 	roundEnded   time.Time // of the newest round; before the first, the run's start
@@ -227,6 +230,7 @@ func (r *run) sweep(seen *state) time.Time {
 	next := time.Now().Add(max(seen.settings.DispatchInterval, minPause))
 	next = earliest(next, r.settleDue())
 	next = earliest(next, r.sweepDeadlines(seen))
+	next = earliest(next, r.sweepForbidden(seen))
 	next = earliest(next, r.sweepLost(seen))
 	next = earliest(next, r.sweepHopeless(seen))
 	return earliest(next, r.sweepPossibleLive(seen))

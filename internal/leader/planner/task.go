@@ -124,7 +124,7 @@ func (c *Chore) notBefore(at time.Time, why reason.Reason) {
 func (c *Chore) Submission(table job.Target, rule *rule.Rule) job.Submission {
 	s := job.Submission{
 		Actor: job.ActorSystem, Table: table.Locator, Catalog: table.Catalog, Mutation: c.Mutation, IndexName: c.Index, Options: c.Options,
-		Origin: job.Origin{Rule: rule.Tables, Reason: safetext.SanitizeMessage(c.Reason)},
+		Origin: job.Origin{Rule: rule.Tables, Reason: safetext.SanitizeMessage(c.Reason)}, Mandate: job.Mandate{Rule: *rule, AnyHour: c.AnyHour},
 	}
 	if c.scope == joinedOnly {
 		s.IndexName = ""

@@ -33,13 +33,18 @@ type Found struct {
 // Named reports whether commands find the table by its name.
 func (f Found) Named() bool { return f.Aside.Code == "" || f.Duplicate || f.Managed }
 
-// Under sets a table aside if it may go by several names, and some rules would take away a protection that it has by one.
-func (f Found) Under(rules []*rule.Rule, catalogs []*catalog.Catalog) Found {
+// OtherNames returns those by which a rule may mean the table, too.
+func (f Found) OtherNames(catalogs []*catalog.Catalog) []string {
 	names := f.links
 	if first := lance.Lineage(f.Locator); f.Alias != "" && first != "" && first != f.Alias { // it was renamed
 		names = append(slices.Clip(names), catalog.TableName(catalogs, first))
 	}
-	if lost := job.Unprotected(rules, catalogs, f.Target, names, f.Doubt != ""); lost != "" && f.Aside.Code == "" {
+	return names
+}
+
+// Under sets a table aside if it may go by several names, and some rules would take away a protection that it has by one.
+func (f Found) Under(rules []*rule.Rule, catalogs []*catalog.Catalog) Found {
+	if lost := job.Unprotected(rules, catalogs, f.Target, f.OtherNames(catalogs), f.Doubt != ""); lost != "" && f.Aside.Code == "" {
 		f.Aside = reason.TableSkipped.With(strings.TrimPrefix(f.Doubt+"; "+lost, "; "))
 	}
 	return f

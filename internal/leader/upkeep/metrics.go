@@ -38,6 +38,7 @@ func newMetrics() *metrics {
 		if kind.Idempotent {
 			m.jobs.WithLabelValues(kind.Name, "ok")
 			m.jobs.WithLabelValues(kind.Name, "failed")
+			m.jobs.WithLabelValues(kind.Name, "stopped")
 		}
 	}
 	for _, kind := range []lance.Request{lance.Head, lance.Get, lance.List} {
@@ -53,6 +54,8 @@ func (m *metrics) ended(r *job.Record) {
 	result := "failed"
 	if r.WentWell() {
 		result = "ok"
+	} else if r.Stopped {
+		result = "stopped"
 	}
 	m.jobs.WithLabelValues(r.Spec.Mutation.String(), result).Inc()
 	if r.Spec.Mutation == mutation.Cleanup && r.Result != nil {

@@ -212,6 +212,8 @@ func (v *visit) submit(s job.Submission) verdict {
 		b.Code = reason.TableChanged
 	case refused && refusal.Code == refuse.CodeDatasetMissing:
 		return misplaced
+	case refuse.Is(err, refuse.CodeWrongState): // its rule has changed since the plan
+		return postponed
 	case !refused || passing(refusal):
 		if v.ctx.Err() == nil && (!refused || refusal.Holder == 0) {
 			v.cfg.Logger.Warn("a maintenance job was not submitted; it is tried again", "table", s.Table, "error", err.Error())

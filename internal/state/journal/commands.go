@@ -38,6 +38,7 @@ var commands = append([]job.Command{
 	job.ChangeRules{},
 	job.Told{},
 	job.NoteTable{},
+	job.Permit{},
 }, laterCommands...)
 
 // laterFrom is the number of the first of laterCommands. It is far off, so that a new command does not renumber them.

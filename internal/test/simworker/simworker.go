@@ -94,7 +94,7 @@ func about(cfg Config) backend.TBackendInfo {
 	if cfg.Slots == 0 {
 		return info
 	}
-	info.Slots, info.ShortSlots, info.Protocol = &cfg.Slots, &cfg.ShortSlots, new(int32(job.WorkerProtocol))
+	info.Slots, info.ShortSlots, info.Protocol = &cfg.Slots, &cfg.ShortSlots, new(int32(job.ErasureProtocol)) // it asks for no permits
 	info.Engine, info.LocalFiles, info.JobMemoryBytes = new("simulated"), new(true), new(int64(1<<40))
 	for _, k := range mutation.All() {
 		info.Mutations = append(info.Mutations, k.Name)

@@ -214,6 +214,9 @@ func replyOf(s *shared.TStatus, clean func(string) string) job.Reply {
 
 // addGuards tells a worker what it must leave alone.
 func addGuards(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
+	if inv.Record.NeedsPermits() {
+		d.NeedsPermits = new(true)
+	}
 	d.KeepVersions = inv.Spared.Versions
 	if spared := inv.Spared; spared.From > 0 {
 		d.KeepFromVersion = &spared.From

@@ -25,6 +25,8 @@ type Report struct {
 	Proof     job.Proof    `json:"proof"`
 	BadProof  bool         `json:"bad_proof"` // the proof's number is none of this contract's
 	Result    *Result      `json:"result"`    // nil: it reports a proof alone
+
+	AsksPermit bool `json:"asks_permit,omitzero"` // and reports nothing
 }
 
 // Result is the result part of a report.

@@ -307,3 +307,7 @@ func certificate(t *testing.T) (server, client *tls.Config) {
 	server = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}, MinVersion: tls.VersionTLS12}
 	return server, &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 }
+
+func (handler) PermitLanceIndexJob(context.Context, *report.TLanceIndexJobPermitRequest) (*shared.TStatus, error) {
+	return &shared.TStatus{StatusCode: shared.TStatusCode_NOT_IMPLEMENTED_ERROR}, nil
+}

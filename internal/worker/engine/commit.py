@@ -1,6 +1,7 @@
 """The one module that changes a table. Each change passes every guard, unless it names an exemption, and is synced.
 
 Where time passes between the guards and the change, a `prepare` function returns the function that makes it.
+The leader's permit comes last. Only a change that is exempt from all guards needs none: it takes back a harmful one.
 """
 
 from __future__ import annotations
@@ -25,8 +26,10 @@ from engine.message import Reason
 from engine.outcome import Failure, Outcome, Refusal
 from engine.safety import autocleanup, compatibility, flags, formats, memwal, owner, readers, store
 from engine.safety.liveness import Liveness
+from engine.safety.permit import Permit
 
 COMPACTION_COMMITS = 2  # the first reserves the ids of the new fragments
+DELETES_PER_PERMIT = 1000
 MOVES_ROWS = "would point to wrong rows afterwards"
 
 
@@ -104,9 +107,12 @@ def prepare(
         read=ds,
     )
     check(job, newest, change, exempt=exempt)
+    permit = Permit(job, lambda: check(job, table.open(), change, exempt=exempt), needed=set(exempt) != set(Guard))
+    permit.require()  # before the caller's last checks, and while a denial leaves no doubt about the commit
 
     def send() -> LanceDataset:
         with table.synced():
+            permit.require()
             # By address: a handle whose version was cleaned up meanwhile would skip the checks for conflicts.
             landed = LanceDataset.commit(table.address, tx, storage_options=table.options)
             if manifest.flags(landed) - needless != manifest.flags(landed):
@@ -130,9 +136,11 @@ def transaction(
 
 def optimize(job: Job, ds: LanceDataset, index: str, merged: int | None, size: int) -> None:
     """Index new rows, and merge so many segments, or as many as Lance likes. `ds` moves to the new version."""
-    check(job, ds, Change(size=size, added_flags=lambda: flags.of_optimize(job, ds, index)))
+    change = Change(size=size, added_flags=lambda: flags.of_optimize(job, ds, index))
+    check(job, ds, change)
     options: dict[str, Any] = {} if merged is None else {"num_indices_to_merge": merged}
     with job.table.synced():
+        Permit(job, lambda: check(job, job.table.open(), change)).require()
         ds.optimize.optimize_indices(index_names=[index], **options)
 
 
@@ -149,10 +157,12 @@ def prepare_compaction(
         results = [rowids.without_overlaps(result) for result in results]
     large = remap.is_large(ds, results)
     size = remap.Affected(ds).size({f.id for result in results for f in result.original_fragments})
-    check(job, ds, replace(any_compaction(job, ds), commits=COMPACTION_COMMITS + large, size=size))
+    change = replace(any_compaction(job, ds), commits=COMPACTION_COMMITS + large, size=size)
+    check(job, ds, change)
 
     def send() -> tuple[LanceDataset, CompactionMetrics]:
         with table.synced():
+            Permit(job, lambda: check(job, table.open(), change)).require()
             handle = ds
             if large:
                 nothing = Transaction(ds.version, transactions.no_change())
@@ -175,6 +185,7 @@ def barrier(job: Job, ds: LanceDataset, needed: Conflicts) -> bool:
     check_cleanup(job, ds)
     named = f"_transactions/{stored.transaction_file}"
     with table.synced():
+        Permit(job).require()
         table.files.write(named, transaction)
         try:
             table.files.create(manifest.path_like(path, stored.version), stored.content)
@@ -190,6 +201,7 @@ def barrier_through_dynamodb(job: Job, ds: LanceDataset, transaction: bytes) -> 
     check(job, ds, Change(added_flags=lambda: flags.of_operation(job, ds, ds, transactions.no_change())))
     with tempfile.TemporaryDirectory() as folder:
         tx = recommit.decoded(Path(folder), transaction)
+    Permit(job, lambda: check(job, job.table.open(), Change())).require()
     try:
         LanceDataset.commit(job.table.address, tx, storage_options=job.table.options)
     except CommitConflictError:
@@ -208,11 +220,26 @@ def prepare_deletes(job: Job, live: Liveness) -> Callable[[list[str]], set[str]]
     """Return the function that deletes dead files. That returns those for which it is denied."""
     check_cleanup(job, live.ds)
 
-    def delete(paths: list[str]) -> set[str]:
+    def check_dead(paths: list[str]) -> None:
         if needed := next(filter(live.is_alive, paths), None):
             raise Failure(Outcome.CONFLICT, f"{needed} is needed again", retry=True)
+
+    def check_roots() -> None:
+        going = set(live.going)
+        live.catch_up()
+        if needed := going - live.going:
+            raise Failure(Outcome.CONFLICT, f"version {min(needed)} is needed again", retry=True)
+
+    def delete(paths: list[str]) -> set[str]:
+        check_dead(paths)
+        denied: set[str] = set()
         with job.table.synced():  # until then an old version may be the only one on disk
-            return job.table.files.remove_all(paths)
+            for start in range(0, len(paths), DELETES_PER_PERMIT):
+                batch = paths[start : start + DELETES_PER_PERMIT]
+                Permit(job, check_roots).require()
+                check_dead(batch)
+                denied |= job.table.files.remove_all(batch)
+        return denied
 
     return delete
 
@@ -222,4 +249,5 @@ def replacing_files(job: Job) -> Iterator[None]:
     """Guard the replacement of damaged files. The table may not open, and Lance makes no commit."""
     store.check(job)
     with job.table.synced():
+        Permit(job).require()
         yield

@@ -5,7 +5,7 @@ When it closes, the worker is gone, and this process ends at once. Each line of 
 (the least that the build needs), "checkpoint" (the table has one for this build), "progress", "figures" (of what is
 committed so far), "ready" (asks to commit), "again" (nothing was committed, the job restarts), "object_version" (asks
 for a download, and gets a line in answer), "create_object" (the same for an upload), "noncurrent" (the same for a
-listing of object versions), and at last "result".
+listing of object versions), "permit" (the same for the leader's permit), and at last "result".
 """
 
 from __future__ import annotations
@@ -232,6 +232,7 @@ class Supervisor:
     def figures(self, figures: dict[str, int]) -> None: ...
     def checkpoint(self) -> None: ...
     def ready(self) -> None: ...
+    def permit(self) -> None: ...
     def again(self) -> None: ...
 
     def lent_versions(self, question: Retired) -> Lent:
@@ -294,6 +295,11 @@ class Pipes(Supervisor):
     def ready(self) -> None:
         """Wait until the job may commit. One that was cancelled never may: its process is killed."""
         self._tell("ready")
+        self._lines.get()
+
+    def permit(self) -> None:
+        """Wait until the leader permits the next change, if the job needs that. A denial kills this process."""
+        self._tell("permit")
         self._lines.get()
 
     def again(self) -> None:

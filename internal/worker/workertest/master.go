@@ -38,6 +38,7 @@ type Master struct {
 
 	mu           sync.Mutex
 	fail         int
+	permits      int
 	results      []*report.TLanceIndexJobReport
 	terminations []*report.TLanceIndexJobTerminationReport
 }
@@ -108,6 +109,24 @@ func (m *Master) ReportLanceIndexJobTermination(_ context.Context, r *report.TLa
 	defer m.mu.Unlock()
 	m.terminations = append(m.terminations, r)
 	return m.answer()
+}
+
+// Grant has so many requests for a permit granted. Later ones are denied.
+func (m *Master) Grant(permits int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.permits = permits
+}
+
+// PermitLanceIndexJob answers as FailNext and Grant have said.
+func (m *Master) PermitLanceIndexJob(context.Context, *report.TLanceIndexJobPermitRequest) (*shared.TStatus, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.fail > 0 || m.permits == 0 {
+		return m.answer()
+	}
+	m.permits--
+	return &shared.TStatus{StatusCode: shared.TStatusCode_OK}, nil
 }
 
 // Results returns the results that were reported, also in calls that failed.

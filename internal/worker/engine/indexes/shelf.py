@@ -19,8 +19,10 @@ from typing import Any
 from lance import LanceDataset
 
 from engine.indexes.sources import digest
+from engine.job import Job
 from engine.lancelib import disk
 from engine.lancelib.table import Table
+from engine.safety.permit import Permit
 
 PLAN, PART, MERGED = "plan", "part", "merged"
 NOTE = re.compile(r"_indices/([0-9a-f-]{36})/checkpoint-(plan|part|merged)-([0-9a-f-]{36})\.json")
@@ -122,14 +124,15 @@ def folders(files: Iterable[str]) -> set[str]:
     return {f"_indices/{name}" for note in map(NOTE.fullmatch, files) if note for name in (note[1], note[3])}
 
 
-def sweep(table: Table, ds: LanceDataset, files: Iterable[str], is_alive: Callable[[str], bool]) -> int:
+def sweep(job: Job, ds: LanceDataset, files: Iterable[str], is_alive: Callable[[str], bool]) -> int:
     """Remove the checkpoints among a table's files from which no build will go on. Return their bytes."""
     notes = [note for note in map(NOTE.fullmatch, files) if note]
     committed = {note[1] for note in notes if is_alive(f"_indices/{note[3]}")}  # a copy can keep a removed note
     freed = 0
     for folder in {note[1] for note in notes} - committed:
-        shelf = Shelf(table, folder)
+        shelf = Shelf(job.table, folder)
         if shelf.abandoned(ds):
             freed += shelf.size()
+            Permit(job).require()
             shelf.remove()
     return freed

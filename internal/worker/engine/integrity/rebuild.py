@@ -33,7 +33,7 @@ PERMANENT = (Outcome.REFUSED, Outcome.REJECTED, Outcome.UNSUPPORTED, Outcome.FAI
 
 
 class Within(Supervisor):
-    """Passes on how a build goes. It needs no leave to commit: the repair may be stopped at any time."""
+    """Passes on how a build goes. It announces no commit, since the repair may be stopped at any time."""
 
     def __init__(self, supervisor: Supervisor) -> None:
         self._supervisor = supervisor
@@ -43,6 +43,9 @@ class Within(Supervisor):
 
     def memory(self, need: int) -> None:
         self._supervisor.memory(need)
+
+    def permit(self) -> None:
+        self._supervisor.permit()
 
 
 @dataclass(frozen=True)

@@ -169,7 +169,7 @@ class Run:
 
     def remove_leftovers(self, retention: timedelta) -> None:
         job, live = self.job, self.live
-        if parts := shelf.sweep(job.table, live.ds, live.files, live.is_alive):
+        if parts := shelf.sweep(job, live.ds, live.files, live.is_alive):
             job.count(bytes_freed=parts)
             self.done.append(f"removed {size(parts)} of abandoned builds")
         twins = [path for path in retired.among(live.files) if path in live.files]  # of a move that was cut short

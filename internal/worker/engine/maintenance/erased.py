@@ -19,6 +19,7 @@ from engine.message import Message, Severity
 from engine.outcome import Failure
 from engine.safety import owner
 from engine.safety.liveness import Liveness
+from engine.safety.permit import Permit
 
 
 def ledger_of(job: Job, ds: LanceDataset) -> Ledger:
@@ -55,9 +56,11 @@ def remove_kept(
     expired = time.time() - retention.total_seconds()
     copies = [f for f in live.files.values() if kept.is_set_aside(f.path) and last.may_be_in(f.path)]
     copies = [f for f in copies if f.arrived <= expired]
+    if copies:
+        Permit(job).require()
     kept.close_repairs(job.table, copies)
     remove(copies)
-    return set() if (job.erasure or {}).get("busy") else kept.remove_checkpoints(job.table, live, last)
+    return set() if (job.erasure or {}).get("busy") else kept.remove_checkpoints(job, live, last)
 
 
 def settle(job: Job, live: Liveness, found: Ledger, removed: set[str], why: Kept) -> list[Message]:

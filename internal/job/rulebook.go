@@ -1,0 +1,178 @@
+package job
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+// Rulebook is all that decides whether the rules in force permit a job.
+type Rulebook struct {
+	Rules    []*rule.Rule
+	Catalogs []*catalog.Catalog
+	// ClosedHours are the rules' hours in which no work may begin now. Masters may know different time zones, so only the
+	// leader works them out.
+	ClosedHours []string
+}
+
+// RulebookAt returns the leader's Rulebook at some time.
+func RulebookAt(l *Live, now time.Time) Rulebook {
+	rules := l.Rules()
+	return Rulebook{Rules: rules, Catalogs: l.Catalogs(), ClosedHours: closedHours(rules, now)}
+}
+
+func closedHours(rules []*rule.Rule, now time.Time) (closed []string) {
+	seen := map[string]bool{"": true}
+	for _, r := range rules {
+		if !seen[r.Hours] && r.Opens(now).After(now) {
+			closed = append(closed, r.Hours)
+		}
+		seen[r.Hours] = true
+	}
+	return closed
+}
+
+// Same reports whether nothing has changed since another Rulebook was taken from the same state.
+func (b Rulebook) Same(other Rulebook) bool {
+	return slices.Equal(b.Rules, other.Rules) && slices.Equal(b.Catalogs, other.Catalogs) && slices.Equal(b.ClosedHours, other.ClosedHours)
+}
+
+// RuleFor returns the rule that a job keeps to, or nil.
+func (b Rulebook) RuleFor(r *Record) *rule.Rule {
+	t := r.Target
+	if c := catalog.Above(b.Catalogs, t.Locator); c != nil && c.Name != t.Catalog { // a new catalog has renamed the table
+		t.Name = ""
+	}
+	own := RuleOf(b.Rules, b.Catalogs, t)
+	if own != nil || r.Spec.OfRule() {
+		return own
+	}
+	return ProtectingRule(b.Rules, b.Catalogs, t.Locator, "")
+}
+
+// Forbids says why a job must not be admitted, be sent, commit or delete; or nothing.
+func (b Rulebook) Forbids(r *Record) string {
+	if !r.bound() {
+		return ""
+	}
+	now := b.RuleFor(r)
+	switch {
+	case now == nil && r.Spec.OfRule():
+		return "no rule asks for maintenance of its table any more"
+	case now == nil:
+		return ""
+	}
+	if why := objection(r, now, slices.Contains(b.ClosedHours, now.Hours)); why != "" {
+		return fmt.Sprintf("the rule for %s %s", now.Tables, why)
+	}
+	if m := r.Spec.Mandate; m != nil && r.Spec.OfRule() {
+		return Unprotected(b.Rules, b.Catalogs, r.Target, m.OtherNames, m.UncertainName)
+	}
+	return ""
+}
+
+// bound reports whether the job keeps to its table's rule, and has work left. Settling only finds out how it has ended.
+func (r *Record) bound() bool {
+	return (r.Spec.Mandate != nil || r.Spec.OfRule()) && !r.State.Terminal() && r.Settling == ""
+}
+
+// objection says what a rule has against a job, as the rest of a sentence about that rule.
+func objection(r *Record, now *rule.Rule, closed bool) string {
+	m := r.Spec.Mandate
+	if m == nil { // it was admitted below MandateLevel, so any change may matter
+		if now.Tables != r.Spec.Origin.Rule || now.UpdatedAt > r.CreatedAt {
+			return "has changed since the job was planned"
+		}
+		m = &Mandate{Rule: r.Excerpt(now), AnyHour: r.Spec.Mutation.OnDamage()}
+	}
+	// Hours say when work may begin, so their usual end stops no job that runs.
+	if closed && (now.Hours != m.Rule.Hours || r.Waiting() && !m.AnyHour) {
+		return "allows work only from " + now.HoursText()
+	}
+	return cmp.Or(m.againstKind(&r.Spec, now), m.againstCleanup(&r.Spec, now), m.againstAutoCleanup(now),
+		m.againstFormat(&r.Spec, now), m.withdrawn(r, now))
+}
+
+// againstKind leaves out what a person's job has overridden from the start.
+func (m *Mandate) againstKind(s *Spec, now *rule.Rule) string {
+	kinds := []mutation.Kind{s.Mutation}
+	switch {
+	case s.Mutation == mutation.Verify && now.Repair && s.Integrity.ReadBytes == 0: // a repair needs it
+		return ""
+	case s.Mutation == mutation.Drop:
+		kinds = append(kinds, mutation.Replace)
+	case s.Mutation == mutation.Compact && s.Erase:
+		kinds = append(kinds, mutation.Optimize, mutation.Replace)
+	}
+	for _, kind := range kinds {
+		if !now.Allows(kind) && (s.OfRule() || m.Rule.Allows(kind)) {
+			return "says never " + safetext.Lower(kind.String())
+		}
+	}
+	return ""
+}
+
+const keepsForHandles = "keeps versions for open handles"
+
+func (m *Mandate) againstCleanup(s *Spec, now *rule.Rule) string {
+	if s.Mutation != mutation.Cleanup {
+		return ""
+	}
+	retention := func(r *rule.Rule) times.Duration {
+		if s.Reclaim || r.Tables == "" { // a reclaim overrides the default
+			return r.KeepVersions
+		}
+		return r.Keeps()
+	}
+	switch {
+	case retention(now) > s.OlderThan && (s.OfRule() || retention(now) > retention(&m.Rule)):
+		return "keeps versions for " + now.Keeps().InDays()
+	case m.Rule.FreshHandles && !now.FreshHandles:
+		return keepsForHandles
+	}
+	return ""
+}
+
+// againstAutoCleanup objects where Spec.KeepSince no longer covers the versions that the rule keeps.
+func (m *Mandate) againstAutoCleanup(now *rule.Rule) string {
+	was := &m.Rule
+	switch {
+	case !m.AutoCleanup || !was.Allows(mutation.Cleanup):
+	case !now.Allows(mutation.Cleanup), now.KeepVersions > was.KeepVersions, now.Keeps() > was.Keeps(), was.FreshHandles && !now.FreshHandles:
+		return "keeps more versions, and a commit could set off the table's own cleanup"
+	}
+	return ""
+}
+
+func (m *Mandate) againstFormat(s *Spec, now *rule.Rule) string {
+	served := readers.Older(readers.Older(s.OldestReader, m.Rule.OldestReader), readers.CurrentLance)
+	if !s.Mutation.Def().ReadOnly && now.OldestReader.Before(served) {
+		return "keeps its tables readable by " + now.OldestReader.String()
+	}
+	return ""
+}
+
+// withdrawn objects to work that only a rule has asked for, and no longer does.
+func (m *Mandate) withdrawn(r *Record, now *rule.Rule) string {
+	asked := r.Excerpt(now)
+	switch s := &r.Spec; {
+	case !s.OfRule():
+	case s.Mutation == mutation.Repair && !now.Repair:
+		return "repairs only when asked"
+	case s.Erase && now.EraseWithin == 0:
+		return "has no deadline for erasure"
+	case s.Mutation == mutation.Cleanup && now.FreshHandles && !m.Rule.FreshHandles: // see FreshHandles
+		return "no longer " + keepsForHandles
+	case !asked.StillAsksFor(&m.Rule):
+		return "no longer asks for this index on " + s.Column
+	}
+	return ""
+}
