@@ -29,3 +29,19 @@ func TestOnlyAPermitLetsAJobCommit(t *testing.T) {
 		}
 	}
 }
+
+func TestACleanupThatLosesItsPermitPutsItsVersionsBack(t *testing.T) {
+	t.Parallel()
+	uri := table(t)
+	runLance(t, `for n in range(3): lance.write_dataset(pa.table({"id": [n]}), sys.argv[1], mode="append")`, uri)
+	w, m := start(t, io.Discard)
+	d := dispatch(w, "cleanup", uri)
+	d.MutationType, d.AdmittedDatasetVersion = shared.TLanceIndexMutationType_CLEANUP, 4
+	d.NeedsPermits, d.OlderThanMs = new(true), new(int64(0))
+	m.Grant(1)
+	workertest.WantStatus(t, w, d, shared.TStatusCode_OK)
+	r := m.ResultOf(t, d.InvocationID)
+	if rows := runLance(t, "print(len(lance.dataset(sys.argv[1], version=1).to_table()))", uri); rows != "1000" || r.GetOutcome() != string(job.OutcomeFailed) {
+		t.Errorf("version 1 has %s rows: %s, %s", rows, r.GetOutcome(), r.GetSanitizedMessage())
+	}
+}

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,6 +54,7 @@ type task struct {
 	pid        int
 	memory     int64 // of that process, when last measured
 	committing bool  // or settling: it cannot be taken back, and only the table knows how it went
+	deferred   error // why it was to stop meanwhile
 }
 
 // run runs a job and reports how it ended. Its context is the life of this process.
@@ -232,6 +234,16 @@ func (t *task) askPermit(c *child) {
 		waited = true
 		t.show(c.pid, event{Stage: "waiting for a permit"})
 	})
+	if t.kind().Mutation == mutation.Cleanup {
+		t.mu.Lock()
+		denial, revocable := cmp.Or(err, t.deferred), t.committing
+		t.mu.Unlock()
+		if denial != nil && revocable { // it puts back the versions that it has retired
+			c.send(denial.Error())
+			return
+		}
+		err = denial
+	}
 	if err != nil {
 		t.stop(err)
 		return
@@ -239,7 +251,7 @@ func (t *task) askPermit(c *child) {
 	if waited {
 		t.show(c.pid, event{Stage: at.Stage, Done: at.GetDone(), Total: at.GetTotal(), Unit: at.GetUnit()})
 	}
-	c.send("permitted")
+	c.send(nil)
 }
 
 // mayCommit lets the job commit, unless it was stopped. From here on it cannot be cancelled.
@@ -265,7 +277,9 @@ func (t *task) again() {
 func (t *task) cancel(why error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.committing {
+	if t.committing {
+		t.deferred = why
+	} else {
 		t.stop(why)
 	}
 }

@@ -213,7 +213,18 @@ def barrier_through_dynamodb(job: Job, ds: LanceDataset, transaction: bytes) -> 
 def retiring(job: Job) -> Iterator[None]:
     """Guard the removal of versions. It must be on disk before any of their files goes."""
     with job.table.synced():
+        Permit(job).require()
         yield
+
+
+@contextlib.contextmanager
+def revocable(job: Job) -> Iterator[None]:
+    """Have a cancel or a changed rule raise within a step of a cleanup or at its end, so that it can be undone."""
+    job.supervisor.ready()
+    yield
+    Permit(job).require()
+    job.supervisor.again()
+    job.supervisor.progress("cleaning up")
 
 
 def prepare_deletes(job: Job, live: Liveness) -> Callable[[list[str]], set[str]]:

@@ -298,9 +298,10 @@ class Pipes(Supervisor):
         self._lines.get()
 
     def permit(self) -> None:
-        """Wait until the leader permits the next change, if the job needs that. A denial kills this process."""
+        """Wait until the leader permits the next change, if the job needs that. A denial kills it, or raises."""
         self._tell("permit")
-        self._lines.get()
+        if denial := json.loads(self._lines.get()):
+            raise Failure(Outcome.FAILED, denial, retry=True)
 
     def again(self) -> None:
         self._tell("again")

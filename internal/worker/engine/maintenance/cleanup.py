@@ -132,8 +132,9 @@ class Run:
             # An older writer has left it behind. Lance would take the last version before the gap for the newest.
             self.freed += self.remove([live.files[manifest.HINT]])
         try:
-            self.retirement.retire()
-            return self.retirement.confirm(may_wait=not (self.without_room or self.retirement.denied))
+            with commit.revocable(self.job):
+                self.retirement.retire()
+                return self.retirement.confirm(may_wait=not (self.without_room or self.retirement.denied))
         except BaseException:
             self.retirement.undo()
             raise

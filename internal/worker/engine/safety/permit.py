@@ -21,7 +21,7 @@ class Permit:
         self._expires = -math.inf if needed else math.inf
 
     def require(self) -> None:
-        """Return once there is a fresh permit. A job that is denied one is killed."""
+        """Return once there is a fresh permit. A job that is denied one is killed; see also commit.revocable."""
         if monotonic() < self._expires:
             return
         for _ in range(ROUNDS):

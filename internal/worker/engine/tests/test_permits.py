@@ -62,10 +62,10 @@ def test_each_kind_of_job_asks_before_its_first_change(table, kind):
 
 def test_each_batch_of_deletes_has_its_own_permit(table, monkeypatch):
     monkeypatch.setattr(commit, "DELETES_PER_PERMIT", 1)
-    leader, before = Leader(table), files(table)
+    leader, before = Leader(table), files(f"{table}/_transactions")
     leader.run(JOBS["CLEANUP"](table))
     gone = len(before - files(table))
-    assert gone > 2
+    assert gone > 1
     assert {len(before - left) for _, left in leader.seen} >= set(range(gone))
 
 
