@@ -94,6 +94,8 @@ func operations(t *testing.T) []operation {
 		{"edit-rules", job.RoleOperate, "POST", "/rules/edit", `{"rules":[{"tables":"rooted/**","never":"cleanup","lag":null}]}`, `"updated_by":"operate"`, rooted},
 		{"dry-run-edit-rules", job.RoleRead, "POST", "/rules/edit/dry-run", `{"rules":[{"tables":"rooted/**","never":["cleanup"]}]}`, `"flags":"--never cleanup"`, rooted},
 		{"get-rules-history", job.RoleRead, "GET", "/rules/history?tables=rooted/a", nil, `"changes":[{"raft_index"`, rooted},
+		{"preview-deletions", job.RoleRead, "GET", "/rules/confirmation", nil, `{}`, nil},
+		{"confirm-rules", job.RoleOperate, "POST", "/rules/confirmation", api.Confirmation{Preview: "1-0"}, `"done":true`, nil},
 		{"plan-rules", job.RoleRead, "POST", "/rules/plan", `{"rules":[{"tables":"rooted/**","indexes":[{"column":"id"}]}]}`, `"text":"create index id_idx on id"`, rooted},
 		{"list-tables", job.RoleRead, "GET", "/tables?limit=5", nil, `"summary":`, nil},
 		{"get-status", job.RoleRead, "GET", "/status", nil, `"running_jobs":0,"waiting_jobs":1,`, nil},

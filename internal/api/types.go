@@ -197,6 +197,8 @@ type Node struct {
 	ReportAddress   string          `json:"report_address"`
 	RaftAddress     string          `json:"raft_address"`
 
+	Hold job.DeletionHold `json:"deletion_hold,omitzero" doc:"after a restore, until the rules are confirmed"`
+
 	AdminAddress string `json:"admin_address,omitzero" doc:"its admin.listen, if that is set"`
 	HTTPAddress  string `json:"http_address,omitzero" doc:"its http.listen, if admin.listen is set too"`
 }

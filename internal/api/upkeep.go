@@ -29,6 +29,10 @@ func (s *Server) registerUpkeep() {
 		summary: "Show who changed which rule"}, s.rulesHistory)
 	register(s, operation{id: "plan-rules", method: http.MethodPost, path: "/rules/plan", role: job.RoleRead, access: reads,
 		summary: "Say what rules would change, and which jobs would follow"}, s.planRules)
+	register(s, operation{id: "preview-deletions", method: http.MethodGet, path: "/rules/confirmation", role: job.RoleRead, access: reads,
+		summary: "Say what the rules of a restored journal would delete"}, s.previewDeletions)
+	register(s, operation{id: "confirm-rules", method: http.MethodPost, path: "/rules/confirmation", role: job.RoleOperate, access: writes,
+		summary: "Confirm the rules of a restored journal, so that deletions resume", lost: lookAtCluster}, s.confirmRules)
 	register(s, operation{id: "list-tables", method: http.MethodGet, path: "/tables", role: job.RoleRead, access: reads, scoped: true,
 		summary: "List tables: by default those under a rule, the worst first"}, s.listTables)
 	register(s, operation{id: "show-table", method: http.MethodGet, path: "/tables/health", role: job.RoleRead, access: reads, scoped: true,

@@ -21,6 +21,7 @@ import (
 const (
 	WarnQuarantined   members.WarningCode = "QUARANTINED"      // after a restore or a recovery
 	WarnNotRestarted  members.WarningCode = "NOT_RESTARTED"    // a backend may work for masters of before the quarantine
+	WarnDeletionsHeld members.WarningCode = "DELETIONS_HELD"   // the rules of a restored journal are not confirmed
 	WarnGateClosed    members.WarningCode = "GATE_CLOSED"      // new jobs are refused
 	WarnPaused        members.WarningCode = "PAUSED"           // no job is sent
 	WarnNoBackend     members.WarningCode = "NO_BACKEND"       // no backend takes jobs
@@ -77,6 +78,10 @@ func (s *Server) warnings(ctx context.Context, out []members.Warning) []members.
 		if settings.DispatchPaused {
 			warn(alert.Minor, WarnPaused, run("", "settings", "set", "dispatch.paused=false"), "no job is sent to a worker: dispatch is paused")
 		}
+	}
+	if cluster.Hold.Active() {
+		why := cluster.Hold.Why()
+		warn(alert.DeletionsHeld, WarnDeletionsHeld, why.Step, "%s", why.Detail)
 	}
 	s.warnOfJobs(jobs, warn)
 	s.warnOfRefusedWorkers(warn)

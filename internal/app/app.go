@@ -166,6 +166,9 @@ func (a *App) open() (err error) {
 	if err := a.checkClusterID(); err != nil {
 		return err
 	}
+	if err := a.noteCopy(); err != nil {
+		return err
+	}
 	if err := a.openCertificates(); err != nil {
 		return err
 	}
@@ -189,6 +192,7 @@ func (a *App) open() (err error) {
 	}
 	a.onStop("raft", a.node.Shutdown)
 	a.journal = newJournalWriter(a.node, a.log, a.registry, a.applied)
+	a.journal.rulesChanged = a.outdateCopies
 	a.journal.level = func() int32 { return a.formed().Level }
 	a.journal.validate = validator{a.machine.DryRun, a.readBarrier}.validate
 	if err := a.knowMembers(); err != nil {

@@ -25,7 +25,7 @@ func (a *App) status() api.Node {
 		RaftState: stats.State, RaftTerm: stats.Term, AppliedIndex: a.machine.Applied().Index, CommitIndex: stats.CommitIndex,
 		SnapshotIndex: stats.LastSnapshotIndex, Voters: a.members.Voters(),
 		ClusterID: self.ClusterID, Incarnation: self.Incarnation, Level: formed.Level, MaxLevel: journal.MaxLevel,
-		Quarantined: formed.Quarantined, QuarantineCause: formed.QuarantineCause, QuarantinedAt: formed.QuarantinedAt,
+		Quarantined: formed.Quarantined, QuarantineCause: formed.QuarantineCause, QuarantinedAt: formed.QuarantinedAt, Hold: formed.Hold,
 		Address: addrs.HTTP, ReportAddress: a.reportAddress(), RaftAddress: addrs.Raft,
 	}
 	if addrs.Admin != "" {

@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // startTerm journals what a new leader must write first. That is the formation of a new cluster, a Quarantine that this
-// node owes, its own registration and a single master's level if outdated, and the start of its term.
+// node owes, its own registration and a single master's level if outdated, a hold on deletions, and the start of its term.
 func (a *App) startTerm(ctx context.Context, term uint64) error {
 	a.releaser.TermBegan(a.members.Members() > 1) // what others journaled is applied
 	if err := a.members.AwaitClocks(ctx); err != nil {
@@ -29,6 +28,9 @@ func (a *App) startTerm(ctx context.Context, term uint64) error {
 	}
 	if err := a.members.RaiseLevelAlone(ctx); err != nil {
 		return fmt.Errorf("cannot raise the feature level: %w", err)
+	}
+	if err := a.holdDeletions(ctx); err != nil {
+		return err
 	}
 	if a.beforeServing != nil {
 		if err := a.beforeServing(); err != nil {
@@ -104,7 +106,7 @@ func (a *App) payQuarantine(ctx context.Context) error {
 		}
 		a.log.Warn("the cluster was restored or recovered", "state", state, "incarnation", owed.Incarnation, "cause", owed.Cause)
 	}
-	return a.identity.change(func(id *datadir.Identity) { id.Pending = nil })
+	return nil
 }
 
 // formed is the cluster's record as applied here.

@@ -39,7 +39,7 @@ catalog,catalog create,catalog list,catalog remove,catalog show,catalog tables,c
 cluster,cluster add,cluster init,cluster prepare-stop,cluster recover,cluster remove,cluster reopen,cluster replace,cluster status,cluster transfer-leader,
 completion,config,config check,config show,doctor,health,help,index,index check,index create,index drop,index list,
 job,job cancel,job explain,job force-release,job history,job list,job release-slot,job retry,job show,job wait,job watch,
-keep,plan,rule,rule history,rule list,rule remove,run,scan,status,serve,settings,settings get,settings history,settings list,settings reset,settings set,
+keep,plan,rule,rule confirm,rule history,rule list,rule remove,run,scan,status,serve,settings,settings get,settings history,settings list,settings reset,settings set,
 snapshot,snapshot inspect,snapshot restore,snapshot save,table,table cleanup,table compact,table inspect,table list,table optimize,table show,tls,tls ca,tls cert,token,token create,token list,token revoke,up,version,worker,
 learn,reclaim,repair,undo,verify`
 

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cli/view"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
@@ -44,11 +45,11 @@ lancemaster rule list -o json prints the rules in this form. Rules that the file
 
 func (a *cli) ruleCmd() *cobra.Command {
 	return a.group(&cobra.Command{
-		Use: "rule", Aliases: []string{"rules"}, Short: "List and remove maintenance rules",
-		Long: "List and remove maintenance rules. Create one with: lancemaster keep",
+		Use: "rule", Aliases: []string{"rules"}, Short: "List, remove and confirm maintenance rules",
+		Long: "List, remove and confirm maintenance rules. Create one with: lancemaster keep",
 		Example: `  lancemaster rule list
   lancemaster rule remove 'lake/**'`,
-	}, a.ruleListCmd(), a.ruleRemoveCmd(), a.ruleHistoryCmd())
+	}, a.ruleListCmd(), a.ruleRemoveCmd(), a.ruleHistoryCmd(), a.ruleConfirmCmd())
 }
 
 func (a *cli) ruleListCmd() *cobra.Command {
@@ -108,6 +109,37 @@ func (a *cli) ruleHistoryCmd() *cobra.Command {
 	})
 	cmd.Flags().IntVar(&limit, "limit", 100, "changes at most, 1 to 1000")
 	return a.staleRead(cmd)
+}
+
+func (a *cli) ruleConfirmCmd() *cobra.Command {
+	var o flow.ConfirmOptions
+	var yes bool
+	cmd := dataFlag(a.leaf(&cobra.Command{
+		Use: "confirm [DIR|URI]", Short: "After a restore, show what the rules would delete, and let deletions resume",
+		Long: `A journal that was restored, recovered or copied may lack protections that were added since. So cleanups, erasures
+and unattended repairs wait until you confirm its rules. Repeat the lost changes first.
+
+This shows the rules and what they would delete from each table, and asks. The confirmation is refused if a rule or a
+catalog has changed since the preview. With a folder, it uses that folder's journal, and needs no master.`,
+		Example: `  lancemaster rule confirm
+  lancemaster rule confirm ~/tables --dry-run`,
+	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
+		s, err := a.session(cmd, &localFlags{Options: local.Options{Data: cmd.Flag("data").Value.String()}, limit: sessionLimit})
+		if err != nil {
+			return err
+		}
+		shown := &view.Confirmation{Console: a.Console, Session: s.Session, Yes: yes || o.Preview != ""}
+		o.Confirm = shown.Confirm
+		result, err := flow.ConfirmRules(ctx, s, args, o)
+		if err != nil {
+			return err
+		}
+		return shown.Result(result)
+	}))
+	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "show the preview and its id, but confirm nothing")
+	cmd.Flags().StringVar(&o.Preview, "preview", "", "confirm the earlier preview with this `ID`, without asking")
+	yesFlag(cmd, &yes)
+	return cmd
 }
 
 func (a *cli) keepCmd() *cobra.Command {

@@ -123,7 +123,7 @@ good. FILE may also be a URI, or a folder for its newest snapshot.
     unfinished jobs ended. With third-party backends, unfinished jobs become UNKNOWN, and no job is taken
     or sent until you run: lancemaster cluster reopen
   - Rules, settings and tokens are those of the snapshot: a token that was revoked since is valid again,
-    and maintenance resumes under the older rules. Keep the workers stopped until you have checked them.
+    and maintenance resumes under the older rules. Nothing is deleted until you run: lancemaster rule confirm
   - All older data directories are refused from then on.
 
 A directory with content is refused, unless it is this node's of this cluster and --replace is

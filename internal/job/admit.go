@@ -29,6 +29,7 @@ func admit(v View, p Position, c Admit) (Change, *refuse.Refusal) {
 	}
 	for _, check := range []func() *refuse.Refusal{
 		func() *refuse.Refusal { return CheckGate(v) },
+		func() *refuse.Refusal { return v.Cluster().Hold.Check(c.Actor, c.Spec) },
 		func() *refuse.Refusal { return checkRequestID(c) },
 		func() *refuse.Refusal { return c.unlessChecked(checkTarget(c.Target, c.Spec.Mutation)) },
 		func() *refuse.Refusal { return checkSpec(v.Cluster().Level, v.Settings(), c.Spec) },

@@ -26,7 +26,9 @@ func Apply(v View, p Position, c Command) (Change, *refuse.Refusal) {
 	if r := CheckLevel(v.Cluster().Level, c); r != nil && !c.Head().Checked {
 		return Change{}, r
 	}
-	return applyFormed(v, p, c)
+	change, refusal := applyFormed(v, p, c)
+	change.outdatePreviews(v)
+	return change, refusal
 }
 
 func applyFormed(v View, p Position, c Command) (Change, *refuse.Refusal) {
@@ -104,6 +106,10 @@ func applyRegistry(v View, p Position, c Command) (Change, *refuse.Refusal) {
 	switch c := c.(type) {
 	case Reopen:
 		return reopen(v, c)
+	case HoldDeletions:
+		return holdDeletions(v, p, c)
+	case ConfirmRules:
+		return confirmRules(v, c)
 	case PutMember:
 		return putMember(v, p, c)
 	case RemoveMember:

@@ -122,6 +122,10 @@ func (s *scenario) registryCommand(a args) job.Command {
 			Header: s.head(), Note: a.text("note", "all restarted"),
 			MastersStopped: !a.has("masters-run"), BackendsRestarted: !a.has("backends-run"),
 		}
+	case "hold-deletions":
+		return job.HoldDeletions{Header: s.head(), Cause: "restored from a backup"}
+	case "confirm-rules":
+		return job.ConfirmRules{Header: s.head(), Preview: a.word(1)}
 	case "member":
 		m := memberNamed(a.text("id", ""))
 		if len(a.words) > 1 {

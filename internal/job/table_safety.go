@@ -188,15 +188,17 @@ func (c *TableRecord) CleanupFrom(r *rule.Rule, seen times.Millis) times.Millis 
 	return seen + times.Millis(FirstCleanupWait.Milliseconds())
 }
 
+// KeepAll is the Spec.KeepSince that protects every version.
+const KeepAll times.Millis = 1
+
 // KeepsSince returns from when on the rule protects a table's versions from the table's own automatic cleanup, or 0. After
 // the first wait, the default retention is no reason to overrule that.
 func (c *TableRecord) KeepsSince(r *rule.Rule, now times.Millis) times.Millis {
-	const always = 1
 	switch {
 	case !r.Allows(mutation.Cleanup) || now < c.CleanupFrom(r, now):
-		return always
+		return KeepAll
 	case r.DefaultRetention():
 		return 0
 	}
-	return max(now-times.Millis(time.Duration(r.KeepVersions).Milliseconds()), always)
+	return max(now-times.Millis(time.Duration(r.KeepVersions).Milliseconds()), KeepAll)
 }

@@ -168,6 +168,8 @@ type Cluster struct {
 	ReopenNote      string       `cbor:"13,keyasint,omitzero" json:"reopen_note,omitzero"`
 	// Told is the Raft index up to which the webhook was told what happened.
 	Told uint64 `cbor:"14,keyasint,omitzero" json:"told,omitzero"`
+
+	Hold DeletionHold `cbor:"15,keyasint,omitzero" json:"deletion_hold,omitzero" level:"6"`
 }
 
 // Member is a registered master. Its node id names it for good; its instance id

@@ -29,11 +29,11 @@ type state struct {
 
 // gauges are the names of what the state says.
 type gauges struct {
-	jobs, unresolved, oldest, oldestRefresh, pastDeadline *prometheus.Desc
-	quotaRatio, quotaLimit                                *prometheus.Desc
-	slots, backends, catalogs                             *prometheus.Desc
-	admission, paused, quarantined, level, incarnation    *prometheus.Desc
-	applied                                               *prometheus.Desc
+	jobs, unresolved, oldest, oldestRefresh, pastDeadline    *prometheus.Desc
+	quotaRatio, quotaLimit                                   *prometheus.Desc
+	slots, backends, catalogs                                *prometheus.Desc
+	admission, paused, quarantined, held, level, incarnation *prometheus.Desc
+	applied                                                  *prometheus.Desc
 }
 
 // NewState returns the collector of the replicated state. now is the wall clock, which
@@ -58,6 +58,7 @@ func NewState(from StateReader, now func() time.Time) prometheus.Collector {
 		admission:   d("admission_enabled", "1 while setting admission.enabled is true, else 0."),
 		paused:      d("dispatch_paused", "1 while setting dispatch.paused is true, else 0."),
 		quarantined: d("quarantined", "1 after a restore or a recovery until an operator reopens the cluster, else 0."),
+		held:        d("deletions_held", "1 after a restore or a recovery until an operator confirms the rules, else 0."),
 		level:       d("feature_level", "Feature level of the cluster's commands and records; 0 before the formation."),
 		incarnation: d("incarnation", "Incarnation of the cluster: 1 at the formation, one more with each restore or recovery; 0 before the formation."),
 		applied:     d("raft_applied_index", "Raft index of the newest entry applied to the state."),
@@ -68,7 +69,7 @@ func NewState(from StateReader, now func() time.Time) prometheus.Collector {
 func (s state) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		s.jobs, s.unresolved, s.oldest, s.oldestRefresh, s.pastDeadline, s.quotaRatio, s.quotaLimit, s.slots,
-		s.backends, s.catalogs, s.admission, s.paused, s.quarantined, s.level, s.incarnation, s.applied,
+		s.backends, s.catalogs, s.admission, s.paused, s.quarantined, s.held, s.level, s.incarnation, s.applied,
 	} {
 		ch <- d
 	}
@@ -119,6 +120,7 @@ func (s state) Collect(ch chan<- prometheus.Metric) {
 	gauge(s.admission, truth(v.settings.AdmissionEnabled))
 	gauge(s.paused, truth(v.settings.DispatchPaused))
 	gauge(s.quarantined, truth(v.cluster.Quarantined))
+	gauge(s.held, truth(v.cluster.Hold.Active()))
 	gauge(s.level, float64(v.cluster.Level))
 	gauge(s.incarnation, float64(v.cluster.Incarnation))
 	gauge(s.applied, float64(s.from.Applied().Index))

@@ -151,6 +151,9 @@ lancemaster_backends{state="draining"} 1
 # HELP lancemaster_catalogs Catalogs on record.
 # TYPE lancemaster_catalogs gauge
 lancemaster_catalogs 1
+# HELP lancemaster_deletions_held 1 after a restore or a recovery until an operator confirms the rules, else 0.
+# TYPE lancemaster_deletions_held gauge
+lancemaster_deletions_held 0
 # HELP lancemaster_dispatch_paused 1 while setting dispatch.paused is true, else 0.
 # TYPE lancemaster_dispatch_paused gauge
 lancemaster_dispatch_paused 1

@@ -210,6 +210,14 @@ groups:
           description: Nothing is admitted or dispatched until an operator reopens it.
           runbook_url: docs/runbooks/alerts.md#lancemasterquarantined
 
+      - alert: LancemasterDeletionsHeld
+        expr: max by (job, cluster) (lancemaster_deletions_held) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: Deletions wait after a restore or a recovery.
+          description: No cleanup, erasure or unattended repair runs until an operator confirms the rules.
+          runbook_url: docs/runbooks/alerts.md#lancemasterdeletionsheld
+
   - name: lancemaster-jobs
     rules:
       - alert: LancemasterUnknownJobs

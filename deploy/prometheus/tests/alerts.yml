@@ -912,6 +912,26 @@ tests:
               summary: "The cluster is quarantined after a restore or a recovery."
               description: "Nothing is admitted or dispatched until an operator reopens it."
               runbook_url: "docs/runbooks/alerts.md#lancemasterquarantined"
+  - name: "LancemasterDeletionsHeld: from a restore until the confirmation"
+    interval: 1m
+    input_series:
+      - series: 'lancemaster_deletions_held{job="lancemaster",cluster="c",instance="m1:8030"}'
+        values: '0x5 1x10 0x10'
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: LancemasterDeletionsHeld
+        exp_alerts: []
+      - eval_time: 7m
+        alertname: LancemasterDeletionsHeld
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c"}
+            exp_annotations:
+              summary: "Deletions wait after a restore or a recovery."
+              description: "No cleanup, erasure or unattended repair runs until an operator confirms the rules."
+              runbook_url: "docs/runbooks/alerts.md#lancemasterdeletionsheld"
+      - eval_time: 20m
+        alertname: LancemasterDeletionsHeld
+        exp_alerts: []
   - name: "LancemasterUnknownJobs: two jobs become UNKNOWN at minute 5; PENDING ones do not count"
     interval: 1m
     input_series:

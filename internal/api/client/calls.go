@@ -368,6 +368,17 @@ func (c *Client) ChangeRules(ctx context.Context, b api.RulesBody) (api.Rules, e
 	return change[api.Rules](ctx, c, "changing rules", http.MethodPatch, b, "/rules")
 }
 
+// PreviewDeletions says what the rules of a restored journal would delete.
+func (c *Client) PreviewDeletions(ctx context.Context) (api.DeletionPreview, error) {
+	return get[api.DeletionPreview](ctx, c, "previewing deletions", nil, "/rules/confirmation")
+}
+
+// ConfirmRules lets deletions resume, if the rules are still those of a preview.
+func (c *Client) ConfirmRules(ctx context.Context, preview string) error {
+	_, err := change[struct{}](ctx, c, "confirming the rules", http.MethodPost, api.Confirmation{Preview: preview}, "/rules/confirmation")
+	return err
+}
+
 // EditRules merges partial rules into the stored ones, or only says what that would lead to. For a master of an earlier
 // release, which cannot, it runs the same code here; patterns must then be resolved.
 func (c *Client) EditRules(ctx context.Context, b api.EditRulesBody, dryRun bool) (api.EditedRules, error) {

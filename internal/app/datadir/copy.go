@@ -32,7 +32,7 @@ func Copy(from fs.FS, to string) error {
 			err = errors.Join(err, copyFile(from, name, filepath.Join(to, name)))
 		}
 		if after, _ := journalFiles(from); maps.Equal(before, after) {
-			return err
+			return errors.Join(err, restamp(from, to))
 		}
 		for name := range before {
 			_ = os.Remove(filepath.Join(to, name)) // it may not have been made

@@ -24,7 +24,13 @@ import (
 const readLimit = 2 * time.Minute
 
 // Read makes a call to the master of a folder, if one is given, and else to the usual one. It starts no job.
-func Read[T any](ctx context.Context, s *Session, folder []string, call func(context.Context) (T, error)) (answer T, err error) {
+func Read[T any](ctx context.Context, s *Session, folder []string, call func(context.Context) (T, error)) (T, error) {
+	s.Limit = readLimit
+	return withJournal(ctx, s, folder, call)
+}
+
+// withJournal is Read within the session's own time limit.
+func withJournal[T any](ctx context.Context, s *Session, folder []string, call func(context.Context) (T, error)) (answer T, err error) {
 	if len(folder) == 0 {
 		if s.Options.Data != "" {
 			return answer, exit.Usagef("--data needs the folder of the journal's tables, too")
@@ -36,7 +42,6 @@ func Read[T any](ctx context.Context, s *Session, folder []string, call func(con
 		return call(ctx)
 	}
 	s.Need = local.ReadJournal
-	s.Limit = readLimit
 	s.Resumes = "if a run has the journal, ask again when it has ended"
 	find := func(ctx context.Context) error { return s.FindMasterOfJob(ctx, folder) }
 	err = s.Run(ctx, find, func(ctx context.Context) (err error) {

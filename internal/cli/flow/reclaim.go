@@ -99,6 +99,9 @@ func (r *reclaimer) free(ctx context.Context) (err error) {
 	if r.DryRun || len(planned) == 0 {
 		return nil
 	}
+	if err := r.checkHold(ctx); err != nil {
+		return err
+	}
 	if err := r.Confirm(ctx, &r.result); err != nil {
 		return err
 	}

@@ -153,6 +153,9 @@ func (s *Session) adapt(plan *report.Plan) {
 	}
 	s.locate(plan.Failed)
 	s.locate(plan.Blocked)
+	for i, n := range plan.Notices {
+		plan.Notices[i].Reason = s.Locate(n.Reason, "", "")
+	}
 }
 
 // RemovedRules are the rules before and after some were removed.

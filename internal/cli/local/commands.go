@@ -47,6 +47,8 @@ func (s *Session) ByPath(c remedy.Command, table, locator string) remedy.Command
 		return c
 	case c[name] == "reclaim" && c[operand] == "FOLDER":
 		return s.Command("reclaim")
+	case confirmsRules(c): // it takes no flags of a worker
+		return remedy.Lancemaster("rule", "confirm", s.Folder.String()).With(s.Options.dataFlag()...)
 	case c[name] == "undo" && len(c) == operand+1:
 		return s.Command("undo", c[operand])
 	case slices.Contains([]string{"repair", "verify", "reclaim"}, c[name]) && c[operand] == table && locator != "":
@@ -63,8 +65,10 @@ func (s *Session) Locate(why reason.Reason, table, locator string) reason.Reason
 // NeedsMaster reports whether a command needs a master that runs, as it takes no folder.
 func NeedsMaster(c remedy.Command) bool {
 	standalone := []string{"run", "learn", "reclaim", "verify", "repair", "undo", "scan", "status", "up"}
-	return len(c) > 1 && c[0] == "lancemaster" && !slices.Contains(standalone, c[1])
+	return len(c) > 1 && c[0] == "lancemaster" && !slices.Contains(standalone, c[1]) && !confirmsRules(c)
 }
+
+func confirmsRules(c remedy.Command) bool { return len(c) > 2 && c[1] == "rule" && c[2] == "confirm" }
 
 // CallsMaster reports whether a command is a client of the master that --addr names.
 func CallsMaster(c remedy.Command) bool {

@@ -103,9 +103,10 @@ next:
   1. stop every other master of this cluster, and move their data directories away
   2. start this node, with its service manager or by hand: %v
   3. add the other masters with empty data directories: lancemaster cluster add NODE ADDRESS
+  4. repeat the lost changes of rules; nothing is deleted until you confirm them: lancemaster rule confirm
 With third-party backends the cluster is in quarantine. Then also:
-  4. restart every backend, 10 seconds or more after the last of the old masters stopped
-  5. lancemaster cluster reopen --note "what happened"
+  5. restart every backend, 10 seconds or more after the last of the old masters stopped
+  6. lancemaster cluster reopen --note "what happened"
 `, again)
 }
 
@@ -123,6 +124,7 @@ func Initialized(out *output.Page, done control.Initialized, source string, memb
 			out.Printf("next: %v\n", remedy.Lancemaster("cluster", "add", m.ID, m.Address))
 		}
 	}
+	out.Printf("Nothing is deleted until you confirm the rules: %v\n", remedy.Lancemaster("rule", "confirm"))
 }
 
 // Masters shows which are ready.

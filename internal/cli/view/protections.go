@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -93,6 +94,17 @@ func totalExpiry(cleanups []report.PlannedCleanup) (sum lance.Expiry) {
 	return sum
 }
 
+func cleanupWords(out *output.Page, c report.PlannedCleanup) (when, what string) {
+	when, what = "now", text.Expiry(c.Expiry)
+	if c.At.Time().After(out.Now) {
+		when = "in " + out.Age(c.At)
+	}
+	if c.Error != "" {
+		what = "not counted: " + c.Error
+	}
+	return when, what
+}
+
 // cleanupText says how much history the next cleanups delete, and how to prevent it.
 func cleanupText(out *output.Page, p report.Plan) {
 	list := slices.DeleteFunc(slices.Clone(p.Cleanups), func(c report.PlannedCleanup) bool { return c.Bytes == 0 && c.Error == "" })
@@ -106,17 +118,13 @@ func cleanupText(out *output.Page, p report.Plan) {
 	out.Printf("\nCleanup deletes %s for good:\n", total)
 	shown := output.First(out, output.Many, list)
 	for _, c := range shown {
-		when, what := "now", text.Expiry(c.Expiry)
-		if c.At.Time().After(out.Now) {
-			when = "in " + out.Age(c.At)
-		}
-		if c.Error != "" {
-			what = "not counted: " + c.Error
-		}
+		when, what := cleanupWords(out, c)
 		out.Item("%s, %s: %s", c.Table, when, what)
 	}
 	out.More("  ", len(list)-len(shown))
-	if slices.ContainsFunc(list, func(c report.PlannedCleanup) bool { return !c.At.Time().After(out.Now) }) {
+	if slices.ContainsFunc(p.Notices, func(n reason.Notice) bool { return n.Code == reason.DeletionsHeld }) {
+		out.Line("Nothing goes before the rules are confirmed.")
+	} else if slices.ContainsFunc(list, func(c report.PlannedCleanup) bool { return !c.At.Time().After(out.Now) }) {
 		out.Line("What is due now goes as soon as the rule applies.")
 	}
 	var rules []string

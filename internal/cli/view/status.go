@@ -91,7 +91,8 @@ func attentionText(out *output.Page, s *local.Session, status api.Status) {
 	conditionText(out, s, status, report.Attention, output.Attention)
 	var list []output.Notice
 	for _, w := range status.Warnings {
-		list = append(list, output.Notice{Label: output.Attention, Reason: reason.Reason{Code: reason.Code(w.Code), Detail: w.Message, Step: w.Step}})
+		why := reason.Reason{Code: reason.Code(w.Code), Detail: w.Message, Step: w.Step}
+		list = append(list, output.Notice{Label: output.Attention, Reason: s.Locate(why, "", "")})
 	}
 	for _, gap := range status.Notices.OrTexts(reason.Warning, status.Gaps) {
 		list = append(list, output.Notice{Label: output.Attention, Reason: gap.Reason})

@@ -24,6 +24,7 @@ const (
 	MemberDown          Condition = "LancemasterMemberDown"
 	QuorumAtRisk        Condition = "LancemasterQuorumAtRisk"
 	Quarantined         Condition = "LancemasterQuarantined"
+	DeletionsHeld       Condition = "LancemasterDeletionsHeld"
 	DispatcherStuck     Condition = "LancemasterDispatcherStuck"
 	NoBackendUp         Condition = "LancemasterNoBackendUp"
 	BackendDown         Condition = "LancemasterBackendDown"

@@ -31,7 +31,7 @@ const (
 	CodeInUse             Code = 18 // open jobs or held slots stand against it
 	CodeNotFormed         Code = 19 // the cluster has not been formed
 	CodeAlreadyFormed     Code = 20
-	CodeQuarantined       Code = 21 // restored or recovered and not yet reopened
+	CodeQuarantined       Code = 21 // restored or recovered and not yet reopened, or its rules not confirmed
 	CodeAttemptMismatch   Code = 22 // not the refresh attempt under way
 	CodeStaleTerm         Code = 23 // a newer term has begun
 	CodeUnsupportedLevel  Code = 24

@@ -139,6 +139,25 @@ ds.update_config({"lance.auto_cleanup.interval": "20", "lance.auto_cleanup.older
 	}
 }
 
+func TestNoCommitSetsOffAutoCleanupWhileDeletionsAreHeld(t *testing.T) {
+	c, table := newCluster(t), filepath.Join(t.TempDir(), "items.lance")
+	pylance.Run(t, "-c", `import sys, lance, pyarrow
+ds = lance.write_dataset(pyarrow.table({"id": [1]}), sys.argv[1])
+ds.update_config({"lance.auto_cleanup.interval": "20", "lance.auto_cleanup.older_than": "1h"})`, table)
+	compaction := repairOf(table)
+	compaction.Mutation = mutation.Compact
+	if _, err := c.service.Submit(t.Context(), compaction); err != nil {
+		t.Fatal(err)
+	}
+
+	c.must(job.HoldDeletions{Header: job.Header{At: 1, Actor: job.ActorSystem}, Cause: "restored"})
+
+	out, err := c.service.Submit(t.Context(), compaction) // the first one was cancelled, or it would have the lock
+	if err != nil || out.Job.Spec.KeepSince != job.KeepAll {
+		t.Errorf("it does not keep all versions: %+v, %v", out.Job, err)
+	}
+}
+
 func TestACleanupKeepsAllVersionsForAWaitingRepairOrItsUndo(t *testing.T) {
 	c, table := newCluster(t), dataset(t, "v1names.lance")
 	head := job.Header{At: 5000, Actor: "test"}

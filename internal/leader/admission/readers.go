@@ -111,6 +111,9 @@ func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, rule *rule.Rule
 	if p.level >= 2 && lastWrite != 0 && (rule == nil || !rule.FreshHandles) { // an open handle may be at that version
 		p.spec.KeepSince = min(cmp.Or(p.spec.KeepSince, lastWrite), lastWrite)
 	}
+	if p.hold.Active() {
+		p.spec.KeepSince = job.KeepAll
+	}
 	return s.clones.CheckCommit(ctx, p.target, p.spec.Mutation != mutation.Create)
 }
 

@@ -153,6 +153,7 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (job.Sub
 	s.state.Read(func(l *job.Live) {
 		p.settings, gate = l.Settings(), job.CheckGate(l)
 		p.rules = job.RulebookAt(l, now)
+		p.hold = l.Cluster().Hold
 		backends := l.Backends()
 		p.workers = len(backends) == 0 || slices.ContainsFunc(backends, func(b *job.Backend) bool { return b.Worker })
 		p.onlyOthers, p.level = !p.workers, l.Cluster().Level
@@ -240,6 +241,7 @@ type plan struct {
 	workers    bool // there are some, or the job waits for the first; they build more than every backend does
 	onlyOthers bool // backends are registered, and none is a worker
 	level      int32
+	hold       job.DeletionHold
 	target     job.Target
 	given      job.Target // the table as the caller has spelled it, if that is another locator
 	aside      string     // why rules leave the table alone
@@ -272,11 +274,11 @@ func (s *Service) prepare(ctx context.Context, p *plan) (noop string, err error)
 	return s.takeSnapshot(ctx, p)
 }
 
-// limits makes the checks that other jobs decide: fence and quotas.
+// limits makes the checks that only delay a job: a hold on deletions, fence and quotas.
 func (s *Service) limits(p *plan) []*refuse.Refusal {
 	var out []*refuse.Refusal
 	s.state.Read(func(l *job.Live) {
-		out = append(out, job.CheckFence(l, p.target), job.CheckQuotas(l, p.sub.Actor, p.target))
+		out = append(out, p.hold.Check(p.sub.Actor, p.spec), job.CheckFence(l, p.target), job.CheckQuotas(l, p.sub.Actor, p.target))
 		for _, other := range p.otherSpellings(l) {
 			other.IndexName, other.IndexKey = p.target.IndexName, p.target.IndexKey
 			out = append(out, job.CheckFence(l, other))

@@ -30,6 +30,7 @@ type Input struct {
 	Evidence
 	Settings settings.Settings
 	Level    int32 // of the cluster
+	Hold     job.DeletionHold
 	Now      time.Time
 }
 
@@ -224,7 +225,7 @@ func (p *planner) judge(c *Chore) {
 	}
 }
 
-// schedule puts a task off while it backs off, and until the hours of the rule.
+// schedule puts a task off while it backs off, until the hours of the rule, and while deletions are held.
 func (p *planner) schedule(c *Chore) {
 	c.At = max(c.At, times.MillisOf(p.Now))
 	for _, b := range p.status.Backoffs {
@@ -253,6 +254,9 @@ func (p *planner) schedule(c *Chore) {
 	}
 	if c.Due(p.Now) && !c.Wrong {
 		c.WaitFor(reason.Reason{})
+	}
+	if p.Hold.Stops(job.ActorSystem, c.Mutation, c.Options.Erase) {
+		c.Suspend(reason.DeletionsHeld.With(""))
 	}
 }
 

@@ -66,6 +66,9 @@ func (s *Service) CatchUp(ask report.CatchUp) (report.Backlog, error) {
 		}
 		left.Skipped = slices.DeleteFunc(skipped, func(s report.Skipped) bool { return !uri.Within(s.Locator, ask.Folder) })
 		left.Skipped = append(left.Skipped, r.emptyFolders(ask.Folder)...)
+		if hold := r.placesNow().hold; hold.Active() { // a cron job has no other alert
+			left.Attention = append(left.Attention, report.Unread("all tables", "", hold.Why()))
+		}
 		left.Finish()
 	}
 	return out, err

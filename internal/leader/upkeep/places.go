@@ -19,10 +19,11 @@ type places struct {
 	catalogs []*catalog.Catalog
 	settings settings.Settings
 	level    int32
+	hold     job.DeletionHold
 }
 
 func placesOf(l *job.Live) places {
-	return places{l.Rules(), l.Catalogs(), l.Settings(), l.Cluster().Level}
+	return places{l.Rules(), l.Catalogs(), l.Settings(), l.Cluster().Level, l.Cluster().Hold}
 }
 
 // ruled returns a table's name and the rule that counts for it, or nil. For the alias, see [lance.Table].
@@ -96,9 +97,10 @@ func (p places) changedSince(was places) (folders []string) {
 	return slices.DeleteFunc(slices.Compact(folders), func(f string) bool { return f == "" })
 }
 
-// plansAlike reports whether the settings and the level lead to the same plans as others.
+// plansAlike reports whether the settings, the level and the hold lead to the same plans as others.
 func (p places) plansAlike(o places) bool {
 	a, b := p.settings, o.settings
-	return p.level == o.level && a.UpkeepInterval == b.UpkeepInterval && a.MaxNumPartitions == b.MaxNumPartitions &&
+	return p.level == o.level && p.hold.Active() == o.hold.Active() &&
+		a.UpkeepInterval == b.UpkeepInterval && a.MaxNumPartitions == b.MaxNumPartitions &&
 		a.MaxNumSubVectors == b.MaxNumSubVectors && job.LeastRetention(p.level, a) == job.LeastRetention(o.level, b)
 }

@@ -139,7 +139,7 @@ func (v *visit) forget() { v.cache = cache{Evidence: planner.Evidence{ChangedAt:
 // open reads the status, and then the manifest. In this order, a job that ends in between shows in the revision.
 func (v *visit) open() (err error) {
 	in := &v.input
-	*in = planner.Input{Table: v.target.FullName(v.places.catalogs), Rule: v.rule, Settings: v.places.settings, Level: v.places.level}
+	*in = planner.Input{Table: v.target.FullName(v.places.catalogs), Rule: v.rule, Settings: v.places.settings, Level: v.places.level, Hold: v.places.hold}
 	if in.Record, err = v.cfg.State.TableRecord(v.target.TableKey()); err != nil {
 		return err
 	}

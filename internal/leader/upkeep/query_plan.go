@@ -58,6 +58,9 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 	if refusal != nil {
 		return out, refusal
 	}
+	if p.hold.Active() {
+		out.Warn(p.hold.Why())
+	}
 	before := p
 	var given []*rule.Rule
 	for _, ru := range rules {

@@ -97,7 +97,7 @@ func (r *run) loop(wake signal, step func(now time.Time) (next time.Time)) {
 
 // applied takes in a change of the journal.
 func (r *run) applied(c job.Change) {
-	if len(c.Rules) > 0 || c.Catalog != nil || len(c.Settings) > 0 {
+	if len(c.Rules) > 0 || c.Catalog != nil || len(c.Settings) > 0 || c.Cluster != nil && r.holdDiffers(c.Cluster.Hold) {
 		r.discoverer.send()
 	}
 	for _, t := range c.Tables {
@@ -118,6 +118,12 @@ func (r *run) applied(c job.Change) {
 			r.released(j.New, ended)
 		}
 	}
+}
+
+func (r *run) holdDiffers(hold job.DeletionHold) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.places.hold != hold
 }
 
 // released follows a job that has ended, or has given up its lock or its slot.

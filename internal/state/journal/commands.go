@@ -39,6 +39,8 @@ var commands = append([]job.Command{
 	job.Told{},
 	job.NoteTable{},
 	job.Permit{},
+	job.HoldDeletions{},
+	job.ConfirmRules{},
 }, laterCommands...)
 
 // laterFrom is the number of the first of laterCommands. It is far off, so that a new command does not renumber them.

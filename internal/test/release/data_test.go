@@ -122,9 +122,11 @@ func serve(t *testing.T, dataDir string) string {
 func TestDataFolder(t *testing.T) {
 	eachRelease(t, func(t *testing.T, pinned string) {
 		unpack(t, pinned)
+		check(t, os.Chtimes("data/raft/raft.db", time.Time{}, time.Now())) // as in an upgrade in place, and not from a backup
 		address := serve(t, "data")
 		risen := map[string]any{"node": map[string]any{"feature_level": float64(journal.MaxLevel)}}
 		answer{Command: "cluster status", Output: risen}.want(t, address, values)
+		answer{Command: "rule confirm"}.want(t, address, types) // it would ask if an upgrade held deletions
 		for _, a := range answers(t, pinned, "state.jsonl") {
 			withoutConflicts(pinned, a).want(t, address, values)
 		}
@@ -207,6 +209,8 @@ func TestSnapshot(t *testing.T) {
 		unpack(t, pinned)
 		find(t, answers(t, pinned, "calls.jsonl"), "snapshot restore").want(t, "", types)
 		address, state := serve(t, "restored"), answers(t, pinned, "state.jsonl")
+		held := map[string]any{"deletion_hold": map[string]any{"cause": ""}}
+		answer{Command: "rule confirm --dry-run", Output: held}.want(t, address, types)
 		// A restore ends open jobs and closes admission. It leaves these as they were.
 		kept := []string{"job show 4", "job history 4", "catalog show", "token list"}
 		if !isFirst(pinned) {

@@ -199,6 +199,7 @@ wait "$master"
 jobs -pr | xargs kill
 wait
 rm -r tables named
+sed -i 's/,"born":[0-9]*//' data/node.json # or the unpacked folder would count as a restored backup
 date -u +%FT%TZ >stopped_at
 tar czf "$out/files.tar.gz" --owner=0 --group=0 --numeric-owner \
   config.yaml data snapshot.lms rules.yaml reader.token limited.token more stopped_at

@@ -1,0 +1,120 @@
+package job
+
+import (
+	"fmt"
+
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+// DeletionHold follows the return of an old journal, whose rules may lack protections that were acknowledged since. Nothing
+// is deleted until a person has confirmed them. The zero value holds nothing.
+type DeletionHold struct {
+	Since times.Millis `cbor:"1,keyasint" json:"since"`
+	Cause string       `cbor:"2,keyasint" json:"cause"`
+	// Changes counts those of rules and catalogs since. Each outdates all previews.
+	Changes int64 `cbor:"3,keyasint,omitzero" json:"-"`
+}
+
+// Active reports whether deletions wait.
+func (h DeletionHold) Active() bool { return h != DeletionHold{} }
+
+// Preview identifies the rules and catalogs that a person is shown now.
+func (h DeletionHold) Preview() string { return fmt.Sprintf("%x-%d", int64(h.Since), h.Changes) }
+
+// Why says what waits, and how that ends.
+func (h DeletionHold) Why() reason.Reason {
+	return reason.DeletionsHeld.With("cleanups, erasures and unattended repairs wait, since the rules may be outdated: the journal was " + h.Cause)
+}
+
+// Stops reports whether a new job must wait. That includes a person's cleanup, which relies on the rules' protections, and on
+// the catalogs to find clones. A person's repair relies on neither.
+func (h DeletionHold) Stops(actor string, kind mutation.Kind, erase bool) bool {
+	return h.Active() && (kind == mutation.Cleanup || erase || kind == mutation.Repair && actor == ActorSystem)
+}
+
+// Check refuses a new job that must wait.
+func (h DeletionHold) Check(actor string, spec Spec) *refuse.Refusal {
+	if !h.Stops(actor, spec.Mutation, spec.Erase) {
+		return nil
+	}
+	why := h.Why()
+	return refuse.New(refuse.CodeQuarantined, why.Detail, why.Step)
+}
+
+// HoldDeletions begins a DeletionHold. It is no part of Quarantine, which is journaled at the backup's feature level.
+type HoldDeletions struct {
+	Header `level:"6"`
+	Cause  string `cbor:"3,keyasint"`
+}
+
+// Name is the journal's name of the command.
+func (HoldDeletions) Name() string { return "HOLD_DELETIONS" }
+
+// ConfirmRules ends a DeletionHold.
+type ConfirmRules struct {
+	Header  `level:"6"`
+	Preview string `cbor:"3,keyasint"` // that the person has seen
+}
+
+// Name is the journal's name of the command.
+func (ConfirmRules) Name() string { return "CONFIRM_RULES" }
+
+// holdDeletions also cancels the unfinished jobs that take something away, whoever has asked for them. They may have been
+// done or cancelled in the lost part of the journal, and would now meet another table.
+func holdDeletions(v View, p Position, c HoldDeletions) (Change, *refuse.Refusal) {
+	if refusal := refuse.CheckNote("the cause", c.Cause); refusal != nil {
+		return Change{}, refusal
+	}
+	cluster := v.Cluster()
+	cluster.Hold = DeletionHold{Since: c.At, Cause: c.Cause}
+	change := Change{Cluster: &cluster}
+	for _, id := range v.OpenJobs() {
+		r := v.Job(id)
+		if r == nil || r.State.Terminal() || !r.Spec.destructive() {
+			continue
+		}
+		// Only a DROP that was sent is refused. It names its index by id, and deletes no file.
+		cancelled, _ := cancel(v, p, Cancel{Header: c.Header, Job: id, Expected: r.Revision, Note: "it was unfinished in a journal that was restored"})
+		change.Jobs = append(change.Jobs, cancelled.Jobs...)
+	}
+	change.Answer.Count = len(change.Jobs)
+	return change, nil
+}
+
+// destructive reports whether a job can take versions, rows or an index from its table.
+func (s Spec) destructive() bool {
+	switch s.Mutation {
+	case mutation.Cleanup, mutation.Repair, mutation.Undo, mutation.Drop:
+		return true
+	default:
+		autoCleanup := s.KeepSince != 0 || s.Mandate != nil && s.Mandate.AutoCleanup // any commit may set that off
+		return s.Erase || autoCleanup && s.KeepSince != KeepAll
+	}
+}
+
+func confirmRules(v View, c ConfirmRules) (Change, *refuse.Refusal) {
+	cluster := v.Cluster()
+	if !cluster.Hold.Active() {
+		return Change{Answer: Answer{Existing: true}}, nil
+	}
+	if c.Preview != cluster.Hold.Preview() {
+		return Change{}, refuse.New(refuse.CodeRevisionMismatch,
+			"nothing was confirmed: the preview is not that of the present rules and catalogs", cluster.Hold.Why().Step)
+	}
+	cluster.Hold = DeletionHold{}
+	return Change{Cluster: &cluster}, nil
+}
+
+// outdatePreviews counts a change of rules or catalogs during a hold.
+func (c *Change) outdatePreviews(v View) {
+	if len(c.Rules) == 0 && c.Catalog == nil || !v.Cluster().Hold.Active() {
+		return
+	}
+	if c.Cluster == nil {
+		c.Cluster = new(v.Cluster())
+	}
+	c.Cluster.Hold.Changes++
+}
