@@ -102,7 +102,7 @@ func reclaimed(t *testing.T, b build, flags []string) map[string]any {
 		pylance.Run(t, "-c", appendVectors, filepath.Join(dir, "items.lance"), "100")
 	}
 	reclaim := func(mode string) (document any) {
-		b.decode(t, nil, &document, append([]string{"reclaim", dir, "--python=" + os.Getenv("LANCEMASTER_PYTHON"), mode}, flags...)...)
+		b.decode(t, nil, &document, append([]string{"reclaim", dir, b.python(t), mode}, flags...)...)
 		return document
 	}
 	return map[string]any{"plan": reclaim("--dry-run"), "report": reclaim("--yes")}
