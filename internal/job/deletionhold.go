@@ -85,7 +85,7 @@ func holdDeletions(v View, p Position, c HoldDeletions) (Change, *refuse.Refusal
 }
 
 // destructive reports whether a job can take versions, rows or an index from its table.
-func (s Spec) destructive() bool {
+func (s *Spec) destructive() bool {
 	switch s.Mutation {
 	case mutation.Cleanup, mutation.Repair, mutation.Undo, mutation.Drop:
 		return true

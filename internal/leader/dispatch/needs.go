@@ -57,6 +57,10 @@ func TooSmall(w *job.WorkerInfo, rec *job.Record) bool {
 	return w != nil && rec.Settling == "" && atMost(w, rec.Memory)
 }
 
+func asksForPermits(w *job.WorkerInfo, rec *job.Record) bool {
+	return rec.NeedsPermits() && w != nil && w.Protocol >= job.PermitProtocol
+}
+
 func atMost(w *job.WorkerInfo, memory int64) bool { return w.JobMemory > 0 && w.JobMemory <= memory }
 
 // Unable says why a backend cannot do a job; empty when it can. w is what a worker says of itself; others only say that

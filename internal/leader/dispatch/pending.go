@@ -110,7 +110,7 @@ func (r *run) consider(
 	st.prep = nil
 	if to.backend.Worker {
 		a.slots = int32(to.limits.Total()) //nolint:gosec // as the worker told it
-		a.asks = rec.NeedsPermits() && to.worker != nil && to.worker.Protocol >= job.PermitProtocol
+		a.asks = asksForPermits(to.worker, rec)
 	}
 	return a,
 		hold{HoldSending, "it is being sent"}, time.Time{}

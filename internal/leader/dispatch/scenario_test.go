@@ -288,6 +288,7 @@ func (w *world) admit(a args) {
 		Snapshot: job.Snapshot{DatasetVersion: 1, SchemaContract: a.get("contract", "{}"), Source: job.SnapshotCaller},
 	}
 	admit.Actor = a.get("by", admit.Actor)
+	admit.Spec.Origin.Rule = a.get("rule", "")
 	if kind, ok := mutation.Parse(a.get("kind", "")); ok { // one that is about the whole table
 		admit.Spec.Mutation, admit.Spec.IndexType, admit.Spec.Column, admit.Snapshot.SchemaContract = kind, "", "", ""
 		admit.Target.IndexName, admit.Target.IndexKey = "", job.FenceName(kind, "")

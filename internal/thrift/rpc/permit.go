@@ -41,7 +41,7 @@ func (s *Reports) permit(ctx context.Context, e Report, rec *job.Record) (Verdic
 	var book job.Rulebook
 	s.cfg.State.Read(func(l *job.Live) { book = job.RulebookAt(l, now) })
 	if refusal := book.CheckPermit(rec); refusal != nil {
-		return Verdict{Fate: fateStale, Job: rec.ID, Detail: refusal.Message}, false, nil
+		return Verdict{Fate: fateStale, Job: rec.ID, Detail: refusal.Message}, false, nil //nolint:nilerr // a denial is an answer
 	}
 	var err error
 	if !rec.Permitted {
