@@ -136,6 +136,10 @@ struct TLanceIndexJobDispatch {
   20031: optional string erasure_json
   /** Call permitLanceIndexJob before each commit and each delete. */
   20032: optional bool needs_permits
+  /** CLEANUP: keep_versions may be outdated, so call findLanceIndexJobClones before deleting the files of any version. */
+  20033: optional bool rechecks_clones
+  /** CLEANUP: remove no further version, only the files of those that are retired. */
+  20034: optional bool files_only
 }
 
 /**
@@ -202,7 +206,7 @@ struct TBackendInfo {
   /**
    * 2: it heeds the dispatch's fields up to 20016, and a REPLACE takes from the
    * old index what properties_json leaves out. 3: it heeds filter_columns, too.
-   * 4: and erasure_json. 5: and needs_permits.
+   * 4: and erasure_json. 5: and the fields up to files_only.
    */
   20009: optional i32 protocol
   /** How many jobs that build no index it runs beside the builds. */

@@ -76,6 +76,30 @@ struct TLanceIndexJobPermitRequest {
   5: optional string invocation_secret
 }
 
+/** A cleanup has retired the manifests of some versions, and is about to delete their files. */
+struct TLanceIndexJobClonesRequest {
+  1: required TLanceIndexJobPermitRequest invocation
+  /** A digest of their numbers. */
+  2: required string retired
+  /** This invocation has retired some of them itself. */
+  3: required bool just_retired
+  /** It can leave the files to a later job. */
+  4: required bool may_wait
+  /** How many manifests that job would have to read. */
+  5: required i64 versions
+}
+
+struct TLanceIndexJobClones {
+  /** Those that clones need. The list counts only if the other fields are empty. */
+  1: required list<i64> versions
+  /** The search goes on, so ask again. */
+  2: required bool searching
+  /** Leave the files to a later job, and report the figure versions_retired. */
+  3: required bool later
+  /** Why no file may be deleted. */
+  4: required string error
+}
+
 service ReportService {
   shared.TStatus reportLanceIndexJobResult(1: TLanceIndexJobReport report)
   shared.TStatus reportLanceIndexJobTermination(1: TLanceIndexJobTerminationReport report)
@@ -84,4 +108,6 @@ service ReportService {
    * the next commit or delete. After any other status the invocation must stop.
    */
   shared.TStatus permitLanceIndexJob(1: TLanceIndexJobPermitRequest request)
+  /** For lancemaster's own workers, and only after a dispatch with rechecks_clones. */
+  TLanceIndexJobClones findLanceIndexJobClones(1: TLanceIndexJobClonesRequest request)
 }

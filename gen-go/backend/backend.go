@@ -102,6 +102,8 @@ var _ = shared.GoUnusedProtection__
 //
 // object says why versions are spared, so that the report can name what holds such values.
 //   - NeedsPermits: Call permitLanceIndexJob before each commit and each delete.
+//   - RechecksClones: CLEANUP: keep_versions may be outdated, so call findLanceIndexJobClones before deleting the files of any version.
+//   - FilesOnly: CLEANUP: remove no further version, only the files of those that are retired.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -155,6 +157,8 @@ type TLanceIndexJobDispatch struct {
 	MetricIsNamed        *bool             `thrift:"metric_is_named,20030" db:"metric_is_named" json:"metric_is_named,omitempty"`
 	ErasureJSON          *string           `thrift:"erasure_json,20031" db:"erasure_json" json:"erasure_json,omitempty"`
 	NeedsPermits         *bool             `thrift:"needs_permits,20032" db:"needs_permits" json:"needs_permits,omitempty"`
+	RechecksClones       *bool             `thrift:"rechecks_clones,20033" db:"rechecks_clones" json:"rechecks_clones,omitempty"`
+	FilesOnly            *bool             `thrift:"files_only,20034" db:"files_only" json:"files_only,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -544,6 +548,24 @@ func (p *TLanceIndexJobDispatch) GetNeedsPermits() bool {
 	}
 	return *p.NeedsPermits
 }
+
+var TLanceIndexJobDispatch_RechecksClones_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetRechecksClones() bool {
+	if !p.IsSetRechecksClones() {
+		return TLanceIndexJobDispatch_RechecksClones_DEFAULT
+	}
+	return *p.RechecksClones
+}
+
+var TLanceIndexJobDispatch_FilesOnly_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetFilesOnly() bool {
+	if !p.IsSetFilesOnly() {
+		return TLanceIndexJobDispatch_FilesOnly_DEFAULT
+	}
+	return *p.FilesOnly
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -698,6 +720,14 @@ func (p *TLanceIndexJobDispatch) IsSetErasureJSON() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetNeedsPermits() bool {
 	return p.NeedsPermits != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetRechecksClones() bool {
+	return p.RechecksClones != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetFilesOnly() bool {
+	return p.FilesOnly != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1242,6 +1272,26 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20032:
 			if fieldTypeId == thrift.BOOL {
 				if err := p.ReadField20032(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20033:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20033(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20034:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20034(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1837,6 +1887,24 @@ func (p *TLanceIndexJobDispatch) ReadField20032(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20033(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20033: ", err)
+	} else {
+		p.RechecksClones = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20034(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20034: ", err)
+	} else {
+		p.FilesOnly = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -1993,6 +2061,12 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20032(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20033(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20034(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -2792,6 +2866,36 @@ func (p *TLanceIndexJobDispatch) writeField20032(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20033(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetRechecksClones() {
+		if err := oprot.WriteFieldBegin(ctx, "rechecks_clones", thrift.BOOL, 20033); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20033:rechecks_clones: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.RechecksClones)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.rechecks_clones (20033) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20033:rechecks_clones: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20034(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetFilesOnly() {
+		if err := oprot.WriteFieldBegin(ctx, "files_only", thrift.BOOL, 20034); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20034:files_only: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.FilesOnly)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.files_only (20034) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20034:files_only: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -3148,6 +3252,22 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.NeedsPermits) != (*other.NeedsPermits) {
+			return false
+		}
+	}
+	if p.RechecksClones != other.RechecksClones {
+		if p.RechecksClones == nil || other.RechecksClones == nil {
+			return false
+		}
+		if (*p.RechecksClones) != (*other.RechecksClones) {
+			return false
+		}
+	}
+	if p.FilesOnly != other.FilesOnly {
+		if p.FilesOnly == nil || other.FilesOnly == nil {
+			return false
+		}
+		if (*p.FilesOnly) != (*other.FilesOnly) {
 			return false
 		}
 	}
@@ -4328,7 +4448,7 @@ func (p *TLanceIndexJobProgress) String() string {
 //   - Protocol: 2: it heeds the dispatch's fields up to 20016, and a REPLACE takes from the
 //
 // old index what properties_json leaves out. 3: it heeds filter_columns, too.
-// 4: and erasure_json. 5: and needs_permits.
+// 4: and erasure_json. 5: and the fields up to files_only.
 //   - ShortSlots: How many jobs that build no index it runs beside the builds.
 type TBackendInfo struct {
 	BePort      int32   `thrift:"be_port,1,required" db:"be_port" json:"be_port"`

@@ -2406,6 +2406,620 @@ func (p *TLanceIndexJobPermitRequest) String() string {
 	return fmt.Sprintf("TLanceIndexJobPermitRequest(%+v)", *p)
 }
 
+// A cleanup has retired the manifests of some versions, and is about to delete their files.
+//
+// Attributes:
+//   - Invocation
+//   - Retired: A digest of their numbers.
+//   - JustRetired: This invocation has retired some of them itself.
+//   - MayWait: It can leave the files to a later job.
+//   - Versions: How many manifests that job would have to read.
+type TLanceIndexJobClonesRequest struct {
+	Invocation  *TLanceIndexJobPermitRequest `thrift:"invocation,1,required" db:"invocation" json:"invocation"`
+	Retired     string                       `thrift:"retired,2,required" db:"retired" json:"retired"`
+	JustRetired bool                         `thrift:"just_retired,3,required" db:"just_retired" json:"just_retired"`
+	MayWait     bool                         `thrift:"may_wait,4,required" db:"may_wait" json:"may_wait"`
+	Versions    int64                        `thrift:"versions,5,required" db:"versions" json:"versions"`
+}
+
+func NewTLanceIndexJobClonesRequest() *TLanceIndexJobClonesRequest {
+	return &TLanceIndexJobClonesRequest{}
+}
+
+var TLanceIndexJobClonesRequest_Invocation_DEFAULT *TLanceIndexJobPermitRequest
+
+func (p *TLanceIndexJobClonesRequest) GetInvocation() *TLanceIndexJobPermitRequest {
+	if !p.IsSetInvocation() {
+		return TLanceIndexJobClonesRequest_Invocation_DEFAULT
+	}
+	return p.Invocation
+}
+
+func (p *TLanceIndexJobClonesRequest) GetRetired() string {
+	return p.Retired
+}
+
+func (p *TLanceIndexJobClonesRequest) GetJustRetired() bool {
+	return p.JustRetired
+}
+
+func (p *TLanceIndexJobClonesRequest) GetMayWait() bool {
+	return p.MayWait
+}
+
+func (p *TLanceIndexJobClonesRequest) GetVersions() int64 {
+	return p.Versions
+}
+func (p *TLanceIndexJobClonesRequest) IsSetInvocation() bool {
+	return p.Invocation != nil
+}
+
+func (p *TLanceIndexJobClonesRequest) Read(ctx context.Context, iprot thrift.TProtocol) error {
+	if _, err := iprot.ReadStructBegin(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read error: ", p), err)
+	}
+
+	var issetInvocation bool = false
+	var issetRetired bool = false
+	var issetJustRetired bool = false
+	var issetMayWait bool = false
+	var issetVersions bool = false
+
+	for {
+		_, fieldTypeId, fieldId, err := iprot.ReadFieldBegin(ctx)
+		if err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T field %d read error: ", p, fieldId), err)
+		}
+		if fieldTypeId == thrift.STOP {
+			break
+		}
+		switch fieldId {
+		case 1:
+			if fieldTypeId == thrift.STRUCT {
+				if err := p.ReadField1(ctx, iprot); err != nil {
+					return err
+				}
+				issetInvocation = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 2:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField2(ctx, iprot); err != nil {
+					return err
+				}
+				issetRetired = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 3:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField3(ctx, iprot); err != nil {
+					return err
+				}
+				issetJustRetired = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 4:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField4(ctx, iprot); err != nil {
+					return err
+				}
+				issetMayWait = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 5:
+			if fieldTypeId == thrift.I64 {
+				if err := p.ReadField5(ctx, iprot); err != nil {
+					return err
+				}
+				issetVersions = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		default:
+			if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+				return err
+			}
+		}
+		if err := iprot.ReadFieldEnd(ctx); err != nil {
+			return err
+		}
+	}
+	if err := iprot.ReadStructEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read struct end error: ", p), err)
+	}
+	if !issetInvocation {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field Invocation is not set"))
+	}
+	if !issetRetired {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field Retired is not set"))
+	}
+	if !issetJustRetired {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field JustRetired is not set"))
+	}
+	if !issetMayWait {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field MayWait is not set"))
+	}
+	if !issetVersions {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field Versions is not set"))
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobClonesRequest) ReadField1(ctx context.Context, iprot thrift.TProtocol) error {
+	p.Invocation = &TLanceIndexJobPermitRequest{}
+	if err := p.Invocation.Read(ctx, iprot); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", p.Invocation), err)
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobClonesRequest) ReadField2(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 2: ", err)
+	} else {
+		p.Retired = v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobClonesRequest) ReadField3(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 3: ", err)
+	} else {
+		p.JustRetired = v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobClonesRequest) ReadField4(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 4: ", err)
+	} else {
+		p.MayWait = v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobClonesRequest) ReadField5(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI64(ctx); err != nil {
+		return thrift.PrependError("error reading field 5: ", err)
+	} else {
+		p.Versions = v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobClonesRequest) Write(ctx context.Context, oprot thrift.TProtocol) error {
+	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobClonesRequest"); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
+	}
+	if p != nil {
+		if err := p.writeField1(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField2(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField3(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField4(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField5(ctx, oprot); err != nil {
+			return err
+		}
+	}
+	if err := oprot.WriteFieldStop(ctx); err != nil {
+		return thrift.PrependError("write field stop error: ", err)
+	}
+	if err := oprot.WriteStructEnd(ctx); err != nil {
+		return thrift.PrependError("write struct stop error: ", err)
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobClonesRequest) writeField1(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "invocation", thrift.STRUCT, 1); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 1:invocation: ", p), err)
+	}
+	if err := p.Invocation.Write(ctx, oprot); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T error writing struct: ", p.Invocation), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 1:invocation: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobClonesRequest) writeField2(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "retired", thrift.STRING, 2); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 2:retired: ", p), err)
+	}
+	if err := oprot.WriteString(ctx, string(p.Retired)); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T.retired (2) field write error: ", p), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 2:retired: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobClonesRequest) writeField3(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "just_retired", thrift.BOOL, 3); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 3:just_retired: ", p), err)
+	}
+	if err := oprot.WriteBool(ctx, bool(p.JustRetired)); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T.just_retired (3) field write error: ", p), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 3:just_retired: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobClonesRequest) writeField4(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "may_wait", thrift.BOOL, 4); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 4:may_wait: ", p), err)
+	}
+	if err := oprot.WriteBool(ctx, bool(p.MayWait)); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T.may_wait (4) field write error: ", p), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 4:may_wait: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobClonesRequest) writeField5(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "versions", thrift.I64, 5); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 5:versions: ", p), err)
+	}
+	if err := oprot.WriteI64(ctx, int64(p.Versions)); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T.versions (5) field write error: ", p), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 5:versions: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobClonesRequest) Equals(other *TLanceIndexJobClonesRequest) bool {
+	if p == other {
+		return true
+	} else if p == nil || other == nil {
+		return false
+	}
+	if !p.Invocation.Equals(other.Invocation) {
+		return false
+	}
+	if p.Retired != other.Retired {
+		return false
+	}
+	if p.JustRetired != other.JustRetired {
+		return false
+	}
+	if p.MayWait != other.MayWait {
+		return false
+	}
+	if p.Versions != other.Versions {
+		return false
+	}
+	return true
+}
+
+func (p *TLanceIndexJobClonesRequest) String() string {
+	if p == nil {
+		return "<nil>"
+	}
+	return fmt.Sprintf("TLanceIndexJobClonesRequest(%+v)", *p)
+}
+
+// Attributes:
+//   - Versions: Those that clones need. The list counts only if the other fields are empty.
+//   - Searching: The search goes on, so ask again.
+//   - Later: Leave the files to a later job, and report the figure versions_retired.
+//   - Error: Why no file may be deleted.
+type TLanceIndexJobClones struct {
+	Versions  []int64 `thrift:"versions,1,required" db:"versions" json:"versions"`
+	Searching bool    `thrift:"searching,2,required" db:"searching" json:"searching"`
+	Later     bool    `thrift:"later,3,required" db:"later" json:"later"`
+	Error     string  `thrift:"error,4,required" db:"error" json:"error"`
+}
+
+func NewTLanceIndexJobClones() *TLanceIndexJobClones {
+	return &TLanceIndexJobClones{}
+}
+
+func (p *TLanceIndexJobClones) GetVersions() []int64 {
+	return p.Versions
+}
+
+func (p *TLanceIndexJobClones) GetSearching() bool {
+	return p.Searching
+}
+
+func (p *TLanceIndexJobClones) GetLater() bool {
+	return p.Later
+}
+
+func (p *TLanceIndexJobClones) GetError() string {
+	return p.Error
+}
+func (p *TLanceIndexJobClones) Read(ctx context.Context, iprot thrift.TProtocol) error {
+	if _, err := iprot.ReadStructBegin(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read error: ", p), err)
+	}
+
+	var issetVersions bool = false
+	var issetSearching bool = false
+	var issetLater bool = false
+	var issetError bool = false
+
+	for {
+		_, fieldTypeId, fieldId, err := iprot.ReadFieldBegin(ctx)
+		if err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T field %d read error: ", p, fieldId), err)
+		}
+		if fieldTypeId == thrift.STOP {
+			break
+		}
+		switch fieldId {
+		case 1:
+			if fieldTypeId == thrift.LIST {
+				if err := p.ReadField1(ctx, iprot); err != nil {
+					return err
+				}
+				issetVersions = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 2:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField2(ctx, iprot); err != nil {
+					return err
+				}
+				issetSearching = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 3:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField3(ctx, iprot); err != nil {
+					return err
+				}
+				issetLater = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 4:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField4(ctx, iprot); err != nil {
+					return err
+				}
+				issetError = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		default:
+			if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+				return err
+			}
+		}
+		if err := iprot.ReadFieldEnd(ctx); err != nil {
+			return err
+		}
+	}
+	if err := iprot.ReadStructEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read struct end error: ", p), err)
+	}
+	if !issetVersions {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field Versions is not set"))
+	}
+	if !issetSearching {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field Searching is not set"))
+	}
+	if !issetLater {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field Later is not set"))
+	}
+	if !issetError {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field Error is not set"))
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobClones) ReadField1(ctx context.Context, iprot thrift.TProtocol) error {
+	_, size, err := iprot.ReadListBegin(ctx)
+	if err != nil {
+		return thrift.PrependError("error reading list begin: ", err)
+	}
+	tSlice := make([]int64, 0, size)
+	p.Versions = tSlice
+	for i := 0; i < size; i++ {
+		var _elem5 int64
+		if v, err := iprot.ReadI64(ctx); err != nil {
+			return thrift.PrependError("error reading field 0: ", err)
+		} else {
+			_elem5 = v
+		}
+		p.Versions = append(p.Versions, _elem5)
+	}
+	if err := iprot.ReadListEnd(ctx); err != nil {
+		return thrift.PrependError("error reading list end: ", err)
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobClones) ReadField2(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 2: ", err)
+	} else {
+		p.Searching = v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobClones) ReadField3(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 3: ", err)
+	} else {
+		p.Later = v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobClones) ReadField4(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 4: ", err)
+	} else {
+		p.Error = v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobClones) Write(ctx context.Context, oprot thrift.TProtocol) error {
+	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobClones"); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
+	}
+	if p != nil {
+		if err := p.writeField1(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField2(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField3(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField4(ctx, oprot); err != nil {
+			return err
+		}
+	}
+	if err := oprot.WriteFieldStop(ctx); err != nil {
+		return thrift.PrependError("write field stop error: ", err)
+	}
+	if err := oprot.WriteStructEnd(ctx); err != nil {
+		return thrift.PrependError("write struct stop error: ", err)
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobClones) writeField1(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "versions", thrift.LIST, 1); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 1:versions: ", p), err)
+	}
+	if err := oprot.WriteListBegin(ctx, thrift.I64, len(p.Versions)); err != nil {
+		return thrift.PrependError("error writing list begin: ", err)
+	}
+	for _, v := range p.Versions {
+		if err := oprot.WriteI64(ctx, int64(v)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T. (0) field write error: ", p), err)
+		}
+	}
+	if err := oprot.WriteListEnd(ctx); err != nil {
+		return thrift.PrependError("error writing list end: ", err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 1:versions: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobClones) writeField2(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "searching", thrift.BOOL, 2); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 2:searching: ", p), err)
+	}
+	if err := oprot.WriteBool(ctx, bool(p.Searching)); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T.searching (2) field write error: ", p), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 2:searching: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobClones) writeField3(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "later", thrift.BOOL, 3); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 3:later: ", p), err)
+	}
+	if err := oprot.WriteBool(ctx, bool(p.Later)); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T.later (3) field write error: ", p), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 3:later: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobClones) writeField4(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "error", thrift.STRING, 4); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 4:error: ", p), err)
+	}
+	if err := oprot.WriteString(ctx, string(p.Error)); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T.error (4) field write error: ", p), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 4:error: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobClones) Equals(other *TLanceIndexJobClones) bool {
+	if p == other {
+		return true
+	} else if p == nil || other == nil {
+		return false
+	}
+	if len(p.Versions) != len(other.Versions) {
+		return false
+	}
+	for i, _tgt := range p.Versions {
+		_src6 := other.Versions[i]
+		if _tgt != _src6 {
+			return false
+		}
+	}
+	if p.Searching != other.Searching {
+		return false
+	}
+	if p.Later != other.Later {
+		return false
+	}
+	if p.Error != other.Error {
+		return false
+	}
+	return true
+}
+
+func (p *TLanceIndexJobClones) String() string {
+	if p == nil {
+		return "<nil>"
+	}
+	return fmt.Sprintf("TLanceIndexJobClones(%+v)", *p)
+}
+
 type ReportService interface {
 	// Parameters:
 	//  - Report
@@ -2419,6 +3033,11 @@ type ReportService interface {
 	// Parameters:
 	//  - Request
 	PermitLanceIndexJob(ctx context.Context, request *TLanceIndexJobPermitRequest) (_r *shared.TStatus, _err error)
+	// For lancemaster's own workers, and only after a dispatch with rechecks_clones.
+	//
+	// Parameters:
+	//  - Request
+	FindLanceIndexJobClones(ctx context.Context, request *TLanceIndexJobClonesRequest) (_r *TLanceIndexJobClones, _err error)
 }
 
 type ReportServiceClient struct {
@@ -2459,17 +3078,17 @@ func (p *ReportServiceClient) SetLastResponseMeta_(meta thrift.ResponseMeta) {
 // Parameters:
 //   - Report
 func (p *ReportServiceClient) ReportLanceIndexJobResult_(ctx context.Context, report *TLanceIndexJobReport) (_r *shared.TStatus, _err error) {
-	var _args5 ReportServiceReportLanceIndexJobResultArgs
-	_args5.Report = report
-	var _result7 ReportServiceReportLanceIndexJobResultResult
-	var _meta6 thrift.ResponseMeta
-	_meta6, _err = p.Client_().Call(ctx, "reportLanceIndexJobResult", &_args5, &_result7)
-	p.SetLastResponseMeta_(_meta6)
+	var _args7 ReportServiceReportLanceIndexJobResultArgs
+	_args7.Report = report
+	var _result9 ReportServiceReportLanceIndexJobResultResult
+	var _meta8 thrift.ResponseMeta
+	_meta8, _err = p.Client_().Call(ctx, "reportLanceIndexJobResult", &_args7, &_result9)
+	p.SetLastResponseMeta_(_meta8)
 	if _err != nil {
 		return
 	}
-	if _ret8 := _result7.GetSuccess(); _ret8 != nil {
-		return _ret8, nil
+	if _ret10 := _result9.GetSuccess(); _ret10 != nil {
+		return _ret10, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "reportLanceIndexJobResult failed: unknown result")
 }
@@ -2477,17 +3096,17 @@ func (p *ReportServiceClient) ReportLanceIndexJobResult_(ctx context.Context, re
 // Parameters:
 //   - Report
 func (p *ReportServiceClient) ReportLanceIndexJobTermination(ctx context.Context, report *TLanceIndexJobTerminationReport) (_r *shared.TStatus, _err error) {
-	var _args9 ReportServiceReportLanceIndexJobTerminationArgs
-	_args9.Report = report
-	var _result11 ReportServiceReportLanceIndexJobTerminationResult
-	var _meta10 thrift.ResponseMeta
-	_meta10, _err = p.Client_().Call(ctx, "reportLanceIndexJobTermination", &_args9, &_result11)
-	p.SetLastResponseMeta_(_meta10)
+	var _args11 ReportServiceReportLanceIndexJobTerminationArgs
+	_args11.Report = report
+	var _result13 ReportServiceReportLanceIndexJobTerminationResult
+	var _meta12 thrift.ResponseMeta
+	_meta12, _err = p.Client_().Call(ctx, "reportLanceIndexJobTermination", &_args11, &_result13)
+	p.SetLastResponseMeta_(_meta12)
 	if _err != nil {
 		return
 	}
-	if _ret12 := _result11.GetSuccess(); _ret12 != nil {
-		return _ret12, nil
+	if _ret14 := _result13.GetSuccess(); _ret14 != nil {
+		return _ret14, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "reportLanceIndexJobTermination failed: unknown result")
 }
@@ -2498,19 +3117,39 @@ func (p *ReportServiceClient) ReportLanceIndexJobTermination(ctx context.Context
 // Parameters:
 //   - Request
 func (p *ReportServiceClient) PermitLanceIndexJob(ctx context.Context, request *TLanceIndexJobPermitRequest) (_r *shared.TStatus, _err error) {
-	var _args13 ReportServicePermitLanceIndexJobArgs
-	_args13.Request = request
-	var _result15 ReportServicePermitLanceIndexJobResult
-	var _meta14 thrift.ResponseMeta
-	_meta14, _err = p.Client_().Call(ctx, "permitLanceIndexJob", &_args13, &_result15)
-	p.SetLastResponseMeta_(_meta14)
+	var _args15 ReportServicePermitLanceIndexJobArgs
+	_args15.Request = request
+	var _result17 ReportServicePermitLanceIndexJobResult
+	var _meta16 thrift.ResponseMeta
+	_meta16, _err = p.Client_().Call(ctx, "permitLanceIndexJob", &_args15, &_result17)
+	p.SetLastResponseMeta_(_meta16)
 	if _err != nil {
 		return
 	}
-	if _ret16 := _result15.GetSuccess(); _ret16 != nil {
-		return _ret16, nil
+	if _ret18 := _result17.GetSuccess(); _ret18 != nil {
+		return _ret18, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "permitLanceIndexJob failed: unknown result")
+}
+
+// For lancemaster's own workers, and only after a dispatch with rechecks_clones.
+//
+// Parameters:
+//   - Request
+func (p *ReportServiceClient) FindLanceIndexJobClones(ctx context.Context, request *TLanceIndexJobClonesRequest) (_r *TLanceIndexJobClones, _err error) {
+	var _args19 ReportServiceFindLanceIndexJobClonesArgs
+	_args19.Request = request
+	var _result21 ReportServiceFindLanceIndexJobClonesResult
+	var _meta20 thrift.ResponseMeta
+	_meta20, _err = p.Client_().Call(ctx, "findLanceIndexJobClones", &_args19, &_result21)
+	p.SetLastResponseMeta_(_meta20)
+	if _err != nil {
+		return
+	}
+	if _ret22 := _result21.GetSuccess(); _ret22 != nil {
+		return _ret22, nil
+	}
+	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "findLanceIndexJobClones failed: unknown result")
 }
 
 type ReportServiceProcessor struct {
@@ -2533,11 +3172,12 @@ func (p *ReportServiceProcessor) ProcessorMap() map[string]thrift.TProcessorFunc
 
 func NewReportServiceProcessor(handler ReportService) *ReportServiceProcessor {
 
-	self17 := &ReportServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self17.processorMap["reportLanceIndexJobResult"] = &reportServiceProcessorReportLanceIndexJobResult_{handler: handler}
-	self17.processorMap["reportLanceIndexJobTermination"] = &reportServiceProcessorReportLanceIndexJobTermination{handler: handler}
-	self17.processorMap["permitLanceIndexJob"] = &reportServiceProcessorPermitLanceIndexJob{handler: handler}
-	return self17
+	self23 := &ReportServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self23.processorMap["reportLanceIndexJobResult"] = &reportServiceProcessorReportLanceIndexJobResult_{handler: handler}
+	self23.processorMap["reportLanceIndexJobTermination"] = &reportServiceProcessorReportLanceIndexJobTermination{handler: handler}
+	self23.processorMap["permitLanceIndexJob"] = &reportServiceProcessorPermitLanceIndexJob{handler: handler}
+	self23.processorMap["findLanceIndexJobClones"] = &reportServiceProcessorFindLanceIndexJobClones{handler: handler}
+	return self23
 }
 
 func (p *ReportServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -2550,12 +3190,12 @@ func (p *ReportServiceProcessor) Process(ctx context.Context, iprot, oprot thrif
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x18 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x24 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x18.Write(ctx, oprot)
+	x24.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x18
+	return false, x24
 
 }
 
@@ -2564,7 +3204,7 @@ type reportServiceProcessorReportLanceIndexJobResult_ struct {
 }
 
 func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err19 error
+	var _write_err25 error
 	args := ReportServiceReportLanceIndexJobResultArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -2610,21 +3250,21 @@ func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.C
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc20 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobResult: "+err2.Error())
+		_exc26 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobResult: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobResult", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err19 = thrift.WrapTException(err2)
+			_write_err25 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc20.Write(ctx, oprot); _write_err19 == nil && err2 != nil {
-			_write_err19 = thrift.WrapTException(err2)
+		if err2 := _exc26.Write(ctx, oprot); _write_err25 == nil && err2 != nil {
+			_write_err25 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err19 == nil && err2 != nil {
-			_write_err19 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err25 == nil && err2 != nil {
+			_write_err25 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err19 == nil && err2 != nil {
-			_write_err19 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err25 == nil && err2 != nil {
+			_write_err25 = thrift.WrapTException(err2)
 		}
-		if _write_err19 != nil {
-			return false, thrift.WrapTException(_write_err19)
+		if _write_err25 != nil {
+			return false, thrift.WrapTException(_write_err25)
 		}
 		return true, err
 	} else {
@@ -2632,19 +3272,19 @@ func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.C
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobResult", thrift.REPLY, seqId); err2 != nil {
-		_write_err19 = thrift.WrapTException(err2)
+		_write_err25 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err19 == nil && err2 != nil {
-		_write_err19 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err25 == nil && err2 != nil {
+		_write_err25 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err19 == nil && err2 != nil {
-		_write_err19 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err25 == nil && err2 != nil {
+		_write_err25 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err19 == nil && err2 != nil {
-		_write_err19 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err25 == nil && err2 != nil {
+		_write_err25 = thrift.WrapTException(err2)
 	}
-	if _write_err19 != nil {
-		return false, thrift.WrapTException(_write_err19)
+	if _write_err25 != nil {
+		return false, thrift.WrapTException(_write_err25)
 	}
 	return true, err
 }
@@ -2654,7 +3294,7 @@ type reportServiceProcessorReportLanceIndexJobTermination struct {
 }
 
 func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err21 error
+	var _write_err27 error
 	args := ReportServiceReportLanceIndexJobTerminationArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -2700,21 +3340,21 @@ func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx conte
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc22 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobTermination: "+err2.Error())
+		_exc28 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobTermination: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobTermination", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err21 = thrift.WrapTException(err2)
+			_write_err27 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc22.Write(ctx, oprot); _write_err21 == nil && err2 != nil {
-			_write_err21 = thrift.WrapTException(err2)
+		if err2 := _exc28.Write(ctx, oprot); _write_err27 == nil && err2 != nil {
+			_write_err27 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err21 == nil && err2 != nil {
-			_write_err21 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err27 == nil && err2 != nil {
+			_write_err27 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err21 == nil && err2 != nil {
-			_write_err21 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err27 == nil && err2 != nil {
+			_write_err27 = thrift.WrapTException(err2)
 		}
-		if _write_err21 != nil {
-			return false, thrift.WrapTException(_write_err21)
+		if _write_err27 != nil {
+			return false, thrift.WrapTException(_write_err27)
 		}
 		return true, err
 	} else {
@@ -2722,19 +3362,19 @@ func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx conte
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobTermination", thrift.REPLY, seqId); err2 != nil {
-		_write_err21 = thrift.WrapTException(err2)
+		_write_err27 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err21 == nil && err2 != nil {
-		_write_err21 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err27 == nil && err2 != nil {
+		_write_err27 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err21 == nil && err2 != nil {
-		_write_err21 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err27 == nil && err2 != nil {
+		_write_err27 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err21 == nil && err2 != nil {
-		_write_err21 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err27 == nil && err2 != nil {
+		_write_err27 = thrift.WrapTException(err2)
 	}
-	if _write_err21 != nil {
-		return false, thrift.WrapTException(_write_err21)
+	if _write_err27 != nil {
+		return false, thrift.WrapTException(_write_err27)
 	}
 	return true, err
 }
@@ -2744,7 +3384,7 @@ type reportServiceProcessorPermitLanceIndexJob struct {
 }
 
 func (p *reportServiceProcessorPermitLanceIndexJob) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err23 error
+	var _write_err29 error
 	args := ReportServicePermitLanceIndexJobArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -2790,21 +3430,21 @@ func (p *reportServiceProcessorPermitLanceIndexJob) Process(ctx context.Context,
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc24 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing permitLanceIndexJob: "+err2.Error())
+		_exc30 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing permitLanceIndexJob: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "permitLanceIndexJob", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err23 = thrift.WrapTException(err2)
+			_write_err29 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc24.Write(ctx, oprot); _write_err23 == nil && err2 != nil {
-			_write_err23 = thrift.WrapTException(err2)
+		if err2 := _exc30.Write(ctx, oprot); _write_err29 == nil && err2 != nil {
+			_write_err29 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err23 == nil && err2 != nil {
-			_write_err23 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err29 == nil && err2 != nil {
+			_write_err29 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err23 == nil && err2 != nil {
-			_write_err23 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err29 == nil && err2 != nil {
+			_write_err29 = thrift.WrapTException(err2)
 		}
-		if _write_err23 != nil {
-			return false, thrift.WrapTException(_write_err23)
+		if _write_err29 != nil {
+			return false, thrift.WrapTException(_write_err29)
 		}
 		return true, err
 	} else {
@@ -2812,19 +3452,109 @@ func (p *reportServiceProcessorPermitLanceIndexJob) Process(ctx context.Context,
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "permitLanceIndexJob", thrift.REPLY, seqId); err2 != nil {
-		_write_err23 = thrift.WrapTException(err2)
+		_write_err29 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err23 == nil && err2 != nil {
-		_write_err23 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err29 == nil && err2 != nil {
+		_write_err29 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err23 == nil && err2 != nil {
-		_write_err23 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err29 == nil && err2 != nil {
+		_write_err29 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err23 == nil && err2 != nil {
-		_write_err23 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err29 == nil && err2 != nil {
+		_write_err29 = thrift.WrapTException(err2)
 	}
-	if _write_err23 != nil {
-		return false, thrift.WrapTException(_write_err23)
+	if _write_err29 != nil {
+		return false, thrift.WrapTException(_write_err29)
+	}
+	return true, err
+}
+
+type reportServiceProcessorFindLanceIndexJobClones struct {
+	handler ReportService
+}
+
+func (p *reportServiceProcessorFindLanceIndexJobClones) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
+	var _write_err31 error
+	args := ReportServiceFindLanceIndexJobClonesArgs{}
+	if err2 := args.Read(ctx, iprot); err2 != nil {
+		iprot.ReadMessageEnd(ctx)
+		x := thrift.NewTApplicationException(thrift.PROTOCOL_ERROR, err2.Error())
+		oprot.WriteMessageBegin(ctx, "findLanceIndexJobClones", thrift.EXCEPTION, seqId)
+		x.Write(ctx, oprot)
+		oprot.WriteMessageEnd(ctx)
+		oprot.Flush(ctx)
+		return false, thrift.WrapTException(err2)
+	}
+	iprot.ReadMessageEnd(ctx)
+
+	tickerCancel := func() {}
+	// Start a goroutine to do server side connectivity check.
+	if thrift.ServerConnectivityCheckInterval > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel()
+		var tickerCtx context.Context
+		tickerCtx, tickerCancel = context.WithCancel(context.Background())
+		defer tickerCancel()
+		go func(ctx context.Context, cancel context.CancelFunc) {
+			ticker := time.NewTicker(thrift.ServerConnectivityCheckInterval)
+			defer ticker.Stop()
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-ticker.C:
+					if !iprot.Transport().IsOpen() {
+						cancel()
+						return
+					}
+				}
+			}
+		}(tickerCtx, cancel)
+	}
+
+	result := ReportServiceFindLanceIndexJobClonesResult{}
+	if retval, err2 := p.handler.FindLanceIndexJobClones(ctx, args.Request); err2 != nil {
+		tickerCancel()
+		err = thrift.WrapTException(err2)
+		if errors.Is(err2, thrift.ErrAbandonRequest) {
+			return false, thrift.WrapTException(err2)
+		}
+		_exc32 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing findLanceIndexJobClones: "+err2.Error())
+		if err2 := oprot.WriteMessageBegin(ctx, "findLanceIndexJobClones", thrift.EXCEPTION, seqId); err2 != nil {
+			_write_err31 = thrift.WrapTException(err2)
+		}
+		if err2 := _exc32.Write(ctx, oprot); _write_err31 == nil && err2 != nil {
+			_write_err31 = thrift.WrapTException(err2)
+		}
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err31 == nil && err2 != nil {
+			_write_err31 = thrift.WrapTException(err2)
+		}
+		if err2 := oprot.Flush(ctx); _write_err31 == nil && err2 != nil {
+			_write_err31 = thrift.WrapTException(err2)
+		}
+		if _write_err31 != nil {
+			return false, thrift.WrapTException(_write_err31)
+		}
+		return true, err
+	} else {
+		result.Success = retval
+	}
+	tickerCancel()
+	if err2 := oprot.WriteMessageBegin(ctx, "findLanceIndexJobClones", thrift.REPLY, seqId); err2 != nil {
+		_write_err31 = thrift.WrapTException(err2)
+	}
+	if err2 := result.Write(ctx, oprot); _write_err31 == nil && err2 != nil {
+		_write_err31 = thrift.WrapTException(err2)
+	}
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err31 == nil && err2 != nil {
+		_write_err31 = thrift.WrapTException(err2)
+	}
+	if err2 := oprot.Flush(ctx); _write_err31 == nil && err2 != nil {
+		_write_err31 = thrift.WrapTException(err2)
+	}
+	if _write_err31 != nil {
+		return false, thrift.WrapTException(_write_err31)
 	}
 	return true, err
 }
@@ -3477,4 +4207,220 @@ func (p *ReportServicePermitLanceIndexJobResult) String() string {
 		return "<nil>"
 	}
 	return fmt.Sprintf("ReportServicePermitLanceIndexJobResult(%+v)", *p)
+}
+
+// Attributes:
+//   - Request
+type ReportServiceFindLanceIndexJobClonesArgs struct {
+	Request *TLanceIndexJobClonesRequest `thrift:"request,1" db:"request" json:"request"`
+}
+
+func NewReportServiceFindLanceIndexJobClonesArgs() *ReportServiceFindLanceIndexJobClonesArgs {
+	return &ReportServiceFindLanceIndexJobClonesArgs{}
+}
+
+var ReportServiceFindLanceIndexJobClonesArgs_Request_DEFAULT *TLanceIndexJobClonesRequest
+
+func (p *ReportServiceFindLanceIndexJobClonesArgs) GetRequest() *TLanceIndexJobClonesRequest {
+	if !p.IsSetRequest() {
+		return ReportServiceFindLanceIndexJobClonesArgs_Request_DEFAULT
+	}
+	return p.Request
+}
+func (p *ReportServiceFindLanceIndexJobClonesArgs) IsSetRequest() bool {
+	return p.Request != nil
+}
+
+func (p *ReportServiceFindLanceIndexJobClonesArgs) Read(ctx context.Context, iprot thrift.TProtocol) error {
+	if _, err := iprot.ReadStructBegin(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read error: ", p), err)
+	}
+
+	for {
+		_, fieldTypeId, fieldId, err := iprot.ReadFieldBegin(ctx)
+		if err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T field %d read error: ", p, fieldId), err)
+		}
+		if fieldTypeId == thrift.STOP {
+			break
+		}
+		switch fieldId {
+		case 1:
+			if fieldTypeId == thrift.STRUCT {
+				if err := p.ReadField1(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		default:
+			if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+				return err
+			}
+		}
+		if err := iprot.ReadFieldEnd(ctx); err != nil {
+			return err
+		}
+	}
+	if err := iprot.ReadStructEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read struct end error: ", p), err)
+	}
+	return nil
+}
+
+func (p *ReportServiceFindLanceIndexJobClonesArgs) ReadField1(ctx context.Context, iprot thrift.TProtocol) error {
+	p.Request = &TLanceIndexJobClonesRequest{}
+	if err := p.Request.Read(ctx, iprot); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", p.Request), err)
+	}
+	return nil
+}
+
+func (p *ReportServiceFindLanceIndexJobClonesArgs) Write(ctx context.Context, oprot thrift.TProtocol) error {
+	if err := oprot.WriteStructBegin(ctx, "findLanceIndexJobClones_args"); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
+	}
+	if p != nil {
+		if err := p.writeField1(ctx, oprot); err != nil {
+			return err
+		}
+	}
+	if err := oprot.WriteFieldStop(ctx); err != nil {
+		return thrift.PrependError("write field stop error: ", err)
+	}
+	if err := oprot.WriteStructEnd(ctx); err != nil {
+		return thrift.PrependError("write struct stop error: ", err)
+	}
+	return nil
+}
+
+func (p *ReportServiceFindLanceIndexJobClonesArgs) writeField1(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "request", thrift.STRUCT, 1); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 1:request: ", p), err)
+	}
+	if err := p.Request.Write(ctx, oprot); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T error writing struct: ", p.Request), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 1:request: ", p), err)
+	}
+	return err
+}
+
+func (p *ReportServiceFindLanceIndexJobClonesArgs) String() string {
+	if p == nil {
+		return "<nil>"
+	}
+	return fmt.Sprintf("ReportServiceFindLanceIndexJobClonesArgs(%+v)", *p)
+}
+
+// Attributes:
+//   - Success
+type ReportServiceFindLanceIndexJobClonesResult struct {
+	Success *TLanceIndexJobClones `thrift:"success,0" db:"success" json:"success,omitempty"`
+}
+
+func NewReportServiceFindLanceIndexJobClonesResult() *ReportServiceFindLanceIndexJobClonesResult {
+	return &ReportServiceFindLanceIndexJobClonesResult{}
+}
+
+var ReportServiceFindLanceIndexJobClonesResult_Success_DEFAULT *TLanceIndexJobClones
+
+func (p *ReportServiceFindLanceIndexJobClonesResult) GetSuccess() *TLanceIndexJobClones {
+	if !p.IsSetSuccess() {
+		return ReportServiceFindLanceIndexJobClonesResult_Success_DEFAULT
+	}
+	return p.Success
+}
+func (p *ReportServiceFindLanceIndexJobClonesResult) IsSetSuccess() bool {
+	return p.Success != nil
+}
+
+func (p *ReportServiceFindLanceIndexJobClonesResult) Read(ctx context.Context, iprot thrift.TProtocol) error {
+	if _, err := iprot.ReadStructBegin(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read error: ", p), err)
+	}
+
+	for {
+		_, fieldTypeId, fieldId, err := iprot.ReadFieldBegin(ctx)
+		if err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T field %d read error: ", p, fieldId), err)
+		}
+		if fieldTypeId == thrift.STOP {
+			break
+		}
+		switch fieldId {
+		case 0:
+			if fieldTypeId == thrift.STRUCT {
+				if err := p.ReadField0(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		default:
+			if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+				return err
+			}
+		}
+		if err := iprot.ReadFieldEnd(ctx); err != nil {
+			return err
+		}
+	}
+	if err := iprot.ReadStructEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read struct end error: ", p), err)
+	}
+	return nil
+}
+
+func (p *ReportServiceFindLanceIndexJobClonesResult) ReadField0(ctx context.Context, iprot thrift.TProtocol) error {
+	p.Success = &TLanceIndexJobClones{}
+	if err := p.Success.Read(ctx, iprot); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", p.Success), err)
+	}
+	return nil
+}
+
+func (p *ReportServiceFindLanceIndexJobClonesResult) Write(ctx context.Context, oprot thrift.TProtocol) error {
+	if err := oprot.WriteStructBegin(ctx, "findLanceIndexJobClones_result"); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
+	}
+	if p != nil {
+		if err := p.writeField0(ctx, oprot); err != nil {
+			return err
+		}
+	}
+	if err := oprot.WriteFieldStop(ctx); err != nil {
+		return thrift.PrependError("write field stop error: ", err)
+	}
+	if err := oprot.WriteStructEnd(ctx); err != nil {
+		return thrift.PrependError("write struct stop error: ", err)
+	}
+	return nil
+}
+
+func (p *ReportServiceFindLanceIndexJobClonesResult) writeField0(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetSuccess() {
+		if err := oprot.WriteFieldBegin(ctx, "success", thrift.STRUCT, 0); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 0:success: ", p), err)
+		}
+		if err := p.Success.Write(ctx, oprot); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T error writing struct: ", p.Success), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 0:success: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *ReportServiceFindLanceIndexJobClonesResult) String() string {
+	if p == nil {
+		return "<nil>"
+	}
+	return fmt.Sprintf("ReportServiceFindLanceIndexJobClonesResult(%+v)", *p)
 }

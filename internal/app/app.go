@@ -84,8 +84,9 @@ type App struct {
 	endpoint   *peer.Endpoint
 	members    *members.Cluster
 	known      atomic.Pointer[members.Cluster] // members, for connections that come while it is made
-	reports    atomic.Pointer[rpc.Reports]     // nil until it is there, as the next
-	api        atomic.Pointer[http.Handler]    // as other masters call it
+	guard      atomic.Pointer[spare.Guard]
+	reports    atomic.Pointer[rpc.Reports]  // nil until it is there, as the next
+	api        atomic.Pointer[http.Handler] // as other masters call it
 	disk       *raftnode.DiskWatch
 	machine    *fsm.Machine
 	node       *raftnode.Node
@@ -228,6 +229,8 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 	references := dispatch.NewReferences()
 	a.tables = tables.New(a.machine, references)
 	guard := spare.New(a.machine, a.tables, a.now)
+	a.guard.Store(guard)
+	a.onStop("searches for clones", func(context.Context) error { guard.Close(); return nil })
 	token, err := backendToken(ctx, references, a.cfg)
 	if err != nil {
 		return err

@@ -251,6 +251,8 @@ func checkReclaim(spec Spec) *refuse.Refusal {
 		return refuse.Invalid("reclaim goes with CLEANUP and COMPACT only")
 	case spec.Erase && !cleans && spec.Mutation != mutation.Compact:
 		return refuse.Invalid("erase goes with CLEANUP and COMPACT only")
+	case !spec.Step.goesWith(spec.Mutation):
+		return refuse.Invalid("step goes with CLEANUP only, and is versions or files")
 	case spec.OrphanAge != 0 && !cleans:
 		return refuse.Invalid("orphan_age goes with CLEANUP only")
 	case spec.OrphanAge != 0 && time.Duration(spec.OrphanAge) < time.Second:

@@ -41,9 +41,9 @@ type ErasureStatus struct {
 }
 
 // after takes in a job that has ended.
-func (e *ErasureStatus) after(r *Record) {
+func (e *ErasureStatus) after(r *Record, cleanedAt times.Millis) {
 	switch {
-	case !r.Spec.Erase:
+	case !r.Spec.Erase, r.LeftFiles():
 	case r.Spec.Mutation == mutation.Compact:
 		e.TriedAt = r.CreatedAt
 		if r.WentWell() {
@@ -53,7 +53,7 @@ func (e *ErasureStatus) after(r *Record) {
 	case r.WentWell():
 		figures := r.Result.Figures
 		before := e.Unerased
-		e.CheckedAt = r.Result.At
+		e.CheckedAt = cleanedAt
 		e.CheckedVersion = figures.Get(FigureErasureChecked)
 		e.Unchecked = 0
 		// A writer's clock may be ahead.

@@ -21,6 +21,8 @@ type Options struct {
 	Routine   Routine           `cbor:"24,keyasint,omitzero" json:"routine,omitzero" level:"4" readOnly:"true" doc:"of a rule's OPTIMIZE, COMPACT or CHECK; no request may set it"`
 
 	HeedRules bool `cbor:"27,keyasint,omitzero" json:"heed_rules,omitzero" level:"6" doc:"refuse or stop the job if never, keep_versions or hours of the table's rule stand against it"`
+
+	Step CleanupStep `cbor:"29,keyasint,omitzero" json:"step,omitzero" level:"6" enum:"versions,files" doc:"CLEANUP of many tables: with versions it may leave the files, and then has the figure versions_retired; once all have ended, submit those again with files. They share one search for clones"`
 }
 
 // Routine is what a rule's plan tells a job, so that it does no more than pays.

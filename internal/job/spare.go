@@ -13,6 +13,7 @@ type Spared struct {
 	From     int64   // this one and all later ones, for jobs and open handles
 	Versions []int64 // for clones and branches, ascending
 	Busy     bool    // another job may have files that no version names yet
+	Recheck  bool    // the worker asks for Versions again, once it has retired the others
 
 	// An erasure names these.
 	Clones      []string

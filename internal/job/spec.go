@@ -54,6 +54,8 @@ const (
 	ErasureProtocol = 4
 	// PermitProtocol adds permits.
 	PermitProtocol = 5
+	// RecheckProtocol adds the cleanups that retire versions, and then ask for clones.
+	RecheckProtocol = 5
 	// WorkerProtocol is that of this build.
 	WorkerProtocol = PermitProtocol
 )

@@ -109,6 +109,9 @@ func (s *Submission) Respell() error {
 func RequestHash(s Submission) Hash {
 	s.RequestID, s.DryRun = "", false
 	s.Routine = Routine{}
+	if s.Step == StepVersions { // a command may be repeated with --wait
+		s.Step = ""
+	}
 	body, _ := json.Marshal(s) // texts and numbers always encode
 	return sha256.Sum256(body)
 }

@@ -61,7 +61,7 @@ func (s *PlannerStatus) After(r *Record, interval time.Duration) *PlannerStatus 
 	s.charge(r)
 	s.noteIntegrity(r)
 	s.release(r)
-	s.Erasure.after(r)
+	s.Erasure.after(r, s.cleanedAt(r))
 	switch {
 	case r.WentWell() && !r.lacksReport(): // without one, the same task is due again at once
 		s.clearBackoff(r.Spec.Mutation, r.Target.IndexName)
@@ -85,7 +85,17 @@ func (s *PlannerStatus) succeeded(r *Record) {
 	case m == mutation.Compact && !r.Spec.Routine.MergeOnly && !r.Spec.Erase: // that says nothing of the fragments which it has left
 		s.Compaction.Ended = r.State
 	case m == mutation.Cleanup:
+		s.cleaned(r)
+	}
+}
+
+func (s *PlannerStatus) cleaned(r *Record) {
+	if r.Spec.Step != StepFiles {
 		s.CleanedBefore = times.MillisOf(r.CreatedAt.Time().Add(-time.Duration(r.Spec.OlderThan)))
+	}
+	s.RetiredAt = 0
+	if r.LeftFiles() {
+		s.RetiredAt = r.Result.At
 	}
 }
 

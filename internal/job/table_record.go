@@ -135,6 +135,9 @@ func countMaintenance(v View, c Complete, change Change) Change {
 	next.add(r.Spec.Mutation, c)
 	if r.WentWell() {
 		now := LatestJob{Mutation: r.Spec.Mutation, Job: r.ID, At: c.At}
+		if r.Spec.Step == StepFiles {
+			now.At = next.Status.cleanedAt(r)
+		}
 		i := slices.IndexFunc(next.Newest, func(j LatestJob) bool { return j.Mutation == now.Mutation })
 		if i < 0 {
 			next.Newest = append(next.Newest, now)

@@ -50,6 +50,9 @@ type PlannerStatus struct {
 	Seen LastSeen `cbor:"12,keyasint,omitzero" json:"-" level:"4"`
 
 	Erasure ErasureStatus `cbor:"13,keyasint,omitzero" json:"-" level:"5"`
+
+	// RetiredAt is since when the files of retired versions wait for the second job of a cleanup.
+	RetiredAt times.Millis `cbor:"14,keyasint,omitzero" json:"-" level:"6"`
 }
 
 // LastSeen is what a new leader reports of a table until it has read it. Its lists are replaced, never changed.

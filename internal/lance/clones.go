@@ -44,6 +44,12 @@ type Survey struct {
 	plain map[string]proof // of local tables that are no clones, by locator
 }
 
+// proofsPerRead is how many tables are proven unchanged for the cost of reading one.
+const proofsPerRead = 64
+
+// Cost estimates that of the next search, in tables that are read.
+func (s Survey) Cost() int { return s.Tables - len(s.plain) + len(s.plain)/proofsPerRead }
+
 // Clones finds the clones at and below a locator.
 func (r *Reader) Clones(ctx context.Context, locator string, options map[string]string) Survey {
 	return r.ClonesAgain(ctx, locator, options, Survey{})

@@ -49,6 +49,8 @@ type event struct {
 	Source   string
 	BeforeMs int64 `json:"before_ms"` // of "noncurrent"
 
+	Question job.Retired // of "clones"
+
 	Figures map[string]int64 // of "figures" and "result"
 
 	Measurements []job.Measurement // of "result"

@@ -210,6 +210,8 @@ func (t *task) follow(c *child) event {
 			}
 		case "permit":
 			t.askPermit(c)
+		case "clones":
+			c.send(t.masters.Lent(t.life, t.dispatch, e.Question))
 		case "object_version":
 			c.send(t.objectVersion(c, e))
 		case "noncurrent":

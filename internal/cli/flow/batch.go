@@ -107,11 +107,17 @@ func (b *Batch) Run(ctx context.Context, arg string) (_ *BatchResult, err error)
 func (b *Batch) requestFor(table string) job.Submission {
 	request := b.Request
 	request.Table = table
-	if request.RequestID != "" {
-		sum := sha256.Sum256([]byte(request.RequestID + "\x00" + table))
-		request.RequestID = job.UUID([16]byte(sum[:]))
-	}
+	request.RequestID = derivedID(request.RequestID, table)
 	return request
+}
+
+// derivedID returns the request id for a part of a request, or none if that has none.
+func derivedID(id, part string) string {
+	if id == "" {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(id + "\x00" + part))
+	return job.UUID([16]byte(sum[:]))
 }
 
 // retries waits for a full quota, whoever has filled it.
@@ -138,6 +144,9 @@ func (b *Batch) submit(ctx context.Context, t *task) error {
 	protecting := b.rules.protecting(health)
 	request := t.request
 	request.HeedRules = b.rules.enforced
+	if request.Mutation == mutation.Cleanup && b.Wait {
+		request.Step = cmp.Or(request.Step, b.rules.firstStep)
+	}
 	skip := forbids(protecting, request.Mutation, b.Now())
 	if request.Mutation != mutation.Check && health.Blocker().Code != reason.LanceTooNew { // of that, admission knows what it allows
 		skip = cmp.Or(health.Blocked, skip)

@@ -25,8 +25,10 @@ import (
 const (
 	// maxOpenJobs is how many a session has at once. It leaves most of a cluster's quota to others.
 	maxOpenJobs = 16
-	// jobsInAWave are submitted together. They share a search for clones, and writes to the journal.
+	// jobsInAWave are submitted together. They share writes to the journal.
 	jobsInAWave = 12
+	// mostSteps bounds the jobs of one cleanup. It takes two in a large catalog, and another after each failover.
+	mostSteps = 5
 	// pollInterval is the time between two polls of how far a worker is.
 	pollInterval = time.Second
 )
@@ -36,7 +38,8 @@ type task struct {
 	request job.Submission
 	api.Submitted
 	refusal *api.Problem
-	blocker job.ID // the job that it was last seen to wait for
+	blocker job.ID   // the job that it was last seen to wait for
+	earlier []job.ID // of a cleanup that takes several
 }
 
 // queue submits tasks to a master, and waits for their jobs.
@@ -63,6 +66,31 @@ type queue struct {
 
 // run submits the tasks that have no job yet, and waits for all. Its error is for what concerns them all.
 func (q *queue) run(ctx context.Context, tasks []*task) error {
+	for range mostSteps {
+		if err := q.runStep(ctx, tasks); err != nil || q.detach {
+			return err
+		}
+		if tasks = only(tasks, (*task).leftFiles); len(tasks) == 0 {
+			return nil
+		}
+		for _, t := range tasks {
+			t.finishCleanup()
+		}
+	}
+	return exit.With(exit.NotCommitted, "the leader has changed too often for its search for clones").Next("run it again")
+}
+
+func (t *task) leftFiles() bool { return t.request.Table != "" && t.Job != nil && t.Job.LeftFiles() }
+
+// finishCleanup turns a task into the job that deletes the files which its last one has left.
+func (t *task) finishCleanup() {
+	t.earlier = append(t.earlier, t.Job.ID)
+	t.Submitted = api.Submitted{Outcome: outcomeNotStarted}
+	t.request.Step = job.StepFiles
+	t.request.RequestID = derivedID(t.request.RequestID, string(job.StepFiles))
+}
+
+func (q *queue) runStep(ctx context.Context, tasks []*task) error {
 	q.waiting = slices.Clone(tasks)
 	q.changedAt = time.Now()
 	defer q.Open()

@@ -25,6 +25,8 @@ const (
 	// A table of up to smallTable live bytes and few versions is compacted in about the time that it takes to start a job.
 	// They are taken smallAtOnce at a time, so that a reclaim which is cut short leaves few of them larger.
 	smallTable, smallAtOnce = 16 << 20, 256
+	// mostGroups bounds the groups in which many tables are taken, since each costs a search for clones.
+	mostGroups = 4
 )
 
 // ReclaimOptions are the flags of reclaim.
@@ -129,7 +131,7 @@ func (r *reclaimer) freeFirst(ctx context.Context, planned []*ReclaimedTable) er
 	if err := r.cleanUp(ctx, only(planned, func(t *ReclaimedTable) bool { return !small(t) && hasRemovable(t) })); err != nil {
 		return err
 	}
-	for some := range slices.Chunk(only(planned, small), smallAtOnce) {
+	for some := range slices.Chunk(only(planned, small), max(smallAtOnce, len(planned)/mostGroups)) {
 		if err := r.compactAndCleanUp(ctx, some); err != nil {
 			return err
 		}
@@ -200,7 +202,7 @@ func (r *reclaimer) runJobs(ctx context.Context, tables []*ReclaimedTable, reque
 	}
 	for i, t := range tasks {
 		if t.Job != nil && !r.Temporary {
-			tables[i].Jobs = append(tables[i].Jobs, t.Job.ID)
+			tables[i].Jobs = slices.Concat(tables[i].Jobs, t.earlier, []job.ID{t.Job.ID})
 		}
 	}
 	return tasks, err
@@ -262,7 +264,7 @@ func (r *reclaimer) roomFor(tables []*ReclaimedTable) int {
 	if !r.hasRoomToCompact(tables) {
 		return 1
 	}
-	return maxOpenJobs
+	return max(maxOpenJobs, len(tables)/mostGroups)
 }
 
 // compactOnce returns the tables that have shrunk, and may again.

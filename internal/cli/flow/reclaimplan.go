@@ -193,6 +193,7 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 		Mutation: mutation.Cleanup, Table: name, Options: job.Options{Reclaim: true, OlderThan: t.Keeps, OrphanAge: r.OrphanAge, FreshHandles: !r.KeepHandles},
 	}
 	t.cleanup.HeedRules = rules.enforced && !r.IgnoreRules
+	t.cleanup.Step = rules.firstStep
 	space, err := r.space(ctx, t.cleanup)
 	if err != nil {
 		return err

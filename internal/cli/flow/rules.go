@@ -77,9 +77,10 @@ type PlanResult struct {
 
 // ruleSet is what decides which rule protects a table.
 type ruleSet struct {
-	rules    []*rule.Rule
-	catalogs []*catalog.Catalog
-	enforced bool // the master knows job.Options.HeedRules
+	rules     []*rule.Rule
+	catalogs  []*catalog.Catalog
+	enforced  bool            // the master knows job.Options.HeedRules
+	firstStep job.CleanupStep // empty if it knows none
 }
 
 func readRuleSet(ctx context.Context, c *client.Client) (set ruleSet, _ error) {
@@ -95,6 +96,9 @@ func readRuleSet(ctx context.Context, c *client.Client) (set ruleSet, _ error) {
 		return set, err
 	}
 	set.enforced = level >= job.MandateLevel
+	if level >= job.RecheckLevel {
+		set.firstStep = job.StepVersions
+	}
 	set.catalogs, err = Namer(c).Catalogs(ctx)
 	return set, err
 }

@@ -92,9 +92,9 @@ type Config struct {
 	ClockAgreement ClockAgreement
 	Resolver       Resolver
 	Refreshers     *refresh.Registry
-	Spare          func(context.Context, *job.Record) (job.Spared, error) // what a cleanup must keep, or why it must not run
-	Referenced     func(context.Context, *job.Record) []int64             // the versions that a repair must not fill with other content
-	Sends          *Sends                                                 // the process's one table
+	Spare          func(context.Context, *job.Record, bool) (job.Spared, error) // what a cleanup must keep, or why it must not run
+	Referenced     func(context.Context, *job.Record) []int64                   // the versions that a repair must not fill with other content
+	Sends          *Sends                                                       // the process's one table
 
 	// ForWorker completes a catalog's storage options for a worker, and ends within seconds; nil: they are sent as they are.
 	ForWorker func(ctx context.Context, locator string, options map[string]string, sameMachine bool) map[string]string

@@ -12,6 +12,7 @@ import (
 // state is what one round looks at. The records are immutable; all lists but waiting are in ascending order of their ids.
 type state struct {
 	settings   settings.Settings
+	level      int32
 	open       []*job.Record
 	waiting    []*job.Record // to be sent, in this order
 	running    []*job.Record
@@ -29,6 +30,7 @@ func (r *run) look() *state {
 	s := &state{catalogs: make(map[string]*catalog.Catalog)}
 	r.d.cfg.Reader.Read(func(live *job.Live) {
 		s.settings, s.backends, s.open = live.Settings(), live.Backends(), live.Jobs()
+		s.level = live.Cluster().Level
 		s.running, s.holding = make([]*job.Record, 0, len(s.open)), make([]*job.Record, 0, len(s.open))
 		for _, rec := range s.open {
 			s.sort(rec, live)

@@ -21,6 +21,7 @@ type needs struct {
 	goal     bool // somebody has set a recall target or a size bound
 	filters  bool // job.FilterProtocol
 	erases   bool // job.ErasureProtocol
+	finishes bool // job.RecheckProtocol
 	writes   bool
 	nullable bool
 	memory   int64          // that was too little
@@ -45,6 +46,7 @@ func needsOf(rec *job.Record) needs {
 	n.goal = spec.Goal.Binding()
 	n.filters = len(spec.Goal.Filters) > 0
 	n.erases = spec.Erase
+	n.finishes = spec.Step == job.StepFiles
 	n.worker = n.worker || n.goal || spec.Extended
 	if spec.Mutation.Builds() {
 		n.index, n.engine = spec.IndexType, spec.Engine
@@ -99,6 +101,8 @@ func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
 
 func (n *needs) unmetProtocol(protocol int32) string {
 	switch {
+	case n.finishes && protocol < job.RecheckProtocol:
+		return "is too old to delete the files of retired versions; upgrade it"
 	case n.erases && protocol < job.ErasureProtocol:
 		return "is too old to erase; upgrade it"
 	case n.filters && protocol < job.FilterProtocol:

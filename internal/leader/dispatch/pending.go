@@ -95,10 +95,11 @@ func (r *run) consider(
 		return nil, reason, time.Time{}
 	}
 	res := &reservation{job: rec.ID, backend: to.backend.ID, short: rec.Short(), token: !to.backend.Worker}
-	if prepares {
+	recheck := s.level >= job.RecheckLevel && to.worker != nil && to.worker.Protocol >= job.RecheckProtocol
+	if prepares || ready && st.prep.spared.Recheck && !recheck { // an older worker needs a newer search
 		res.until = now.Add(prepareReserve)
 		r.reservations[rec.ID] = res
-		r.beginPreparing(rec, st, catalog)
+		r.beginPreparing(rec, st, catalog, recheck)
 		return nil, preparing(rec), res.until
 	}
 	r.reservations[rec.ID] = res

@@ -99,7 +99,7 @@ func literals(catalog *catalog.Catalog) map[string]string {
 }
 
 // beginPreparing resolves a job's secrets outside the round. r.mu is held.
-func (r *run) beginPreparing(rec *job.Record, st *jobState, catalog *catalog.Catalog) {
+func (r *run) beginPreparing(rec *job.Record, st *jobState, catalog *catalog.Catalog, recheck bool) {
 	p := &preparation{catalogRevision: catalog.Revision}
 	st.prep = p
 	r.preparing[laneOf(rec)]++
@@ -107,7 +107,7 @@ func (r *run) beginPreparing(rec *job.Record, st *jobState, catalog *catalog.Cat
 		options, err := r.resolve(catalog)
 		var spared job.Spared
 		if err == nil && rec.Spec.Mutation == mutation.Cleanup {
-			spared, err = r.spare(rec)
+			spared, err = r.spare(rec, recheck)
 		}
 		if err == nil && plansRepair(rec) {
 			spared.Versions = r.d.cfg.Referenced(r.rounds, rec)

@@ -17,10 +17,10 @@ var errUnsafe = errors.New("the cleanup is not safe")
 
 // spare finds out what a cleanup must keep. It waits for a store that is down as long as any job does. If anything else
 // is in the way, the cleanup is ended, or it would wait for ever.
-func (r *run) spare(rec *job.Record) (job.Spared, error) {
+func (r *run) spare(rec *job.Record, recheck bool) (job.Spared, error) {
 	ctx, cancel := context.WithTimeout(r.rounds, spareTime)
 	defer cancel()
-	spared, err := r.d.cfg.Spare(ctx, rec)
+	spared, err := r.d.cfg.Spare(ctx, rec, recheck)
 	if err == nil || r.rounds.Err() != nil {
 		return spared, err
 	}

@@ -440,7 +440,7 @@ func (n *node) Resolve(ctx context.Context, reference string) (string, error) {
 	return value, nil
 }
 
-func (n *node) spare(ctx context.Context, _ *job.Record) (job.Spared, error) {
+func (n *node) spare(ctx context.Context, _ *job.Record, _ bool) (job.Spared, error) {
 	n.w.mu.Lock()
 	how := n.w.store
 	n.w.mu.Unlock()

@@ -49,6 +49,47 @@ func (p *planner) cleanup() (list []Chore, overdue bool) {
 	return []Chore{c}, c.At != 0 && p.Now.Sub(c.At.Time()) > every
 }
 
+// searchesPerTurn is how often the cleanups of a large catalog share a search for clones.
+const searchesPerTurn = 6
+
+// inSteps lets a cleanup leave its files to a second job, and plans that one if the last cleanup has done so.
+func (p *planner) inSteps(cleanups []Chore) []Chore {
+	if p.Level < job.RecheckLevel {
+		return cleanups
+	}
+	if p.status.RetiredAt == 0 || !p.Rule.Allows(mutation.Cleanup) {
+		for i := range cleanups {
+			cleanups[i].Options.Step = job.StepVersions
+		}
+		return cleanups
+	}
+	c := Chore{
+		Mutation: mutation.Cleanup, Text: "delete the files of removed versions", Reason: "the last cleanup has left them for a search for clones",
+		At: times.MillisOf(p.nextSearch()), Rows: -1, // after the other tables have retired theirs
+	}
+	if len(cleanups) > 0 {
+		c.Options = cleanups[0].Options
+	}
+	c.Options.OlderThan = p.retention()
+	c.Options.Step = job.StepFiles
+	return []Chore{c}
+}
+
+// nextSearch is the same moment for all tables of a rule, unless that would miss a run or the rule's hours.
+func (p *planner) nextSearch() time.Time {
+	retired := p.status.RetiredAt.Time()
+	every := rule.CleanupTurn(p.retention())
+	if p.Rule.EraseWithin > 0 {
+		every = min(every, p.Rule.Reserve())
+	}
+	every /= searchesPerTurn
+	next := retired.Truncate(every).Add(every)
+	if !p.CatchUp.IsZero() || p.Rule.Opens(next).After(next) {
+		return retired
+	}
+	return next
+}
+
 // orphans is the cleanup of a table that has no version to remove, but files that have expired since its last one.
 func (p *planner) orphans(keep times.Duration) []Chore {
 	expired := p.Loss.UnusedAt.Add(max(time.Duration(keep), lance.OrphanAge))

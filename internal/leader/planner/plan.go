@@ -177,7 +177,7 @@ func (p *planner) tasks() []Chore {
 	optimizes := p.optimize(builds)
 	list := slices.Concat(p.withErasure(p.compact(builds, optimizes)), builds, optimizes)
 	cleanup, overdue := p.cleanup()
-	cleanup = p.erasing(cleanup)
+	cleanup = p.inSteps(p.erasing(cleanup))
 	overdue = overdue || len(cleanup) > 0 && cleanup[0].Options.Erase && cleanup[0].Due(p.Now)
 	cleanup = append(p.verify(cleanup), cleanup...)
 	if overdue {

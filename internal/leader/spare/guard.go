@@ -1,7 +1,8 @@
 // Package spare works out which old versions of a table somebody still needs.
 //
 // Lance's cleanup sees one table. Only the leader knows all catalogs, where the table's clones are, and all jobs. It asks
-// right before it sends a cleanup, since a job may have waited for long. In doubt, the cleanup is not sent.
+// right before it sends a cleanup, since a job may have waited for long. In doubt, the cleanup is not sent. The worker asks
+// for clones once more when it has retired the versions.
 package spare
 
 import (
@@ -25,29 +26,33 @@ type State interface {
 
 // Guard decides what cleanups spare.
 type Guard struct {
-	state   State
-	tables  *tables.Reader
-	now     func() time.Time
-	surveys surveys
+	state    State
+	tables   *tables.Reader
+	now      func() time.Time
+	surveys  surveys
+	rechecks rechecks
 }
 
 // New returns a Guard. now is the cluster's time.
 func New(state State, reader *tables.Reader, now func() time.Time) *Guard {
-	return &Guard{state: state, tables: reader, now: now}
+	life, end := context.WithCancel(context.Background())
+	return &Guard{state: state, tables: reader, now: now, rechecks: rechecks{of: map[job.TableKey]*retirement{}, life: life, end: end}}
 }
 
-// Spare returns the versions that a cleanup must keep if it is sent now. The error says why it must not run.
-func (g *Guard) Spare(ctx context.Context, rec *job.Record) (job.Spared, error) {
+// Spare returns the versions that a cleanup must keep if it is sent now. The error says why it must not run. recheck says
+// that its worker will call Lent.
+func (g *Guard) Spare(ctx context.Context, rec *job.Record, recheck bool) (job.Spared, error) {
 	if err := g.tables.CheckUnmanaged(ctx, rec.Target); err != nil {
 		return job.Spared{}, err
 	}
-	fresh := freshness{asked: time.Now()}
+	fresh := freshness{asked: time.Now(), hint: recheck && rec.Spec.Step != ""}
 	if rec.Creator == job.ActorSystem {
-		fresh.slack = time.Duration(rec.Spec.OlderThan) / 2
+		fresh.slack = min(time.Duration(rec.Spec.OlderThan)/2, routineReuse)
 	}
 	var freshHandles bool
 	g.state.Read(func(l *job.Live) { freshHandles = job.FreshHandles(l, rec) })
 	spared, err := g.spare(ctx, rec.Target, rec.ID, g.now(), fresh, freshHandles)
+	spared.Recheck = recheck
 	spared.From = min(spared.From, rec.Snapshot.DatasetVersion)
 	if err == nil && rec.Spec.Erase && len(spared.Versions) > 0 {
 		clones, _ := g.clones(ctx, rec.Target, fresh) // it has just succeeded
@@ -71,9 +76,6 @@ func (g *Guard) Forecaster() Forecast {
 	}
 }
 
-// spaceSlack is how old a search for clones may be for an account of space, which deletes nothing.
-const spaceSlack = time.Minute
-
 // Space says what would hold the files of a table after a cleanup that is sent now. The error says why that would not run.
 func (g *Guard) Space(ctx context.Context, cleanup *job.Record) (lance.Space, error) {
 	now, table := g.now(), cleanup.Target
@@ -86,7 +88,7 @@ func (g *Guard) Space(ctx context.Context, cleanup *job.Record) (lance.Space, er
 		holds.OrphanAge = time.Duration(cleanup.Spec.OrphanAge)
 	}
 	g.state.Read(func(l *job.Live) { holds.FreshHandles = job.FreshHandles(l, cleanup) })
-	if holds.Clones, err = g.clones(ctx, table, freshness{asked: time.Now(), slack: spaceSlack}); err != nil {
+	if holds.Clones, err = g.clones(ctx, table, freshness{asked: time.Now(), hint: true}); err != nil {
 		return lance.Space{}, err
 	}
 	space, err := g.tables.Space(ctx, table, holds)
@@ -111,12 +113,22 @@ func (g *Guard) spare(ctx context.Context, table job.Target, id job.ID, at time.
 		spared.HandlesFrom = max(handles.Version, 1)
 		spared.From = min(spared.From, spared.HandlesFrom)
 	}
+	spared.Versions, err = g.pinned(ctx, table, fresh)
+	return spared, err
+}
+
+// pinned returns the versions that branches and clones need. An old hint keeps none, since its clone may be gone.
+func (g *Guard) pinned(ctx context.Context, table job.Target, fresh freshness) ([]int64, error) {
 	clones, err := g.clones(ctx, table, fresh)
 	if err != nil {
-		return spared, err
+		return nil, err
 	}
-	spared.Versions, err = g.tables.Pinned(ctx, table, clones)
-	return spared, err
+	versions, err := g.tables.Pinned(ctx, table, clones)
+	if fresh.hint && fresh.slack > 0 && len(clones) > 0 && (len(versions) > 0 || err != nil) {
+		fresh.slack = 0
+		return g.pinned(ctx, table, fresh)
+	}
+	return versions, err
 }
 
 // neededByJobs returns the versions that an attempt at any job may need. It fails if a repair may need any of them.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -14,9 +15,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// A catalog of up to smallCatalog tables is searched for each cleanup. That would take quadratic time for large ones, so
-// their survey is reused for a time that grows with each further table.
+// To search a catalog for each job would take quadratic time. So the survey of a large one is reused, for a time that grows
+// with its tables: beyond cheapSearch for a hint, and beyond smallCatalog where no later search checks it.
 const (
+	cheapSearch   = 16
 	smallCatalog  = 100
 	reusePerTable = 250 * time.Millisecond
 )
@@ -26,8 +28,10 @@ const pausePerTable, longestPause = 500 * time.Microsecond, 100 * time.Milliseco
 // freshness says how old a survey may be. With less slack than the cleanup's retention, a clone that the survey lacks is
 // safe all the same, if it was made of the version that was the newest then.
 type freshness struct {
-	asked time.Time
-	slack time.Duration
+	asked  time.Time
+	slack  time.Duration
+	hint   bool // no file is deleted on its word, so it is reused for at least the slack
+	urgent bool // a job waits in its slot
 }
 
 // survey is the latest search of one catalog.
@@ -35,15 +39,22 @@ type survey struct {
 	turn  chan struct{} // a lock that can be waited for within a context
 	began time.Time
 	found lance.Survey
+	cost  atomic.Int64 // of the next one
 }
 
 // pause is how long a search waits before it begins. All that ask meanwhile share it.
-func (s *survey) pause() time.Duration {
+func (s *survey) pause(f freshness) time.Duration {
+	if f.urgent {
+		return 0
+	}
 	return min(time.Duration(s.found.Tables)*pausePerTable, longestPause)
 }
 
 func (s *survey) serves(f freshness) bool {
 	reuse := min(f.slack, time.Duration(max(s.found.Tables-smallCatalog, 0))*reusePerTable)
+	if f.hint && s.found.Tables > cheapSearch {
+		reuse = max(f.slack, time.Duration(s.found.Tables)*reusePerTable)
+	}
 	if s.found.Doubt != nil {
 		reuse = min(reuse, time.Minute)
 	}
@@ -67,6 +78,16 @@ func (s *surveys) get(c *catalog.Catalog, all []*catalog.Catalog) *survey {
 		s.of[c] = &survey{turn: make(chan struct{}, 1)}
 	}
 	return s.of[c]
+}
+
+// cost estimates that of searching all catalogs again, in tables that are read.
+func (s *surveys) cost() (sum int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, one := range s.of {
+		sum += one.cost.Load()
+	}
+	return sum
 }
 
 // clones returns the clones in all catalogs. It also fails if something in the table's store cannot be read. Clones in other
@@ -102,7 +123,7 @@ func (g *Guard) search(ctx context.Context, c *catalog.Catalog, s *survey, fresh
 		return s.found
 	}
 	select {
-	case <-time.After(s.pause()):
+	case <-time.After(s.pause(fresh)):
 	case <-ctx.Done():
 		return lance.Survey{Doubt: ctx.Err()}
 	}
@@ -114,6 +135,7 @@ func (g *Guard) search(ctx context.Context, c *catalog.Catalog, s *survey, fresh
 	if ctx.Err() == nil {
 		s.began = began
 		s.found = found
+		s.cost.Store(int64(found.Cost()))
 	}
 	return found
 }

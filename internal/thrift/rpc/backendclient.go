@@ -243,6 +243,12 @@ func addCleanup(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
 	if spec.OlderThan > 0 || spec.Mutation == mutation.Cleanup {
 		d.OlderThanMs = new(time.Duration(spec.OlderThan).Milliseconds())
 	}
+	if inv.Spared.Recheck {
+		d.RechecksClones = new(true)
+	}
+	if spec.Step == job.StepFiles {
+		d.FilesOnly = new(true)
+	}
 	if spec.Reclaim {
 		d.Reclaim = new(true)
 	}

@@ -80,6 +80,8 @@ func (s *Reports) record(ctx context.Context, e Report, rec *job.Record) (Verdic
 	// The backend knows of the invocation: if it has not been sent, it never must be.
 	s.cfg.Latches.CloseLatch(e.ID.Job, e.ID.InvocationID)
 	switch {
+	case e.AsksPermit && e.Retired != nil:
+		return s.lent(ctx, e, rec), false, nil
 	case e.AsksPermit:
 		return s.permit(ctx, e, rec)
 	case e.Result == nil:

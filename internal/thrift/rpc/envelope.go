@@ -26,7 +26,8 @@ type Report struct {
 	BadProof  bool         `json:"bad_proof"` // the proof's number is none of this contract's
 	Result    *Result      `json:"result"`    // nil: it reports a proof alone
 
-	AsksPermit bool `json:"asks_permit,omitzero"` // and reports nothing
+	AsksPermit bool         `json:"asks_permit,omitzero"` // and reports nothing
+	Retired    *job.Retired `json:"retired,omitzero"`     // it asks for the versions of clones instead
 }
 
 // Result is the result part of a report.

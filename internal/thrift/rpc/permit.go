@@ -17,30 +17,45 @@ func (s *Reports) PermitLanceIndexJob(ctx context.Context, r *report.TLanceIndex
 	if r == nil {
 		return nil, errNoArgument
 	}
-	e := Report{AsksPermit: true, Proof: job.ProofNone, ID: job.Identity{
-		Job: job.ID(r.JobID), Revision: job.Revision(r.DispatchRevision), InvocationID: r.InvocationID, ProcessEpoch: r.BeProcessEpoch,
-	}}
-	setSecret(&e, r.InvocationSecret)
-	began := s.cfg.Now()
-	v, _, err := s.handle(ctx, e, true)
-	took := s.cfg.Now().Sub(began)
+	v, err := s.ask(ctx, methodPermit, permitRequest(r))
 	if err != nil {
-		s.cfg.Metrics.calls.Served(methodPermit, refuse.CodeUnavailable.String(), took)
 		return nil, err
 	}
-	s.cfg.Metrics.calls.Served(methodPermit, "OK", took)
 	if v.Fate != fateApplied {
 		return &shared.TStatus{StatusCode: shared.TStatusCode_CANCELLED, ErrorMsgs: []string{v.Detail}}, nil
 	}
 	return &shared.TStatus{StatusCode: shared.TStatusCode_OK}, nil
 }
 
+func permitRequest(r *report.TLanceIndexJobPermitRequest) Report {
+	e := Report{AsksPermit: true, Proof: job.ProofNone, ID: job.Identity{
+		Job: job.ID(r.JobID), Revision: job.Revision(r.DispatchRevision), InvocationID: r.InvocationID, ProcessEpoch: r.BeProcessEpoch,
+	}}
+	setSecret(&e, r.InvocationSecret)
+	return e
+}
+
+// ask has the leader decide a worker's question, and counts the call.
+func (s *Reports) ask(ctx context.Context, method string, e Report) (Verdict, error) {
+	began := s.cfg.Now()
+	v, _, err := s.handle(ctx, e, true)
+	code := "OK"
+	if err != nil {
+		code = refuse.CodeUnavailable.String()
+	}
+	s.cfg.Metrics.calls.Served(method, code, s.cfg.Now().Sub(began))
+	return v, err
+}
+
+func (s *Reports) rulebook() (book job.Rulebook) {
+	now := s.cfg.Now()
+	s.cfg.State.Read(func(l *job.Live) { book = job.RulebookAt(l, now) })
+	return book
+}
+
 // permit journals only the first permit of a job.
 func (s *Reports) permit(ctx context.Context, e Report, rec *job.Record) (Verdict, bool, error) {
-	now := s.cfg.Now()
-	var book job.Rulebook
-	s.cfg.State.Read(func(l *job.Live) { book = job.RulebookAt(l, now) })
-	if refusal := book.CheckPermit(rec); refusal != nil {
+	if refusal := s.rulebook().CheckPermit(rec); refusal != nil {
 		return Verdict{Fate: fateStale, Job: rec.ID, Detail: refusal.Message}, false, nil //nolint:nilerr // a denial is an answer
 	}
 	var err error

@@ -51,6 +51,8 @@ type ReportConfig struct {
 	State      State
 	Leadership Leadership
 	Latches    LatchCloser
+	// Lent searches for the clones of a table whose cleanup has retired versions.
+	Lent func(context.Context, *job.Record, job.Retired) job.Lent
 	// Forward hands a report to the leader, once. The error wraps ErrUnsent where it certainly did not arrive.
 	Forward func(ctx context.Context, leader string, r Report) (Verdict, error)
 	Now     func() time.Time
@@ -296,9 +298,10 @@ func draining(ctx context.Context) bool {
 
 // Verdict is what became of a report that was decided.
 type Verdict struct {
-	Fate   fate   `json:"fate"`
-	Job    job.ID `json:"job"`
-	Detail string `json:"detail"`
+	Fate   fate      `json:"fate"`
+	Job    job.ID    `json:"job"`
+	Detail string    `json:"detail"`
+	Lent   *job.Lent `json:"lent,omitzero"`
 }
 
 func (v Verdict) dropped() bool { return v.Fate != fateApplied && v.Fate != fateLate }

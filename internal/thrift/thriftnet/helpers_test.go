@@ -308,6 +308,10 @@ func certificate(t *testing.T) (server, client *tls.Config) {
 	return server, &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 }
 
+func (handler) FindLanceIndexJobClones(context.Context, *report.TLanceIndexJobClonesRequest) (*report.TLanceIndexJobClones, error) {
+	return &report.TLanceIndexJobClones{}, nil
+}
+
 func (handler) PermitLanceIndexJob(context.Context, *report.TLanceIndexJobPermitRequest) (*shared.TStatus, error) {
 	return &shared.TStatus{StatusCode: shared.TStatusCode_NOT_IMPLEMENTED_ERROR}, nil
 }

@@ -21,10 +21,7 @@ func (e *Endpoint) Permit(ctx context.Context, d *backend.TLanceIndexJobDispatch
 	if !d.GetNeedsPermits() {
 		return nil
 	}
-	request := &report.TLanceIndexJobPermitRequest{
-		JobID: d.JobID, DispatchRevision: d.DispatchRevision, InvocationID: d.InvocationID, BeProcessEpoch: d.BeProcessEpoch,
-		InvocationSecret: d.InvocationSecret,
-	}
+	request := permitRequest(d)
 	ask := func(ctx context.Context, c *report.ReportServiceClient) error {
 		answer, err := c.PermitLanceIndexJob(ctx, request)
 		if err == nil && answer.StatusCode != shared.TStatusCode_OK {
@@ -46,5 +43,12 @@ func (e *Endpoint) Permit(ctx context.Context, d *backend.TLanceIndexJobDispatch
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
+	}
+}
+
+func permitRequest(d *backend.TLanceIndexJobDispatch) *report.TLanceIndexJobPermitRequest {
+	return &report.TLanceIndexJobPermitRequest{
+		JobID: d.JobID, DispatchRevision: d.DispatchRevision, InvocationID: d.InvocationID, BeProcessEpoch: d.BeProcessEpoch,
+		InvocationSecret: d.InvocationSecret,
 	}
 }

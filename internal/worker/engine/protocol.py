@@ -5,7 +5,8 @@ When it closes, the worker is gone, and this process ends at once. Each line of 
 (the least that the build needs), "checkpoint" (the table has one for this build), "progress", "figures" (of what is
 committed so far), "ready" (asks to commit), "again" (nothing was committed, the job restarts), "object_version" (asks
 for a download, and gets a line in answer), "create_object" (the same for an upload), "noncurrent" (the same for a
-listing of object versions), "permit" (the same for the leader's permit), and at last "result".
+listing of object versions), "permit" (the same for the leader's permit), "clones" (the same for the versions that
+clones need), and at last "result".
 """
 
 from __future__ import annotations
@@ -313,6 +314,10 @@ class Pipes(Supervisor):
     def create_object(self, uri: str, source: str) -> Upload:
         self._tell("create_object", uri=uri, source=source)
         return cast(Upload, json.loads(self._lines.get()))
+
+    def lent_versions(self, question: Retired) -> Lent:
+        self._tell("clones", question=question)
+        return cast(Lent, json.loads(self._lines.get()))
 
     def noncurrent(self, before: float) -> Download:
         self._tell("noncurrent", before_ms=int(1000 * before))

@@ -208,3 +208,8 @@ func Dispatch(b Backend, deadline time.Time) *backend.TLanceIndexJobDispatch {
 		StorageOptions: map[string]string{"secret_access_key": "canary-option"},
 	}
 }
+
+// FindLanceIndexJobClones finds none.
+func (m *Master) FindLanceIndexJobClones(context.Context, *report.TLanceIndexJobClonesRequest) (*report.TLanceIndexJobClones, error) {
+	return &report.TLanceIndexJobClones{}, nil
+}

@@ -99,7 +99,7 @@ class Retirement:
         answer = self.job.supervisor.lent_versions(question)
         self.job.supervisor.progress("cleaning up")
         if error := answer.get("error"):
-            raise Failure(Outcome.FAILED, f"no version was removed: {error}")
+            raise Failure(Outcome.FAILED, f"no version was removed: {error}", retry=True)
         return None if answer.get("later") else answer.get("versions", [])
 
     def _pending_restores(self) -> dict[str, int]:
