@@ -176,15 +176,6 @@ func (a *App) forwardReport(ctx context.Context, leader string, r rpc.Report) (r
 	return v, err
 }
 
-// lent has a worker ask again while this master is still starting.
-func (a *App) lent(ctx context.Context, rec *job.Record, q job.Retired) job.Lent {
-	guard := a.guard.Load()
-	if guard == nil {
-		return job.Lent{Searching: true}
-	}
-	return guard.Lent(ctx, rec, q)
-}
-
 // onReport serves a report that a follower has passed on.
 func (a *App) onReport(ctx context.Context, _ peer.Identity, r rpc.Report) (rpc.Verdict, error) {
 	reports := a.reports.Load()

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"context"
 	"net"
 
 	"github.com/lancemaster/lancemaster/internal/config"
@@ -28,4 +29,13 @@ func (a *App) warnOfAllReports() {
 	var all []*job.Backend
 	a.machine.Read(func(l *job.Live) { all = l.Backends() })
 	a.warnOfReports(all...)
+}
+
+// lent has a worker ask again while this master is still starting.
+func (a *App) lent(ctx context.Context, rec *job.Record, q job.Retired) job.Lent {
+	guard := a.guard.Load()
+	if guard == nil {
+		return job.Lent{Searching: true}
+	}
+	return guard.Lent(ctx, rec, q)
 }

@@ -27,7 +27,8 @@ func (p *planner) cleanup() (list []Chore, overdue bool) {
 	if !p.Rule.Allows(mutation.Cleanup) {
 		return nil, false
 	}
-	if p.Manifest.Version <= 1 || p.OnlyVersion || cleanedUp {
+	onlyVersion := p.OnlyVersion && p.Loss.Unused == 0 // or a cleanup may have been cut short
+	if p.Manifest.Version <= 1 || onlyVersion || cleanedUp {
 		return p.orphans(keep), false
 	}
 	turn, every := rule.CleanupTurn(keep), rule.CleanupEvery(keep)

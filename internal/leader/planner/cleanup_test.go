@@ -39,3 +39,31 @@ func TestCleanupsKeepPaceWithTheRetention(t *testing.T) {
 		}
 	}
 }
+
+func TestTheFilesOfRetiredVersionsGoAtOneTimeForAllTables(t *testing.T) {
+	midnight := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	for name, c := range map[string]struct {
+		retired, due time.Duration
+		hours        string
+		catchUp      time.Time
+	}{
+		"an early table": {retired: time.Minute, due: 4 * time.Hour},
+		"a late table":   {retired: 3 * time.Hour, due: 4 * time.Hour},
+		"in a run":       {retired: time.Hour, due: time.Hour, catchUp: midnight},
+		"within hours":   {retired: time.Hour, due: time.Hour, hours: "00:00-02:00 UTC"},
+	} {
+		now := midnight.Add(c.retired)
+
+		plan := For(Input{
+			Rule:     &rule.Rule{Tables: "lake/t", Hours: c.hours, Never: []string{"VERIFY"}},
+			Manifest: &lance.Dataset{Version: 9, Timestamp: now},
+			Status:   &job.PlannerStatus{RetiredAt: times.MillisOf(now)},
+			Evidence: Evidence{CatchUp: c.catchUp},
+			Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+		})
+
+		if tasks := plan.Tasks; len(tasks) != 1 || tasks[0].Options.Step != job.StepFiles || !tasks[0].At.Time().Equal(midnight.Add(c.due)) {
+			t.Errorf("%s: the tasks are %+v", name, tasks)
+		}
+	}
+}

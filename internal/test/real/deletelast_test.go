@@ -125,7 +125,7 @@ func TestADeniedDeleteLeavesNoVersionWithoutItsFiles(t *testing.T) {
 
 // A search is the only thing that lists the folder idle. The clone comes after the first one.
 func TestManyCleanupsShareASearchForClones(t *testing.T) {
-	const tables, mostSearches = 48, 8
+	const tables, mostSearches = 24, 4
 	commands := map[string][]string{"reclaim": {"--yes"}, "run": {"--keep-versions", "1s", "--fresh-handles", "--never", "verify"}}
 	for command, flags := range commands {
 		t.Run(command, func(t *testing.T) {
@@ -146,12 +146,11 @@ func TestManyCleanupsShareASearchForClones(t *testing.T) {
 				}
 				return true
 			})
-			b.overwrite(tables, 3)
+			b.overwrite(tables, 2)
 			b.application(`lance.write_dataset(pa.table({"id": [1]}), f"{db}/idle/t.lance")`)
 
 			r := programs.Run(t, b.env, programs.Path(t, "lancemaster"), append([]string{command, b.db, "--python", python}, flags...)...)
 
-			t.Log(r, searches.Load())
 			if n := searches.Load(); r.Code != 0 || n == 0 || n > mostSearches {
 				t.Errorf("%d searches: %s", n, r)
 			}

@@ -87,8 +87,9 @@ class Run:
     def prepare(self) -> None:
         """Check the table, and remove its leftovers: they would pass for those of a writer that a barrier waits for."""
         job, live = self.job, self.live
-        if live.going:
+        if live.going - live.retired:
             check_deletes(job)
+        if live.going:
             links.check(job, live, live.dead()[0] if links.linked(job) else [])
             gates.check_cleanup(job, live.ds, live.going - live.retired)
         self.ledger = erased.keep_history(job, live)
@@ -249,7 +250,7 @@ def unneeded(job: Job, ds: LanceDataset, expired: set[int]) -> set[int]:
 
 
 def check_deletes(job: Job) -> None:
-    """Fail before any file goes, if others of the same version would have to stay."""
+    """Fail before any version goes, if its files would have to stay."""
     for name in FOLDERS:
         if denies_deletes(job.table, name):
             cure = f"allow the worker to delete in {job.table.uri}/{name}"
