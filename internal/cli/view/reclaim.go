@@ -28,8 +28,7 @@ const staleHandlesBreak = `A handle that has missed another writer's commit can 
 the table or calls checkout_latest(); before lancedb 0.24, its writes can undo those of others.`
 
 // unseen is what no erasure can reach.
-const unseen = `Not looked at: backups, snapshots and copies, freed disk blocks, and deleted objects that Google or Azure keep.
-The centroids and codebooks of a vector index stay, which removed vectors have helped to shape.`
+const unseen = `Not looked at: backups, snapshots and copies, freed disk blocks, and deleted objects that Google or Azure keep.`
 
 // cost says what the plan deletes.
 func cost(res *flow.ReclaimResult) string {

@@ -7,7 +7,7 @@ import glob
 import time
 from collections import defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from itertools import pairwise
 
 from engine.erasure import ledger, packs
@@ -53,6 +53,7 @@ class Kept:
     retained: int  # this one and the later ones are within the retention
     for_columns: int = 0  # see witnesses.py
     postponed: Message | None = None  # why others stay
+    for_recovery: dict[int, Message] = field(default_factory=dict)  # see recoverable.py
 
 
 def version_has_values(live: Liveness, version: int, newest: set[str]) -> bool:
@@ -123,7 +124,10 @@ class Holders:
         if lent and (names or lent & unpinned):
             clones = listed("the clone or permutation", names) if names else "a clone or permutation"
             yield holder(f"{clones} may keep removed values", "delete it, or copy its rows into a table of their own")
-        yield from self.of_protections(unpinned - lent)
+        recoveries = self.why.for_recovery
+        for why in dict.fromkeys(recoveries[version] for version in sorted(holding & recoveries.keys())):
+            yield replace(why, code=Reason.NOT_ERASED).after("old versions stay, since the cleanup has ")
+        yield from self.of_protections(unpinned - lent - recoveries.keys())
         if any(version_has_values(self.live, v, self.newest) for v in old if v >= self.why.retained):
             cure = "they go when it has passed, or now with"
             what = "the retention keeps versions with removed values"
@@ -219,7 +223,7 @@ class Holders:
             yield holder(what, "delete that manifest once the program that wrote it does not need it")
         if paths := left[Kind.RECOVERABLE]:
             what = f"{listed('the file', paths)} has rows that a repair has dropped"
-            yield holder(what, "recover them with another repair, or delete it")
+            yield holder(what, "read those that you need, and then delete it")
         if paths := left[Kind.UNREAD]:
             root, error = min(self.live.blobs.unreadable.items())
             what = f"{listed('the blob', paths)} may have removed values, and stays while {root} is unreadable: {error}"

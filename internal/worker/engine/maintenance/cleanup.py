@@ -53,7 +53,7 @@ def cleanup(job: Job) -> Result:
     notices = run.notices()
     if run.ledger and job.erasure is not None and not run.waiting:
         notices = run.erase(run.ledger) or notices
-    return report(job, run.ds, run.summary(), [*run.recoverable, *notices])
+    return report(job, run.ds, run.summary(), [*run.recoverable.notices, *notices])
 
 
 class Run:
@@ -192,7 +192,9 @@ class Run:
         checkpoints = erased.remove_kept(self.job, self.live, ledger, self.retention, self.remove)
         if checkpoints or len(self.removed) > before:
             self.done.append("removed what repairs and builds had kept")
-        why = Kept(max(self.expired, default=0) + 1, self.witnesses.for_columns, self.postponed)
+        why = Kept(
+            max(self.expired, default=0) + 1, self.witnesses.for_columns, self.postponed, self.recoverable.versions
+        )
         return erased.settle(self.job, self.live, ledger, self.removed | checkpoints, why)
 
     def remove(self, files: list[Entry]) -> int:

@@ -6,6 +6,7 @@ internal/lance/recoverable.go predicts the same, without decoding.
 from __future__ import annotations
 
 import time
+from dataclasses import dataclass, field
 from datetime import datetime
 
 from engine.damage import sandbox
@@ -20,9 +21,15 @@ from engine.safety.liveness import Liveness, stored_units, unit
 UNDOABLE = 31 * 86_400  # seconds after a file's return for which the later versions stay too, as an undo reads them
 
 
-def keep(live: Liveness) -> list[Message]:
+@dataclass
+class Recoverable:
+    notices: list[Message] = field(default_factory=list)
+    versions: dict[int, Message] = field(default_factory=dict)  # that stay, each with its notice
+
+
+def keep(live: Liveness) -> Recoverable:
     """Keep each such file and the version before its repair, and name them."""
-    notices = []
+    found = Recoverable()
     for path in sorted(path for path in live.files if path.startswith(f"{FOLDER}/") and path.endswith(f"/{NAME}")):
         record = Record(live.table.files, path.split("/")[-2])
         if not (files := returned(live, record)):
@@ -31,9 +38,12 @@ def keep(live: Liveness) -> list[Message]:
         before = min((entry["after"] for entry in record.get("commits") if not entry["branch"]), default=0)
         whole = live.manifests.keys() - live.retired_earlier
         undoable = before in whole and max(arrived(live, file) for file in files) > time.time() - UNDOABLE
-        live.keep(version for version in whole if version == before or (undoable and version > before))
-        notices.append(notice(files, dict(record.get("dropped"))[files[0]], before if before in whole else 0, undoable))
-    return notices
+        versions = [version for version in whole if version == before or (undoable and version > before)]
+        live.keep(versions)
+        why = notice(files, dict(record.get("dropped"))[files[0]], before if versions else 0, undoable)
+        found.notices.append(why)
+        found.versions |= dict.fromkeys(versions, why)
+    return found
 
 
 def returned(live: Liveness, record: Record) -> list[str]:
@@ -63,9 +73,9 @@ def arrived(live: Liveness, path: str) -> float:
 
 
 def notice(files: list[str], job: int, version: int, undoable: bool) -> Message:
-    what = f"kept {some(files, 2)}, whole again, with rows that job {job} has dropped"
+    what = f"kept the rows that job {job} has dropped, which are back in {some(files, 2)}"
     if undoable:
-        cure = "delete that to free the versions since, or bring the rows back with"
+        cure = "delete the file to give them up, or return them to the table with"
         return Message(Reason.ROWS_RECOVERABLE, what, cure, lancemaster("undo", str(job)))
     source = f"from version {version}" if version else "with lance.file.LanceFileReader"
-    return Message(Reason.ROWS_RECOVERABLE, what, f"read those that you need {source}, and then delete that")
+    return Message(Reason.ROWS_RECOVERABLE, what, f"read those that you need {source}, and then delete the file")

@@ -60,3 +60,15 @@ def test_the_damaged_file_goes_and_one_that_returns_later_is_no_orphan(uri):
     assert not file.exists()
     file.write_bytes(whole)
     assert (file.name in reclaim(uri)["message"], file.exists()) == (True, True)
+
+
+def test_an_erasure_names_the_file(uri):
+    file = data_file(uri)
+    whole = file.read_bytes()
+    harm(file, "missing")
+    repair(uri)
+    file.write_bytes(whole)
+    for mutation in ("CLEANUP", "COMPACT", "CLEANUP"):
+        ended = keep(uri, mutation, erasure_json="{}")
+    (holder,) = (notice for notice in ended["notices"] if notice.code == Reason.NOT_ERASED)
+    assert (file.name in holder.detail, file.exists()) == (True, True)
