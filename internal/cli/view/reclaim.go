@@ -68,8 +68,11 @@ func releases(t *flow.ReclaimedTable) (lines []string) {
 			"create the tag again, or remove the repair's record from %s", strings.Join(s.LostTagNames, ", "), lance.RepairsFolder))
 	}
 	if files := s.RecoverableFiles; len(files) > 0 {
-		lines = append(lines, fmt.Sprintf("a repair has dropped the rows of %s, now back and kept (%s); "+
-			"lancemaster verify says how to recover them, and to delete such a file gives them up", text.Counted(len(files), "file"), report.FirstNames(files)))
+		lines = append(lines, fmt.Sprintf("rows that a repair has dropped are back in %s, and are kept; undo that repair, or if that is refused, "+
+			"read them with lance.file.LanceFileReader and delete the file", report.FirstNames(files)))
+	}
+	if flow.Matters(s.Detached, s.Stored) {
+		lines = append(lines, "no cleanup removes a detached version; to release its files, delete its _versions/dNUMBER.manifest")
 	}
 	pinsWaste := s.Pinned > 0 && !s.CompactionSaves && flow.Matters(s.Rewritable(), s.Stored)
 	if s.ColumnChangeVersion > 0 && (flow.Matters(s.ColumnChange, s.Stored) || pinsWaste) {

@@ -220,7 +220,7 @@ class Holders:
                 left[kind].append(path)
         if roots := {root for path in left[Kind.UNLISTED] for root in self.census.unlisted_with(path)}:
             what = f"{listed('the detached or staged version', list(roots))} may keep removed values"
-            yield holder(what, "delete that manifest once the program that wrote it does not need it")
+            yield holder(what, "delete that manifest once no program needs it, and erase again with --orphan-age 1s")
         if paths := left[Kind.RECOVERABLE]:
             what = f"{listed('the file', paths)} has rows that a repair has dropped"
             yield holder(what, "read those that you need, and then delete it")
