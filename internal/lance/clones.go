@@ -155,6 +155,8 @@ func readClone(ctx context.Context, p place) (Clone, error) {
 	for _, f := range files {
 		if m, ok := asManifest(f); ok {
 			list, c.origin = append(list, m), min(c.origin, m.version)
+		} else if _, retired := asRetired(f); retired || strings.Contains(path.Base(f.path), manifestSuffix) { // detached or staged
+			list = append(list, m)
 		}
 	}
 	return c, eachOutline(ctx, p, list, true, func(o *outline) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"slices"
 	"strings"
 )
@@ -104,21 +105,35 @@ func ascending(versions []int64) []int64 {
 // reference is the file of a tag or a branch.
 type reference struct {
 	Branch, ParentBranch   string // empty: main
-	Version, ParentVersion int64
+	Version, ParentVersion versionNumber
 	// Identifier leads from main to a branch, also through branches that were deleted.
 	Identifier struct {
 		Forks [][]any `json:"version_mapping"`
 	}
 }
 
+// versionNumber is 0 for a detached version, which has the highest bit set and needs no ref to stay.
+type versionNumber int64
+
+func (v *versionNumber) UnmarshalJSON(data []byte) error {
+	var number uint64
+	err := json.Unmarshal(data, &number)
+	if number <= math.MaxInt64 {
+		*v = versionNumber(number)
+	}
+	return err
+}
+
 // onMain returns the version of the main branch that it needs, or 0.
 func (r reference) onMain() int64 {
 	if r.Branch == "" && r.ParentBranch == "" {
-		return max(r.Version, r.ParentVersion)
+		return int64(max(r.Version, r.ParentVersion))
 	}
 	if forks := r.Identifier.Forks; len(forks) > 0 && len(forks[0]) > 0 {
 		version, _ := forks[0][0].(float64)
-		return int64(version)
+		if version < math.MaxInt64 {
+			return int64(version)
+		}
 	}
 	return 0
 }

@@ -112,3 +112,22 @@ func TestNoOrphanIsPromisedThatACleanupKeeps(t *testing.T) {
 		}
 	}
 }
+
+func TestTheDetachedVersionOfACloneKeepsWhatItBorrows(t *testing.T) {
+	folder := t.TempDir()
+	pylance.Run(t, "-c", `
+import lance, os, pyarrow as pa, sys
+rows = pa.table({"id": [1]})
+source = lance.write_dataset(rows, sys.argv[1] + "/source.lance")
+clone = source.shallow_clone(sys.argv[1] + "/clone.lance", 1)
+lance.LanceDataset.commit(clone.uri, lance.LanceOperation.Append([]), read_version=1, detached=True)
+for ds in source, clone: ds.delete("true")
+os.remove(f"{clone.uri}/_versions/{2**64 - 2}.manifest")`, folder)
+	r := new(Reader)
+
+	pinned, err := r.Pinned(t.Context(), "file://"+folder+"/source.lance", nil, r.Clones(t.Context(), "file://"+folder, nil).Clones)
+
+	if err != nil || len(pinned) != 1 || pinned[0] != 1 {
+		t.Errorf("the source keeps the versions %v: %v", pinned, err)
+	}
+}

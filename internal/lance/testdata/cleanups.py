@@ -32,9 +32,9 @@ def patch(ds: lance.LanceDataset) -> None:
     lance.LanceDataset.commit(ds, operation, read_version=ds.version)
 
 
-def detach(ds: lance.LanceDataset) -> None:
+def detach(ds: lance.LanceDataset) -> lance.LanceDataset:
     operation = lance.LanceOperation.Append(write_fragments(rows(ds, 0), ds.uri))
-    lance.LanceDataset.commit(ds.uri, operation, read_version=ds.version, detached=True)
+    return lance.LanceDataset.commit(ds.uri, operation, read_version=ds.version, detached=True)
 
 
 def drop_and_return(ds: lance.LanceDataset) -> None:
@@ -81,6 +81,7 @@ EVENTS = {
     "undo-repair": lambda ds: record(ds).add(undone=["job"]),
     "cut-record": lambda ds: os.truncate(Path(ds.uri, record(ds).folder, "record.json"), 20),
     "retire-version-1": retire_version_1,
+    "tag-detached": lambda ds: ds.tags.create("detached", detach(ds).version),
     "clone-inside": lambda ds: ds.shallow_clone(f"{ds.uri}/inner", ds.version),
     "drop-and-return": drop_and_return,
     "key": lambda ds: ds.update_field_metadata({"id": {"lance-schema:unenforced-primary-key": "true"}}),
@@ -88,6 +89,7 @@ EVENTS = {
 CASES = [
     "delete append",
     "detach append compact",
+    "tag-detached append compact",
     "clone-inside overwrite",
     "overwrite overwrite retire-version-1",
     "append drop-and-return append append",

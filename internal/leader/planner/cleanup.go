@@ -76,7 +76,7 @@ func (p *planner) inSteps(cleanups []Chore) []Chore {
 	return []Chore{c}
 }
 
-// nextSearch is the same moment for all tables of a rule, unless that would miss a run or the rule's hours.
+// nextSearch is the same moment for all tables of a rule, or an earlier one if that would miss a run or the rule's hours.
 func (p *planner) nextSearch() time.Time {
 	retired := p.status.RetiredAt.Time()
 	every := rule.CleanupTurn(p.retention())
@@ -84,11 +84,12 @@ func (p *planner) nextSearch() time.Time {
 		every = min(every, p.Rule.Reserve())
 	}
 	every /= searchesPerTurn
-	next := retired.Truncate(every).Add(every)
-	if !p.CatchUp.IsZero() || p.Rule.Opens(next).After(next) {
-		return retired
+	for _, at := range []time.Time{retired.Truncate(every).Add(every), retired.Add(every / searchesPerTurn)} {
+		if p.CatchUp.IsZero() && !p.Rule.Opens(at).After(at) {
+			return at
+		}
 	}
-	return next
+	return retired
 }
 
 // orphans is the cleanup of a table that has no version to remove, but files that have expired since its last one.

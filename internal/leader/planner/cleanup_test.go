@@ -50,7 +50,8 @@ func TestTheFilesOfRetiredVersionsGoAtOneTimeForAllTables(t *testing.T) {
 		"an early table": {retired: time.Minute, due: 4 * time.Hour},
 		"a late table":   {retired: 3 * time.Hour, due: 4 * time.Hour},
 		"in a run":       {retired: time.Hour, due: time.Hour, catchUp: midnight},
-		"within hours":   {retired: time.Hour, due: time.Hour, hours: "00:00-02:00"},
+		"within hours":   {retired: time.Hour, due: 100 * time.Minute, hours: "00:00-02:00"},
+		"at their end":   {retired: time.Hour, due: time.Hour, hours: "00:00-01:10"},
 	} {
 		now := midnight.Add(c.retired)
 

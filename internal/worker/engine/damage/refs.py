@@ -14,7 +14,7 @@ from engine.damage.structure import Damage, File
 from engine.damage.versions import History
 from engine.lancelib import transactions
 from engine.lancelib.files import Store
-from engine.lancelib.manifest import ManifestFile
+from engine.lancelib.manifest import DETACHED, ManifestFile
 
 KINDS = {"tags": ("tag", "version"), "branches": ("branch", "parentVersion")}  # by folder, with the key that it needs
 
@@ -28,8 +28,9 @@ class Ref:
 
     @property
     def target(self) -> tuple[str, int]:
-        """Return the branch and the version that a tag names."""
-        return self.content.get("branch") or "", self.content.get("version", 0)
+        """Return the branch and the version that a tag names. A detached one is in no history, and counts as 0."""
+        version = self.content.get("version", 0)
+        return self.content.get("branch") or "", version if version < DETACHED else 0
 
     @property
     def parent(self) -> tuple[str, int]:

@@ -57,9 +57,9 @@ class Conflicts:
             vars(self)[name] |= value
 
     def covers(self, other: Conflicts) -> bool:
-        return self._covers_writes(other) and self._covers_builds(other)
+        return self.covers_writes(other) and self._covers_builds(other)
 
-    def _covers_writes(self, other: Conflicts) -> bool:
+    def covers_writes(self, other: Conflicts) -> bool:
         if self.all_writes or other.all_writes or other.some_writes:
             return self.all_writes
         kinds = self.rows >= other.rows and self.columns >= other.columns and self.keys >= other.keys

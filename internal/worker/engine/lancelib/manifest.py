@@ -75,6 +75,7 @@ SECTIONS = 3  # of a file: the indexes, the transaction and the manifest
 FOOTER = 16  # bytes
 MAGIC = b"LANC"
 NEWEST_FOOTER = (0, 2)  # the major and minor version of a manifest file
+DETACHED = 2**63  # the bit of such a version's number
 LAST_VERSION = 2**64 - 1
 LATEST = "_latest.manifest"  # a copy of the newest one, which is all that Lance before 0.10 reads
 HINT = "_versions/latest_version_hint.json"

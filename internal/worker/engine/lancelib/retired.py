@@ -10,6 +10,7 @@ from collections.abc import Iterable
 
 NAME = "retired."
 PREFIX = f"_versions/{NAME}"
+INTACT = f"{PREFIX}intact"  # an empty file: no cleanup has begun to delete the files of the retired versions
 
 
 def path_of(manifest: str) -> str:

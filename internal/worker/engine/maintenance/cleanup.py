@@ -73,7 +73,7 @@ class Run:
         self.recoverable = recoverable.keep(self.live)
         self.delete = commit.prepare_deletes(job, self.live)
         self.retirement = Retirement(job, self.live)
-        self.retirement.put_back()  # what has become a root since an earlier cleanup
+        self.retirement.resume(self.expired)
         self.witnesses = Witnesses(job, self.live)
         self.ledger: Ledger | None = earlier.ledger if earlier else None
         self.postponed: Message | None = None  # why the witnesses stay
@@ -101,12 +101,14 @@ class Run:
             self.without_room = set(self.witnesses.versions)
             self.witnesses.keep()
         if not self.retire():
+            self.retirement.postpone()
             self.waiting = len(self.live.going)
             self.job.count(versions_retired=self.waiting)
             return
+        self.remove_mark()
         self.remove_files()
         self.replace_witnesses()
-        self.remove_manifests()
+        self.remove_manifests(self.live.going)
         if not self.replace_witnesses():
             raise disk.NoSpace("there is no room for the commit that protects stale handles").after(self.summary())
         self.check_denied(self.retirement.denied)
@@ -140,6 +142,10 @@ class Run:
             self.retirement.undo()
             raise
 
+    def remove_mark(self) -> None:
+        if mark := self.live.files.get(retired.INTACT):
+            self.remove([mark])
+
     def remove_files(self) -> None:
         """Blobs go first, since only the rows prove that they are dead."""
         live = self.live
@@ -150,22 +156,21 @@ class Run:
         self.freed += self.remove(released)
         live.catch_up()
         if lost := [file.path for file in released if file.path in self.removed and live.is_named(file.path)]:
-            self.remove_manifests()  # or a restore could bring such a version back
+            self.remove_manifests(live.retired)  # or a restore could bring such a version back
             why = f"a tag, a branch or a commit was under way for a version that is removed, and lacks {some(lost, 2)}"
             raise Failure(Outcome.DAMAGED, why).then("see what is affected with", lancemaster("verify", TABLE))
         self.retirement.put_back()
 
-    def remove_manifests(self) -> None:
+    def remove_manifests(self, versions: set[int]) -> None:
         """They go last, since they prove to the next cleanup that the other files are dead."""
         live = self.live
         transactions = {live.transactions.get(version, "") for version in live.going} & live.files.keys()
         self.freed += self.remove([live.files[path] for path in transactions if not live.is_alive(path)])
         files = []
-        for version in sorted(live.retired):
+        for version in sorted(versions & live.retired):
             path = live.manifests[version]
             listed = live.files.get(path) or live.files.get(retired.path_of(path))
             files.append(Entry(retired.path_of(path), listed.size if listed else 0, 0, 0))
-            self.removed.add(path)
         self.freed += self.remove(files)
         self.versions += len(files)
 
@@ -174,6 +179,8 @@ class Run:
         if parts := shelf.sweep(job, live.ds, live.files, live.is_alive):
             job.count(bytes_freed=parts)
             self.done.append(f"removed {size(parts)} of abandoned builds")
+        if not live.retired:
+            self.remove_mark()
         twins = [path for path in retired.among(live.files) if path in live.files]  # of a move that was cut short
         self.remove([live.files[retired.path_of(path)] for path in twins if live.is_alive(path)])
         checkpoints = shelf.folders(live.files)
@@ -192,10 +199,11 @@ class Run:
         checkpoints = erased.remove_kept(self.job, self.live, ledger, self.retention, self.remove)
         if checkpoints or len(self.removed) > before:
             self.done.append("removed what repairs and builds had kept")
+        unlisted = {self.live.manifests[version] for version in self.live.retired}
         why = Kept(
             max(self.expired, default=0) + 1, self.witnesses.for_columns, self.postponed, self.recoverable.versions
         )
-        return erased.settle(self.job, self.live, ledger, self.removed | checkpoints, why)
+        return erased.settle(self.job, self.live, ledger, self.removed | checkpoints | unlisted, why)
 
     def remove(self, files: list[Entry]) -> int:
         """Delete files, and return their bytes."""

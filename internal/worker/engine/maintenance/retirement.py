@@ -34,6 +34,20 @@ class Retirement:
         self._began = time.time()
         self._settled_at = 0.0
 
+    def resume(self, expired: set[int]) -> None:
+        """Bring back what an earlier cleanup has retired, if a root or a longer retention needs it."""
+        live = self.live
+        if retired.INTACT in live.files:
+            retained = live.retired - expired
+            live.keep(retained - live.without_files(retained))
+        self.put_back()
+
+    def postpone(self) -> None:
+        """Note that the retired versions still have their files."""
+        if self.live.retired <= self.own:
+            with contextlib.suppress(OSError, ValueError):
+                self.live.table.files.write(retired.INTACT, b"")
+
     def retire(self) -> None:
         """Retire the versions that go. One whose manifest may not be deleted stays."""
         live = self.live
@@ -120,9 +134,10 @@ class Retirement:
         return 0
 
     def put_back(self) -> None:
-        """Bring back the retired versions that no longer go."""
+        """Bring back the retired versions that no longer go. One that has lost files only keeps the others."""
         live = self.live
-        if versions := sorted(live.retired - live.going):
+        staying = live.retired - live.going
+        if versions := sorted(staying - live.without_files(staying - self.own)):
             with live.table.synced():
                 list(live.table.files.each(versions, self._put_back))
 

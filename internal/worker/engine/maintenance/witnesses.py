@@ -165,7 +165,8 @@ class Witnesses:
         later = Conflicts()
         barrier = next((one.version for one in self.commits if one.is_barrier), 0)
         for one in self.commits:
-            if one.version in self.live.retired and (one.version < barrier or not one.operation):
+            replaced = one.version < barrier and later.covers_writes(one.conflicts)  # that barrier comes last
+            if one.version in self.live.retired and (replaced or not one.operation):
                 continue  # the cleanup that retired it has seen to its conflicts
             if one.version in self.live.going:
                 if later.covers(one.conflicts):

@@ -16,7 +16,7 @@ import lance
 # Why a file may go that Lance would keep.
 REASONS = {
     r"_versions/latest_version_hint\.json": "it points below a gap",
-    r"_versions/retired\.\d+": "its version was removed before",
+    r"_versions/retired\.\w+": "its version was removed before",
     r"_lancemaster.*": "it is ours",
     r"(.*/)?(\.tmp[^/]+|[^/]+#\d+)": "it is a temporary file, which Lance does not list",
 }

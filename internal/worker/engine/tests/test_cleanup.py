@@ -73,6 +73,11 @@ def test_a_detached_version_keeps_its_files(uri, monkeypatch, late):
     assert lance.dataset(uri, version).to_table().num_rows == ROWS + 10
 
 
+def test_a_tag_of_a_detached_version_is_no_damage(uri):
+    lance.dataset(uri).tags.create("aside", detach(uri).version)
+    assert keep(uri, "VERIFY")["integrity"]["findings"] == []
+
+
 def test_a_clone_inside_the_table_keeps_its_files(uri):
     lance.dataset(uri).shallow_clone(f"{uri}/copies/one", 1)
     compact(uri)

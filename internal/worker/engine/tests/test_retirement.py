@@ -169,3 +169,20 @@ def test_the_versions_come_back_if_the_search_for_clones_fails(uri):
     before = files(Path(uri))
     ended = Leader(uri, {"error": "a catalog cannot be read"}).clean_up()
     assert ("a catalog cannot be read" in ended["message"], files(Path(uri))) == (True, before)
+
+
+def test_a_longer_retention_brings_back_the_versions_that_wait(uri):
+    before = files(Path(uri))
+    leader = Leader(uri, {"later": True})
+    leader.clean_up()
+    leader.clean_up(files_only=True, older_than_ms=3_600_000)
+    assert files(Path(uri)) == before
+
+
+@pytest.mark.parametrize("need", [{"older_than_ms": 3_600_000}, {"keep_versions": [1, 2]}])
+def test_no_version_comes_back_whose_file_another_cleanup_has_deleted(uri, need):
+    (file,) = lance.dataset(uri, 2).get_fragments()[0].data_files()
+    Leader(uri, {"later": True}).clean_up()
+    Path(uri, "data", file.path).unlink()
+    keep(uri, "CLEANUP", **need)
+    assert counts(uri) == {1: ROWS, 3: 10}

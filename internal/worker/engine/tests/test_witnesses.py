@@ -10,15 +10,18 @@ import lance
 import pyarrow as pa
 import pytest
 
-from engine.lancelib import history, manifest, protobuf, transactions
+from engine import commit
+from engine.job import Job
+from engine.lancelib import conflicts, history, manifest, protobuf, transactions
 from engine.lancelib.files import LocalStore
 from engine.lancelib.table import Table
 from engine.maintenance import witnesses
 from engine.outcome import Outcome
+from engine.protocol import Supervisor
 from engine.safety import writers
 from engine.tests.conftest import ROWS, rows
 from engine.tests.damages import manifests
-from engine.tests.test_engine import append, compact
+from engine.tests.test_engine import append, compact, request
 from engine.tests.test_maintenance import keep, versions
 from engine.tests.test_replay import check_restored
 from engine.tests.test_writers import BETWEEN_FRAGMENTS, backfill
@@ -200,6 +203,18 @@ def test_a_cleanup_that_was_killed_while_it_made_room_still_gets_its_barrier(uri
         path.rename(path.with_name(f"retired.{path.stem}"))
     keep(uri, "CLEANUP")
     assert (versions(uri), newest(uri).operation.deleted_fragment_ids) == ([4, 5], [2])
+
+
+def test_a_kill_between_two_barriers_loses_no_conflict(uri):
+    patch(uri)
+    lance.dataset(uri).delete("id = 250")
+    outdate(uri)
+    first = conflicts.Conflicts(blocked={0, 2})
+    commit.barrier(Job(request(uri, "CLEANUP", "", ""), Supervisor()), lance.dataset(uri), first)
+    for path in manifests(uri)[2:]:
+        path.rename(path.with_name(f"retired.{path.stem}"))
+    keep(uri, "CLEANUP")
+    assert [f.id for f in newest(uri).operation.updated_fragments] == [1]
 
 
 def test_the_witnesses_make_room_if_nothing_else_does(uri, monkeypatch):
