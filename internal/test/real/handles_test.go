@@ -29,6 +29,13 @@ ds.merge_insert("id").when_matched_update_all().when_not_matched_insert_all().ex
 assert sorted(lance.dataset(uri).to_table()["id"].to_pylist()) == list(range(5, 605))
 `
 
+// commitMarks prints for each version what lancemaster has noted in its transaction.
+const commitMarks = `
+import sys, lance
+ds = lance.dataset(sys.argv[1])
+print(*((ds.read_transaction(v["version"]).transaction_properties or {}).get("lancemaster") for v in ds.versions()))
+`
+
 // The only writer idles past the retention. Its handle keeps working, until the rule says that there is none like it.
 func TestAnIdleHandle(t *testing.T) {
 	t.Parallel()
@@ -58,5 +65,11 @@ func TestAnIdleHandle(t *testing.T) {
 	}
 	tb.says("COMMITTED", "index", "drop", tb.name, "text_idx", "--wait")
 	tb.says("fresh handles", "keep", "local/**", "--fresh-handles")
-	cleanUpTo(1)
+	programs.Eventually(t, patience, func() string { // a barrier for the compaction, and one for the writes since
+		tb.says("", "table", "cleanup", tb.name, "--older-than", "1s", "--wait")
+		if left := programs.Run(t, nil, python, "-c", commitMarks, tb.address); left.Stdout != "barrier barrier\n" {
+			return left.String()
+		}
+		return ""
+	})
 }
