@@ -63,6 +63,10 @@ func asksForPermits(w *job.WorkerInfo, rec *job.Record) bool {
 	return rec.NeedsPermits() && w != nil && w.Protocol >= job.PermitProtocol
 }
 
+func rechecksClones(w *job.WorkerInfo, level int32) bool {
+	return level >= job.RecheckLevel && w != nil && w.Protocol >= job.RecheckProtocol
+}
+
 func atMost(w *job.WorkerInfo, memory int64) bool { return w.JobMemory > 0 && w.JobMemory <= memory }
 
 // Unable says why a backend cannot do a job; empty when it can. w is what a worker says of itself; others only say that

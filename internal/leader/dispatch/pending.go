@@ -95,8 +95,8 @@ func (r *run) consider(
 		return nil, reason, time.Time{}
 	}
 	res := &reservation{job: rec.ID, backend: to.backend.ID, short: rec.Short(), token: !to.backend.Worker}
-	recheck := s.level >= job.RecheckLevel && to.worker != nil && to.worker.Protocol >= job.RecheckProtocol
-	if prepares || ready && st.prep.spared.Recheck && !recheck { // an older worker needs a newer search
+	recheck := rechecksClones(to.worker, s.level)
+	if prepares || st.prep.tooOldFor(recheck) {
 		res.until = now.Add(prepareReserve)
 		r.reservations[rec.ID] = res
 		r.beginPreparing(rec, st, catalog, recheck)

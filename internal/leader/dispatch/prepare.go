@@ -72,6 +72,11 @@ func (p *preparation) ready(catalog *catalog.Catalog, now time.Time) bool {
 	return p != nil && p.done && p.catalogRevision == catalog.Revision && now.Sub(p.doneAt) < preparedFor
 }
 
+// tooOldFor reports whether its search for clones was for a worker that asks again, and the chosen one does not.
+func (p *preparation) tooOldFor(recheck bool) bool {
+	return p != nil && p.spared.Recheck && !recheck
+}
+
 // take returns the prepared options, or the literal ones of a catalog that names
 // no secret.
 func (p *preparation) take(catalog *catalog.Catalog) map[string]string {
