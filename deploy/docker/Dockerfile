@@ -1,6 +1,6 @@
 # lancemaster in an image of its own: two static programs, the CA certificates, nothing else.
 #
-#   make image            builds it with buildah or docker; see the Makefile
+#   make image            builds it with buildah or docker; see .make/package.mk
 #
 # The context is the folder that `make image-context` fills: bin/, ca-certificates.crt, lancemaster.yaml, and lib/
 # with the empty data directory.

@@ -12,17 +12,13 @@ import (
 	"testing"
 )
 
-// rows reads a table of .ci by its first column.
+// rows reads a table of .ci by its first column, and joins the rows of one name.
 func rows(t *testing.T, name string) map[string][]string {
 	t.Helper()
-	content, err := os.ReadFile(filepath.Join(root, ".ci", name))
-	if err != nil {
-		t.Fatal(err)
-	}
 	found := map[string][]string{}
-	for line := range strings.Lines(string(content)) {
+	for line := range strings.Lines(read(t, ".ci/"+name)) {
 		if words := strings.Fields(line); len(words) > 0 && !strings.HasPrefix(line, "#") {
-			found[words[0]] = words[1:]
+			found[words[0]] = append(found[words[0]], words[1:]...)
 		}
 	}
 	return found
@@ -63,11 +59,7 @@ func passedEverything(t *testing.T, files map[string]string) (dir string, run fu
 		return string(out)
 	}
 	for _, name := range []string{"release-check", "inputs", "suites"} {
-		content, err := os.ReadFile(filepath.Join(root, ".ci", name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		files[".ci/"+name] = string(content)
+		files[".ci/"+name] = read(t, ".ci/"+name)
 	}
 	for path, content := range files {
 		put(t, dir, path, content)
@@ -106,6 +98,8 @@ func TestAPassStandsWhileItsInputsAreUnchanged(t *testing.T) {
 		{"internal/job/readers/pylance.txt", "a", "b", "engine histories real", "model"},
 		{"internal/test/twins/twins.py", "a", "b", "twins applications", "real race"},
 		{"docs/contributing/model/run.sh", "a", "b", "model model-full", "real docs"},
+		{"Makefile", "a", "b", "lint test unit", "real race twins model"},
+		{".make/faults.mk", "a", "b", "faults trials", "real race twins model"},
 		{".ci/suites", "make e2e", "make other", "e2e", "real model"},
 	}
 	files := map[string]string{}

@@ -66,10 +66,11 @@ func TestEveryReleaseIsPinnedAndDocumented(t *testing.T) {
 	for _, folder := range folders {
 		pinned = append(pinned, folder.Name())
 	}
+	const upgrades = ".make/upgrades.mk"
 	const table = "docs/reference/compatibility.md"
 	for where, releases := range map[string][]string{
 		"the changelog": sections[1:],
-		"the Makefile":  strings.Fields(captured(t, "Makefile", `^RELEASES := (.+)$`)[0]),
+		upgrades:        strings.Fields(captured(t, upgrades, `^RELEASES := (.+)$`)[0]),
 		table:           captured(t, table, "^\\| ([\\d.]+) \\| `\\w+` \\|"),
 	} {
 		slices.Sort(releases)
@@ -79,9 +80,9 @@ func TestEveryReleaseIsPinnedAndDocumented(t *testing.T) {
 	}
 	for _, release := range pinned {
 		documented := captured(t, table, "^\\| "+release+" \\| `(\\w+)` \\|")[0]
-		built := captured(t, "Makefile", "^COMMIT_"+release+` := (\w+)$`)[0]
+		built := captured(t, upgrades, "^COMMIT_"+release+` := (\w+)$`)[0]
 		if documented != built {
-			t.Errorf("%s is commit %s in %s, but %s in the Makefile", release, documented, table, built)
+			t.Errorf("%s is commit %s in %s, but %s in %s", release, documented, table, built, upgrades)
 		}
 	}
 }

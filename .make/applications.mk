@@ -1,0 +1,23 @@
+##@ Integration tests
+
+# Each library has an environment of its own, since they need different versions of LanceDB.
+APPLICATIONS := vectordb-0.4.20 $(addprefix node-,0.15.0 0.22.3 0.26.2 $(LANCEDB_NODE))
+APPLICATIONS += $(basename $(notdir $(wildcard internal/test/applications/requirements/*)))
+
+.PHONY: applications
+applications: build pylance $(APPLICATIONS:%=$(BIN)/applications/%/done) ## Real applications on maintained tables, beside untouched ones and a cron job, and under learn; ONLY=regexp (npm)
+	LANCE_LOG=error '$(LANCEMASTER_PYTHON)' -B internal/test/applications/applications.py '$(BIN)/lancemaster' '$(BIN)/applications' --only '$(ONLY)'
+$(BIN)/applications/%/done: internal/test/applications/requirements/%.txt
+	python3 -m venv --clear '$(@D)'
+	'$(@D)/bin/pip' install --quiet --disable-pip-version-check --no-compile --requirement '$<'
+	touch '$@'
+$(BIN)/applications/%/done: internal/test/applications/requirements/%.npm
+	rm -rf '$(@D)'
+	npm install --silent --no-audit --no-fund --ignore-scripts --legacy-peer-deps --prefix '$(@D)' $$(cat '$<')
+	touch '$@'
+$(BIN)/applications/node-%/done:
+	npm install --silent --no-audit --no-fund --ignore-scripts --prefix '$(@D)' @lancedb/lancedb@$*
+	touch '$@'
+$(BIN)/applications/vectordb-%/done:
+	npm install --silent --no-audit --no-fund --ignore-scripts --prefix '$(@D)' vectordb@$*
+	touch '$@'

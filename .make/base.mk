@@ -1,0 +1,35 @@
+# The settings of all targets. An edit here outdates every suite.
+
+SHELL := bash
+.SHELLFLAGS := -eu -o pipefail -c
+MAKEFLAGS += --no-builtin-rules
+
+GO ?= go
+BIN := $(CURDIR)/bin
+# The programs are static. Tests and checks build the same way, so that the Go tool compiles everything once.
+export CGO_ENABLED := 0
+# Without paths in what is compiled, clones in different folders and the wheel's build share Go's cache.
+override GOFLAGS := -trimpath $(filter-out -trimpath,$(or $(GOFLAGS),$(shell $(GO) env GOFLAGS 2>/dev/null)))
+export GOFLAGS
+# A master without credentials would ask the cloud's metadata address for some.
+export AWS_EC2_METADATA_DISABLED := true
+
+VERSION := $(shell sed -n 's/^var Version = "\(.*\)"$$/\1/p' internal/config/version.go)
+# Linker flags for a build that is to report another version than its source holds.
+STAMP = -ldflags '-X github.com/lancemaster/lancemaster/internal/config.Version=$(1)'
+
+# The Python that builds indexes. Unless LANCEMASTER_PYTHON names one with pylance, it is made in bin/.
+LANCEMASTER_PYTHON ?= $(BIN)/python/bin/python3
+export LANCEMASTER_PYTHON
+# A test that needs it fails without it, instead of being skipped.
+export LANCEMASTER_NEED_PYLANCE := 1
+
+# Tools are built from modules that pin them, so that the product's go.sum stays small and every machine runs the same.
+# `go tool` keeps the linked program in Go's cache, so a new clone only copies it.
+TOOL = mkdir -p '$(@D)'; program=$$(GOOS= GOARCH= $(GO) -C $(<D) tool -n $(@F)); install "$$program" '$@'
+
+##@ Build
+
+.PHONY: version
+version: ## Print the version of this source tree
+	@echo $(VERSION)

@@ -1,0 +1,21 @@
+# Releases of LanceDB, each installed into a folder of bin/twins.
+
+# The Python releases of LanceDB that were measured, one for each version of Lance.
+LANCEDB_RELEASES := $(shell ls internal/test/compatibility/measured | sed -n 's/^lancedb-\(.*\)\.json$$/\1/p' | sort -V)
+# The clients of LanceDB that are tested.
+LANCEDB_PYTHON := $(lastword $(LANCEDB_RELEASES))
+LANCEDB_NODE := 0.40.0
+
+$(BIN)/twins/lancedb-%/done:
+	@echo 'Installing lancedb $* into $(@D:$(CURDIR)/%=%) (once)'
+	python3 -m venv --clear '$(@D)'
+	'$(@D)/bin/pip' install --quiet --disable-pip-version-check --no-compile lancedb==$* numpy $(if $(filter 0.21.%,$*),pandas) $(if $(filter 0.15.%,$*),pandas "pyarrow<19")
+	touch '$@'
+
+NPM_INSTALL = npm install --silent --no-audit --no-fund --ignore-scripts --prefix '$(@D)'
+$(BIN)/twins/node-%/done:
+	$(NPM_INSTALL) @lancedb/lancedb@$*
+	touch '$@'
+$(BIN)/twins/vectordb-%/done:
+	$(NPM_INSTALL) vectordb@$*
+	touch '$@'
