@@ -1,0 +1,111 @@
+"""The calls of a plain application, in any Python release of LanceDB."""
+
+from datetime import timedelta
+from functools import cached_property
+from typing import Any
+
+import lancedb
+import pyarrow as pa
+
+from robustness.client.protocol import serve
+
+
+class Application:
+    """One handle, which stays at the version that it has last opened or written. "URI#name" is a branch."""
+
+    def __init__(self, address: str) -> None:
+        self.uri, _, self.branch_name = address.partition("#")
+        self.folder, _, self.name = self.uri.removesuffix(".lance").rpartition("/")
+
+    @cached_property
+    def table(self) -> Any:
+        table = lancedb.connect(self.folder).open_table(self.name)
+        return table.branches.checkout(self.branch_name) if self.branch_name else table
+
+    def open(self) -> int:
+        vars(self).pop("table", None)
+        return self.version()
+
+    def version(self) -> int:
+        return self.table.version
+
+    def refresh(self) -> None:
+        self.table.checkout_latest()
+
+    def create(self, rows: pa.Table, stable: bool = False, mode: str = "create") -> None:
+        options = {"storage_options": {"new_table_enable_stable_row_ids": "true"}} if stable else {}
+        lancedb.connect(self.folder, **options).create_table(self.name, rows or None, schema=rows.schema, mode=mode)
+
+    def append(self, rows: pa.Table, **options: str) -> None:
+        self.table.add(rows, **options)
+
+    def upsert(self, rows: pa.Table, key: str, inserts: bool = True, **options: str) -> None:
+        merge = self.table.merge_insert(key).when_matched_update_all()
+        (merge.when_not_matched_insert_all() if inserts else merge).execute(rows, **options)
+
+    def update(self, where: str, values: dict[str, object]) -> None:
+        self.table.update(where=where, values=values)
+
+    def delete(self, where: str) -> None:
+        self.table.delete(where)
+
+    def restore(self, version: int) -> None:
+        self.table.restore(version)
+
+    def tag(self, name: str, version: int, move: bool = False) -> None:
+        (self.table.tags.update if move else self.table.tags.create)(name, version)
+
+    def branch(self, name: str) -> None:
+        self.table.branches.create(name)
+
+    def clone(self, name: str) -> None:
+        lancedb.connect(self.folder).clone_table(name, self.uri)
+
+    def add_column(self, name: str, sql: str) -> None:
+        self.table.add_columns({name: sql})
+
+    def drop_column(self, name: str) -> None:
+        self.table.drop_columns([name])
+
+    def rename_column(self, old: str, new: str) -> None:
+        self.table.alter_columns({"path": old, "rename": new})
+
+    def index(self, column: str, kind: str, **options: object) -> None:
+        if kind.startswith("IVF"):
+            self.table.create_index(vector_column_name=column, index_type=kind, **options)
+        elif kind == "INVERTED":
+            self.table.create_fts_index(column, use_tantivy=False, replace=True, **options)
+        else:
+            self.table.create_scalar_index(column, index_type=kind, **options)
+
+    def drop_index(self, name: str) -> None:
+        self.table.drop_index(name)
+
+    def optimize(self, cleanup: bool = False) -> None:
+        self.table.optimize(cleanup_older_than=timedelta(0) if cleanup else None)
+
+    def scan(self, version: int | str = 0) -> pa.Table:
+        """Return all values of a version or a tag, with the contents of a column named blob."""
+        if version:
+            self.table.checkout(version)
+        if "blob" not in self.table.schema.names:
+            return self.search()
+        rows = self.search(with_row_id=True)
+        blobs = self.table.fetch_blobs("blob", rows["_rowid"].to_pylist())
+        return rows.drop_columns(["blob", "_rowid"]).append_column("blob", blobs)
+
+    def search(self, column: str = "", near: str | list[float] | None = None, **clauses: object) -> pa.Table:
+        """Query a column by a text or a vector, or scan. Each clause names a method of the query, as limit does."""
+        if isinstance(near, str):
+            query = self.table.search(near, query_type="fts", fts_columns=column)
+        elif near:
+            query = self.table.search(near, vector_column_name=column)
+        else:  # with stable row ids, lancedb 0.30 misses rows of a scan that has any limit
+            query = self.table.search().limit(None)
+        for name, value in clauses.items():
+            query = getattr(query, name)(value)
+        return query.to_arrow()
+
+
+if __name__ == "__main__":
+    serve(Application)

@@ -1,0 +1,54 @@
+"""A request is a line of JSON, [function, table, {arguments}], and its answer has a "value" or an "error".
+
+An Arrow table travels as {"arrow": its IPC stream in base64}.
+"""
+
+import base64
+import json
+import os
+import sys
+import warnings
+from collections.abc import Callable
+from typing import Any
+
+import pyarrow as pa
+
+
+def encode(message: object) -> str:
+    def stream(rows: pa.Table) -> dict[str, str]:
+        sink = pa.BufferOutputStream()
+        with pa.ipc.new_stream(sink, rows.schema) as writer:
+            writer.write_table(rows)
+        return {"arrow": base64.b64encode(sink.getvalue()).decode()}
+
+    return json.dumps(message, default=stream)
+
+
+def decode(line: str) -> Any:
+    def table(fields: dict[str, Any]) -> object:
+        return pa.ipc.open_stream(base64.b64decode(fields["arrow"])).read_all() if "arrow" in fields else fields
+
+    return json.loads(line, object_hook=table)
+
+
+def serve(application: Callable[[str], object]) -> None:
+    """Answer each request with a method of application(table). Requests that name the same `handle` share that object.
+
+    All others get a new one, whose cache can hide no damage.
+    """
+    warnings.simplefilter("ignore")  # the calls that all releases have are deprecated in the newest
+    answers = os.fdopen(os.dup(1), "w")
+    os.dup2(2, 1)  # libraries log to stdout
+    handles = {}
+    for line in sys.stdin:
+        function, table, arguments = decode(line)
+        handle = arguments.pop("handle", "")
+        try:
+            if handle and (table, handle) not in handles:
+                handles[table, handle] = application(table)
+            opened = handles[table, handle] if handle else application(table)
+            answer = encode({"value": getattr(opened, function)(**arguments)})
+        except BaseException as error:  # a panic in Lance is no Exception
+            answer = encode({"error": repr(error)})
+        print(answer, file=answers, flush=True)
+    os._exit(0)  # some releases abort while the interpreter shuts down

@@ -1,0 +1,91 @@
+"""Runs lancemaster and an S3 server. Time limits only end a run that hangs."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import socket
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+from robustness import require
+
+PATIENCE = 300  # seconds
+ROOT = Path(__file__).parents[3]
+BIN = Path(os.environ.get("LANCEMASTER_BIN", ROOT / "bin"))
+PYTHON = os.environ.get("LANCEMASTER_PYTHON", sys.executable)  # of the worker
+
+
+def wait(missing: Callable[[], object], pause: float = 1) -> None:
+    deadline = time.monotonic() + PATIENCE
+    while what := missing():
+        require(time.monotonic() < deadline, f"nothing has helped in {PATIENCE} s", what)
+        time.sleep(pause)
+
+
+def free_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        return free.getsockname()[1]
+
+
+def lancemaster(*words: object, statuses: tuple[int, ...] = (0,), patience: int = PATIENCE) -> Any:
+    """Run a command, and return its JSON. If it prints none, return its message under "error"."""
+    command = [BIN / "lancemaster", "--output=json", *map(str, words)]
+    env = {name: value for name, value in os.environ.items() if not name.startswith("LANCEMASTER_")}
+    ran = subprocess.run(command, input="", capture_output=True, text=True, env=env, timeout=patience, check=False)
+    detail = f"{' '.join(command[2:])}: {ran.stderr}{ran.stdout}"
+    require(ran.returncode in statuses, f"lancemaster {words[0]} exits with {ran.returncode}", detail)
+    return json.loads(ran.stdout) if ran.stdout else {"error": ran.stderr}
+
+
+class Master(contextlib.AbstractContextManager):
+    """lancemaster up. Calling it runs a command against it."""
+
+    def __init__(self, tables: Path | str, log: Path, *flags: str, python: Path | str = PYTHON) -> None:
+        self.address = f"127.0.0.1:{free_port()}"
+        self.log = log
+        self.command = [BIN / "lancemaster", "up", tables, "--listen", self.address, "--python", python, *flags]
+        self.command += ["--log-level=info", "--stop-with-stdin"]
+
+    def __enter__(self) -> Master:
+        with self.log.open("a") as log:
+            start = log.tell()
+            self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=log, stderr=log)
+        wait(lambda: self.process.poll() is None and b"LANCEMASTER_ADDR" not in self.log.read_bytes()[start:], 0.1)
+        require(self.process.poll() is None, "lancemaster up has ended", self.log.read_text()[-1000:])
+        return self
+
+    def __call__(self, *words: object, **options: Any) -> Any:
+        return lancemaster(*words, f"--addr={self.address}", **options)
+
+    def __exit__(self, *_: object) -> None:
+        try:
+            self.process.communicate(timeout=PATIENCE)
+        finally:
+            self.process.kill()
+
+
+@contextlib.contextmanager
+def s3(folder: Path, *flags: str | Path) -> Iterator[dict[str, str]]:
+    """Serve each subfolder as a bucket. Yield the variables with which Lance and lancemaster open it."""
+    port = free_port()
+
+    def silent() -> str:
+        with socket.socket() as client:
+            return "the S3 server has not started" if client.connect_ex(("127.0.0.1", port)) else ""
+
+    key = "not-a-secret"
+    variables = {"AWS_ACCESS_KEY_ID": "tester", "AWS_SECRET_ACCESS_KEY": key, "AWS_REGION": "us-east-1"}
+    command = [BIN / "tools/versitygw", "--quiet", "--port", f"127.0.0.1:{port}", *flags, "posix", folder]
+    env = {"ROOT_ACCESS_KEY": "tester", "ROOT_SECRET_KEY": key}
+    with subprocess.Popen(command, env=env, stdout=subprocess.DEVNULL) as server:
+        try:
+            wait(silent, 0.1)
+            yield variables | {"AWS_ENDPOINT": f"http://127.0.0.1:{port}", "AWS_ALLOW_HTTP": "true"}
+        finally:
+            server.kill()  # its orderly stop waits for idle connections
