@@ -19,3 +19,6 @@ $(BIN)/twins/node-%/done:
 $(BIN)/twins/vectordb-%/done:
 	$(NPM_INSTALL) vectordb@$*
 	touch '$@'
+
+# $(call MODULE,python) runs a module of the table suites, which are packages in internal/test. They may import the engine.
+MODULE = PYTHONPATH='$(CURDIR)/internal/test:$(CURDIR)/internal/worker' LANCEMASTER_BIN='$(BIN)' '$(1)' -B -u -m

@@ -5,11 +5,13 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import re
+import signal
 import socket
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +20,7 @@ from robustness import require
 PATIENCE = 300  # seconds
 ROOT = Path(__file__).parents[3]
 BIN = Path(os.environ.get("LANCEMASTER_BIN", ROOT / "bin"))
+PROGRAM = BIN / "lancemaster"
 PYTHON = os.environ.get("LANCEMASTER_PYTHON", sys.executable)  # of the worker
 
 
@@ -33,13 +36,38 @@ def free_port() -> int:
         return free.getsockname()[1]
 
 
-def lancemaster(*words: object, statuses: tuple[int, ...] = (0,), patience: int = PATIENCE) -> Any:
+def environment() -> dict[str, str]:
+    """Return the variables for a child. lancemaster must use neither the user's master nor the suite's engine."""
+    ours = re.compile("PYTHONPATH|LANCEMASTER_(?!CI_MARK)")  # by that mark, CI finds processes that are left over
+    return {name: value for name, value in os.environ.items() if not ours.match(name)}
+
+
+@contextlib.contextmanager
+def started(*command: str | Path, log: Path, stdout: int | None = None, **variables: str) -> Iterator[subprocess.Popen]:
+    """Start a command, and in the end kill it with its children."""
+    with log.open("a") as out:
+        streams = {"stdin": subprocess.PIPE, "stdout": stdout or out, "stderr": out}
+        process = subprocess.Popen(command, env=environment() | variables, text=True, start_new_session=True, **streams)
+    try:
+        yield process
+    finally:
+        with contextlib.suppress(BrokenPipeError, ProcessLookupError), process:
+            os.killpg(process.pid, signal.SIGKILL)
+
+
+def run(*command: object, statuses: Container[int] = (0,), patience: int = PATIENCE) -> subprocess.CompletedProcess:
+    """Run a command to its end, which must have one of the statuses."""
+    words = list(map(str, command))
+    options = {"input": "", "capture_output": True, "text": True, "env": environment(), "timeout": patience}
+    ran = subprocess.run(words, check=False, **options)
+    symptom = f"{Path(words[0]).name} {words[1]} exits with {ran.returncode}"
+    require(ran.returncode in statuses, symptom, f"{' '.join(words[1:])}: {ran.stderr}{ran.stdout}")
+    return ran
+
+
+def lancemaster(*words: object, **options: Any) -> Any:
     """Run a command, and return its JSON. If it prints none, return its message under "error"."""
-    command = [BIN / "lancemaster", "--output=json", *map(str, words)]
-    env = {name: value for name, value in os.environ.items() if not name.startswith("LANCEMASTER_")}
-    ran = subprocess.run(command, input="", capture_output=True, text=True, env=env, timeout=patience, check=False)
-    detail = f"{' '.join(command[2:])}: {ran.stderr}{ran.stdout}"
-    require(ran.returncode in statuses, f"lancemaster {words[0]} exits with {ran.returncode}", detail)
+    ran = run(PROGRAM, *words, "--output=json", **options)
     return json.loads(ran.stdout) if ran.stdout else {"error": ran.stderr}
 
 
@@ -49,13 +77,15 @@ class Master(contextlib.AbstractContextManager):
     def __init__(self, tables: Path | str, log: Path, *flags: str, python: Path | str = PYTHON) -> None:
         self.address = f"127.0.0.1:{free_port()}"
         self.log = log
-        self.command = [BIN / "lancemaster", "up", tables, "--listen", self.address, "--python", python, *flags]
+        self.command = [PROGRAM, "up", tables, "--listen", self.address, "--python", python, *flags]
         self.command += ["--log-level=info", "--stop-with-stdin"]
 
     def __enter__(self) -> Master:
         with self.log.open("a") as log:
             start = log.tell()
-            self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=log, stderr=log)
+            self.process = subprocess.Popen(
+                self.command, stdin=subprocess.PIPE, stdout=log, stderr=log, env=environment()
+            )
         wait(lambda: self.process.poll() is None and b"LANCEMASTER_ADDR" not in self.log.read_bytes()[start:], 0.1)
         require(self.process.poll() is None, "lancemaster up has ended", self.log.read_text()[-1000:])
         return self

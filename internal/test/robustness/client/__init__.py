@@ -3,20 +3,26 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import select
-import signal
 import subprocess
+from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from robustness import Failed
+from robustness import Failed, require
 from robustness.client.protocol import decode, encode
-from robustness.processes import PATIENCE
+from robustness.processes import PATIENCE, started
 
 
 class CallFailed(Failed):
     """A call has raised an error, or its process has ended."""
+
+
+class Crashed(CallFailed):
+    """The process has ended or hung, and its handles are gone."""
 
 
 class Client(contextlib.AbstractContextManager):
@@ -28,40 +34,62 @@ class Client(contextlib.AbstractContextManager):
         self.patience = patience
         self.variables = variables
         self.process: subprocess.Popen[str] | None = None
+        self.running = contextlib.ExitStack()
 
     @classmethod
-    def of(cls, release: Path, **options: Any) -> Client:
+    def of(cls, release: Path, *wrapper: str | Path, **options: Any) -> Client:
         """Return the plain application, for the folder in which a release is installed."""
         if (release / "node_modules").exists():
-            return cls("node", Path(__file__).with_name("application.mjs"), release, **options)
-        return cls(release / "bin/python3", "-m", "robustness.client.application", **options)
+            return cls(*wrapper, "node", Path(__file__).with_name("application.mjs"), release, **options)
+        return cls(*wrapper, release / "bin/python3", "-m", "robustness.client.application", **options)
 
     def call(self, function: str, table: Path | str, /, **arguments: object) -> Any:
         answer = self.exchange([function, str(table), arguments])
         if "error" in answer:
-            raise CallFailed(f"the application's {function} fails", answer["error"])
+            failure = CallFailed if self.process else Crashed
+            raise failure(f"the application's {function} fails", answer["error"])
         return answer["value"]
 
-    def exchange(self, request: object) -> dict[str, Any]:
+    def send(self, message: object) -> None:
         process = self.process or self.start()
         with contextlib.suppress(BrokenPipeError):
-            print(encode(request), file=process.stdin, flush=True)
-        answered = select.select([process.stdout], [], [], self.patience)[0]
-        line = process.stdout.readline() if answered else ""
+            print(encode(message), file=process.stdin, flush=True)
+
+    def exchange(self, request: object) -> dict[str, Any]:
+        self.send(request)
+        answered = select.select([self.process.stdout], [], [], self.patience)[0]
+        line = self.process.stdout.readline() if answered else ""
         if not line:
             self.__exit__()
             return {"error": "it crashed" if answered else "it hangs"}
+        require(line.startswith("{"), "the application prints something else than an answer", line)
         return decode(line)
 
     def start(self) -> subprocess.Popen[str]:
-        env = os.environ | {"PYTHONPATH": str(Path(__file__).parents[2])} | self.variables
-        with self.log.open("a") as log:
-            streams = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": log}
-            self.process = subprocess.Popen(self.command, env=env, text=True, start_new_session=True, **streams)
+        variables = {"PYTHONPATH": str(Path(__file__).parents[2])} | self.variables
+        process = started(*self.command, log=self.log, stdout=subprocess.PIPE, **variables)
+        self.process = self.running.enter_context(process)
         return self.process
 
+    def finish(self) -> None:
+        """End the process by closing its input. It must exit with 0, and have printed only answers."""
+        self.process.stdin.close()
+        status = self.process.wait(self.patience)
+        surplus = self.process.stdout.read()
+        require(not status and not surplus, f"the application exits with {status}", f"{surplus!r}; see {self.log}")
+
     def __exit__(self, *_: object) -> None:
-        if self.process:
-            with contextlib.suppress(BrokenPipeError, ProcessLookupError), self.process:
-                os.killpg(self.process.pid, signal.SIGKILL)  # with what a wrapper has started
-            self.process = None
+        self.running.close()
+        self.process = None
+
+
+@dataclass
+class Handle:
+    """A table in an application, with its functions as methods. Without a name, each call opens it again."""
+
+    client: Client
+    table: Path | str
+    name: str = ""
+
+    def __getattr__(self, function: str) -> Callable[..., Any]:
+        return functools.partial(self.client.call, function, self.table, handle=self.name)

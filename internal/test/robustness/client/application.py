@@ -5,9 +5,13 @@ from functools import cached_property
 from typing import Any
 
 import lancedb
+import lancedb.index
 import pyarrow as pa
 
+from robustness import meter
 from robustness.client.protocol import serve
+
+CONFIGS = {"FM": "Fm", "NGRAM": "NGram", "ZONEMAP": "ZoneMap", "RTREE": "RTree"}  # create_scalar_index lacks them
 
 
 class Application:
@@ -32,22 +36,30 @@ class Application:
     def refresh(self) -> None:
         self.table.checkout_latest()
 
+    def count(self, where: str | None = None) -> int:
+        return self.table.count_rows(where)
+
+    def indexes(self) -> list[str]:
+        return [index.name for index in self.table.list_indices()]
+
     def create(self, rows: pa.Table, stable: bool = False, mode: str = "create") -> None:
         options = {"storage_options": {"new_table_enable_stable_row_ids": "true"}} if stable else {}
-        lancedb.connect(self.folder, **options).create_table(self.name, rows or None, schema=rows.schema, mode=mode)
+        database = lancedb.connect(self.folder, **options)
+        self.table = database.create_table(self.name, rows or None, schema=rows.schema, mode=mode)
 
     def append(self, rows: pa.Table, **options: str) -> None:
         self.table.add(rows, **options)
 
-    def upsert(self, rows: pa.Table, key: str, inserts: bool = True, **options: str) -> None:
+    def upsert(self, rows: pa.Table, key: str, inserts: bool = True, **options: str) -> int | None:
         merge = self.table.merge_insert(key).when_matched_update_all()
-        (merge.when_not_matched_insert_all() if inserts else merge).execute(rows, **options)
+        result = (merge.when_not_matched_insert_all() if inserts else merge).execute(rows, **options)
+        return getattr(result, "num_updated_rows", None)
 
     def update(self, where: str, values: dict[str, object]) -> None:
         self.table.update(where=where, values=values)
 
-    def delete(self, where: str) -> None:
-        self.table.delete(where)
+    def delete(self, where: str) -> int | None:
+        return getattr(self.table.delete(where), "num_deleted_rows", None)
 
     def restore(self, version: int) -> None:
         self.table.restore(version)
@@ -75,6 +87,8 @@ class Application:
             self.table.create_index(vector_column_name=column, index_type=kind, **options)
         elif kind == "INVERTED":
             self.table.create_fts_index(column, use_tantivy=False, replace=True, **options)
+        elif config := getattr(lancedb.index, CONFIGS.get(kind, ""), None):
+            self.table.create_index(column, config=config(), **options)
         else:
             self.table.create_scalar_index(column, index_type=kind, **options)
 
@@ -82,7 +96,10 @@ class Application:
         self.table.drop_index(name)
 
     def optimize(self, cleanup: bool = False) -> None:
-        self.table.optimize(cleanup_older_than=timedelta(0) if cleanup else None)
+        if hasattr(self.table, "optimize"):
+            self.table.optimize(cleanup_older_than=timedelta(0) if cleanup else None)
+        else:
+            self.table.compact_files()
 
     def scan(self, version: int | str = 0) -> pa.Table:
         """Return all values of a version or a tag, with the contents of a column named blob."""
@@ -94,17 +111,33 @@ class Application:
         blobs = self.table.fetch_blobs("blob", rows["_rowid"].to_pylist())
         return rows.drop_columns(["blob", "_rowid"]).append_column("blob", blobs)
 
-    def search(self, column: str = "", near: str | list[float] | None = None, **clauses: object) -> pa.Table:
-        """Query a column by a text or a vector, or scan. Each clause names a method of the query, as limit does."""
+    def search(self, column: str = "", near: Any = None, prefilter: bool = True, **clauses: Any) -> pa.Table:
+        """Query a column by a text, a "phrase" or a vector, or scan. A vector with the clause `text` is hybrid.
+
+        Each clause names a method of the query, as limit does, and has its argument or a dict of them.
+        """
         if isinstance(near, str):
+            if near.startswith('"') and hasattr(lancedb.query, "PhraseQuery"):
+                near = lancedb.query.PhraseQuery(near.strip('"'), column)
             query = self.table.search(near, query_type="fts", fts_columns=column)
+        elif "text" in clauses:
+            query = self.table.search(query_type="hybrid", vector_column_name=column).vector(near)
         elif near:
             query = self.table.search(near, vector_column_name=column)
         else:  # with stable row ids, lancedb 0.30 misses rows of a scan that has any limit
             query = self.table.search().limit(None)
         for name, value in clauses.items():
-            query = getattr(query, name)(value)
+            if name == "where" and near:
+                query = query.where(value, prefilter=prefilter)
+            elif name == "distance_type" and not hasattr(query, name):
+                query = query.metric(value)
+            elif name != "ef" or hasattr(query, name):  # the oldest releases have a fixed beam
+                query = getattr(query, name)(**value) if isinstance(value, dict) else getattr(query, name)(value)
         return query.to_arrow()
+
+    def timed(self, function: str, **arguments: object) -> dict[str, Any]:
+        """Make another call, and return the fields of its Usage, which leaves out the pipe."""
+        return vars(meter.timed(getattr(self, function), **arguments))
 
 
 if __name__ == "__main__":

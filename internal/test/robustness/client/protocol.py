@@ -34,20 +34,25 @@ def decode(line: str) -> Any:
 def serve(application: Callable[[str], object]) -> None:
     """Answer each request with a method of application(table). Requests that name the same `handle` share that object.
 
-    All others get a new one, whose cache can hide no damage.
+    The function "close" drops it. All other requests get a new one, whose cache can hide no damage.
     """
     warnings.simplefilter("ignore")  # the calls that all releases have are deprecated in the newest
     answers = os.fdopen(os.dup(1), "w")
     os.dup2(2, 1)  # libraries log to stdout
     handles = {}
-    for line in sys.stdin:
-        function, table, arguments = decode(line)
+
+    def call(function: str, table: str, arguments: dict[str, Any]) -> object:
         handle = arguments.pop("handle", "")
+        opened = handles.pop((table, handle), None) or application(table)
+        if function == "close":
+            return None
+        if handle:
+            handles[table, handle] = opened
+        return getattr(opened, function)(**arguments)
+
+    for line in sys.stdin:
         try:
-            if handle and (table, handle) not in handles:
-                handles[table, handle] = application(table)
-            opened = handles[table, handle] if handle else application(table)
-            answer = encode({"value": getattr(opened, function)(**arguments)})
+            answer = encode({"value": call(*decode(line))})
         except BaseException as error:  # a panic in Lance is no Exception
             answer = encode({"error": repr(error)})
         print(answer, file=answers, flush=True)
