@@ -6,6 +6,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
+umask 022
 TMPDIR=$(mktemp -d)
 export TMPDIR CI=true
 # In the environment of every process that a step starts, so that it is found wherever it went.

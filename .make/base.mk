@@ -11,8 +11,18 @@ export CGO_ENABLED := 0
 # Without paths in what is compiled, clones in different folders and the wheel's build share Go's cache.
 override GOFLAGS := -trimpath $(filter-out -trimpath,$(or $(GOFLAGS),$(shell $(GO) env GOFLAGS 2>/dev/null)))
 export GOFLAGS
-# A master without credentials would ask the cloud's metadata address for some.
-export AWS_EC2_METADATA_DISABLED := true
+
+# Scripts and demos get the same environment as the tests of Go and pytest, and none of the user's settings for lancemaster.
+HERMETIC := $(shell grep '^[A-Z]' internal/test/hermetic/variables.txt)
+TEST_OPTIONS := $(addprefix LANCEMASTER_,PYTHON %_SEED E2E_% FAULTS_%)
+unexport $(filter-out $(TEST_OPTIONS),$(filter LANCEMASTER_% $(HERMETIC),$(.VARIABLES)))
+$(foreach rule,$(HERMETIC),$(if $(findstring =,$(rule)),$(eval export $(rule))))
+# Proxies stay for downloads, but Lance and Python would use them for loopback too.
+DIRECT := $(or $(no_proxy),$(NO_PROXY))
+ifneq ($(DIRECT),*)
+export no_proxy := localhost,127.0.0.1,::1$(DIRECT:%=,%)
+export NO_PROXY := $(no_proxy)
+endif
 
 VERSION := $(shell sed -n 's/^var Version = "\(.*\)"$$/\1/p' internal/config/version.go)
 # Linker flags for a build that is to report another version than its source holds.

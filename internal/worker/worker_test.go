@@ -32,6 +32,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	_ "github.com/lancemaster/lancemaster/internal/test/hermetic"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
 )

@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -42,6 +41,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/webhook"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
+	_ "github.com/lancemaster/lancemaster/internal/test/hermetic" // for the tests that use this package
 )
 
 // Master is a formed cluster of one. A test may change its fields before the first request.
@@ -77,9 +77,6 @@ func (idle) Explain(*job.Record) (dispatch.Explanation, bool) { return dispatch.
 
 // Start is when the master's clock begins. It goes on by a second with each command.
 var Start = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
-
-// A master that looks at a table in S3 would ask the machine's cloud for credentials.
-func init() { _ = os.Setenv("AWS_EC2_METADATA_DISABLED", "true") }
 
 // New makes a master with admission open and local datasets allowed.
 func New(t testing.TB) *Master {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	_ "github.com/lancemaster/lancemaster/internal/test/hermetic"
 )
 
 // TestMain lets the test binary stand in for a command that calls Watch.
@@ -46,7 +47,7 @@ func wrap(t *testing.T, script string, prepare ...func(*exec.Cmd)) wrapped {
 	ok(t, err)
 	defer stdout.Close()
 	ok(t, seen.SetDeadline(time.Now().Add(time.Minute)))
-	w.Env = []string{"PATH=" + os.Getenv("PATH"), "PLAN=" + lookupPlan("secret")}
+	w.Env = append(os.Environ(), "PLAN="+lookupPlan("secret"))
 	w.Stdout = stdout
 	w.Stderr = stderr
 	w.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

@@ -132,6 +132,7 @@ func inNamespace(t *testing.T) {
 		t.Skip(why)
 	}
 	env := []string{insideVariable + "=1", "LANCEMASTER_BIN=" + os.Getenv("LANCEMASTER_BIN"), fmt.Sprintf("LANCEMASTER_FAULTS_SEED=%d", seed)}
+	env = append(env, "NO_PROXY=*", "no_proxy=*") // the masters there are not on loopback
 	p := programs.Launch(t, "the test in its namespace", env, "unshare", "--net", "--", os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v")
 	p.Wait(8 * time.Minute)
 	if p.ExitCode() != 0 {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	_ "github.com/lancemaster/lancemaster/internal/test/hermetic" // for the tests that use this package
 )
 
 const (

@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	_ "github.com/lancemaster/lancemaster/internal/test/hermetic" // for the tests that use this package
 )
 
 // Run runs the Python that LANCEMASTER_PYTHON names, and returns its output. If that has no pylance the test is skipped,

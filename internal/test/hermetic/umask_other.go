@@ -1,0 +1,5 @@
+//go:build !unix
+
+package hermetic
+
+func resetUmask() {}
