@@ -14,7 +14,7 @@ export GOFLAGS
 
 # Scripts and demos get the same environment as the tests of Go and pytest, and none of the user's settings for lancemaster.
 HERMETIC := $(shell grep '^[A-Z]' internal/test/hermetic/variables.txt)
-TEST_OPTIONS := $(addprefix LANCEMASTER_,PYTHON %_SEED E2E_% FAULTS_%)
+TEST_OPTIONS := $(addprefix LANCEMASTER_,PYTHON CI_MARK %_SEED E2E_% FAULTS_%)
 unexport $(filter-out $(TEST_OPTIONS),$(filter LANCEMASTER_% $(HERMETIC),$(.VARIABLES)))
 $(foreach rule,$(HERMETIC),$(if $(findstring =,$(rule)),$(eval export $(rule))))
 # Proxies stay for downloads, but Lance and Python would use them for loopback too.
