@@ -84,7 +84,7 @@ func TestBenchEvent(t *testing.T) {
 
 // One table in a hundred is written each minute, and one of the others each ten seconds. The leader changes twice a day.
 func TestBenchDay(t *testing.T) {
-	play(t, func(w *world) {
+	playEveryRound(t, func(w *world) {
 		tables, dice := scaled(100_000), rand.New(rand.NewPCG(1, 1))
 		w.fleet(tables, 5*time.Second)
 		requests, usd := map[lance.Request]float64{}, 0.0

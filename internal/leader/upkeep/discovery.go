@@ -52,7 +52,7 @@ func (r *run) discover(now time.Time) (next time.Time) {
 			busy[folder.Catalog]++
 		}
 	}
-	next = now.Add(idle)
+	next = now.Add(r.idle)
 	for folder, l := range r.listings {
 		switch {
 		case l.busy: // it wakes the loop when it is done

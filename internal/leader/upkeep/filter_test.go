@@ -238,7 +238,7 @@ func TestAnEmptyListEndsTheFiltersOfAnIndexThatKeepsItsType(t *testing.T) {
 }
 
 func TestGainsDoNotReadAnUnwatchedTableEachTime(t *testing.T) {
-	play(t, func(w *world) {
+	playEveryRound(t, func(w *world) {
 		measuring(w)
 		w.fill(20)
 		w.ask(job.Submission{Column: "vec"})

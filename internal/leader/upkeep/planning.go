@@ -256,8 +256,11 @@ func (r *run) save(t *table, key job.TableKey, level int32, note job.NoteTable) 
 	return nil
 }
 
+// noteTimeout bounds the wait for the journal.
+const noteTimeout = time.Minute
+
 func (r *run) note(key job.TableKey, note job.NoteTable) error {
-	ctx, cancel := context.WithTimeout(r.ctx, idle)
+	ctx, cancel := context.WithTimeout(r.ctx, noteTimeout)
 	defer cancel()
 	note.Header = job.Header{At: times.MillisOf(r.cfg.Now()), Actor: job.ActorSystem}
 	note.Store = key.Store

@@ -61,7 +61,7 @@ func (r *run) startPolls(c *catalogQueue, now time.Time) (next time.Time) {
 			}
 		})
 	}
-	return now.Add(idle)
+	return now.Add(r.idle)
 }
 
 // poll plans the table again if it has changed, or if its plan is outdated. Otherwise the plan is nil.

@@ -89,7 +89,7 @@ func TestATableThatIsCreatedAgainInAnotherFolderGetsItsIndexesBack(t *testing.T)
 
 // Registries, branches and a worker's scratch tables are committed to like tables.
 func TestNoticesOfWhatIsNoTable(t *testing.T) {
-	play(t, func(w *world) {
+	playEveryRound(t, func(w *world) {
 		w.keep(indexing("lake/**"))
 		w.wait(time.Second)
 		for locator, want := range map[string]int{"__manifest": 0, "t/_lancemaster_probe/x": 0, "t/_indices/x.lance": 0, "t/tree/dev": 0, "t": 1} {

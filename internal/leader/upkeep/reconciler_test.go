@@ -303,7 +303,7 @@ func TestNothingIsOverdueWhenTheHoursBegin(t *testing.T) {
 }
 
 func TestAnEventCostsWhatItChanged(t *testing.T) {
-	play(t, func(w *world) {
+	playEveryRound(t, func(w *world) {
 		for n := range 100 {
 			w.write(fmt.Sprint("t", n), 1000)
 		}
@@ -435,7 +435,7 @@ func TestAllViewsAgree(t *testing.T) {
 
 // A table that is written all day writes its status on transitions only, and its estimate of requests is near the truth.
 func TestWhatABusyTableCosts(t *testing.T) {
-	play(t, func(w *world) {
+	playEveryRound(t, func(w *world) {
 		w.write("t", 1_000_000)
 		w.keep(indexing("lake/t", "id"))
 		w.wait(day)

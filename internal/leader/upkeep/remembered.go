@@ -90,7 +90,7 @@ func (r *run) statusChanged(c job.TableChange) {
 
 // keepRemembered loads the entries, again when a catalog may point at another store, and drops those that are not needed.
 func (r *run) keepRemembered() {
-	ticker := time.NewTicker(idle)
+	ticker := time.NewTicker(r.idle)
 	defer ticker.Stop()
 	for loaded := false; r.ctx.Err() == nil; {
 		loaded = loaded || r.loadRemembered()

@@ -39,7 +39,7 @@ func storeIsDown(string) error { return &lance.Error{Code: lance.Unreadable, Dow
 var misfit = []rule.Index{{Column: "id", Type: "IVF_PQ"}}
 
 func TestTroublesSurviveAFailoverDuringAnOutage(t *testing.T) {
-	play(t, func(w *world) {
+	playEveryRound(t, func(w *world) {
 		w.idle = func(*job.Record) bool { return true }
 		w.write("t", 1000)
 		w.index(lance.Index{Name: "a", Covers: roaring.BitmapOf(0)})
@@ -66,7 +66,7 @@ func TestTroublesSurviveAFailoverDuringAnOutage(t *testing.T) {
 
 		delete(w.tables, "s3://lake/x1_u.lance")
 		w.down = nil
-		w.expectTroubles(listEvery+2*idle, "lake/t INDEX_LAG")
+		w.expectTroubles(listEvery+2*defaultIdle, "lake/t INDEX_LAG")
 		if w.series("wrong_tables") != 1 || len(w.service.current().remembered) > 0 {
 			t.Errorf("after the outage: %+v", w.service.Summary())
 		}
@@ -79,7 +79,7 @@ func TestDamageIsReportedWithoutARule(t *testing.T) {
 		"deleted":  func(w *world) { clear(w.tables) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, func(w *world) {
+			playEveryRound(t, func(w *world) {
 				v := verifying(w)
 				w.fill(2)
 				v.damage = []integrity.Finding{missingData}
@@ -89,7 +89,7 @@ func TestDamageIsReportedWithoutARule(t *testing.T) {
 				w.restart()
 				w.expectTroubles(keepGone+3*day, "lake/t TABLE_DAMAGED")
 				cure(w)
-				w.expectTroubles(2 * idle)
+				w.expectTroubles(2 * defaultIdle)
 				w.restart()
 				w.expectTroubles(time.Second)
 			})
@@ -98,7 +98,7 @@ func TestDamageIsReportedWithoutARule(t *testing.T) {
 }
 
 func TestTheSeriesOfTroublesAreBounded(t *testing.T) {
-	play(t, func(w *world) {
+	playEveryRound(t, func(w *world) {
 		for i := range 3 * worstShown {
 			w.write(fmt.Sprint("t", i), 1000)
 		}
@@ -116,7 +116,7 @@ func TestTheSeriesOfTroublesAreBounded(t *testing.T) {
 }
 
 func TestDamageThatNoVerificationOfARuleFinds(t *testing.T) {
-	play(t, func(w *world) {
+	playEveryRound(t, func(w *world) {
 		v := verifying(w)
 		w.fill(2)
 		w.registry = map[string]lance.Table{"s3://lake/t.lance": {Aside: reason.TableSkipped.With("its versions are managed")}}
@@ -132,7 +132,7 @@ func TestDamageThatNoVerificationOfARuleFinds(t *testing.T) {
 }
 
 func TestAMissingStoreIsNoDeletionAndAFutureFolderNoOutage(t *testing.T) {
-	play(t, func(w *world) {
+	playEveryRound(t, func(w *world) {
 		w.wait(time.Second)
 		w.down = func(string) error { return &lance.Error{Code: lance.DatasetMissing} }
 		w.keep(rule.Rule{Tables: "lake/soon/*", Indexes: misfit})

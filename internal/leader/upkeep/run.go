@@ -14,8 +14,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
-// idle is the longest time for which a loop sleeps.
-const idle = time.Minute
+// defaultIdle is the longest time for which a loop sleeps.
+const defaultIdle = time.Minute
 
 // run is the maintenance of one term.
 type run struct {
@@ -78,14 +78,14 @@ func (s signal) send() {
 // and waits for nothing.
 func (r *run) loop(wake signal, step func(now time.Time) (next time.Time)) {
 	r.running.Go(func() {
-		timer := time.NewTimer(idle)
+		timer := time.NewTimer(r.idle)
 		defer timer.Stop()
 		for r.ctx.Err() == nil {
 			r.mu.Lock()
 			now := r.cfg.Now()
 			next := step(now)
 			r.mu.Unlock()
-			timer.Reset(min(next.Sub(now), idle))
+			timer.Reset(min(next.Sub(now), r.idle))
 			select {
 			case <-timer.C:
 			case <-wake:

@@ -84,7 +84,7 @@ func TestATableWithMissingFilesIsLeftAlone(t *testing.T) {
 
 // A table without work is audited, too: soon after it is found, each day, and when somebody lists.
 func TestAQuietTableShowsItsMissingFiles(t *testing.T) {
-	play(t, func(w *world) {
+	playEveryRound(t, func(w *world) {
 		lost := lance.Loss{Files: 1, Example: "data/a.lance"}
 		expect := func(when string, loss lance.Loss) {
 			t.Helper()

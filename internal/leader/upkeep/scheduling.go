@@ -90,7 +90,7 @@ func (r *run) withdraw(t *table) {
 // schedule submits due tasks as far as the workers have slots. People's jobs are dispatched before these.
 func (r *run) schedule(now time.Time) (next time.Time) {
 	if r.lanes[buildSlot].first() == nil && r.lanes[shortSlot].first() == nil && len(r.crowded) == 0 {
-		return now.Add(idle)
+		return now.Add(r.idle)
 	}
 	r.cfg.State.Read(func(l *job.Live) {
 		if paused(l).Code != "" {

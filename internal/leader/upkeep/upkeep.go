@@ -61,6 +61,7 @@ type Config struct {
 type Service struct {
 	cfg     Config
 	metrics *metrics
+	idle    time.Duration // defaultIdle, except in tests
 
 	verdicts atomic.Pointer[map[string]gainsVerdict] // by URI; the map is replaced, never changed
 
@@ -76,7 +77,7 @@ func New(cfg Config) (*Service, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Service{cfg: cfg, metrics: newMetrics()}
+	s := &Service{cfg: cfg, metrics: newMetrics(), idle: defaultIdle}
 	if cfg.Registerer != nil {
 		if err := errors.Join(cfg.Registerer.Register(collector{s}), cfg.Registerer.Register(demandCollector{s})); err != nil {
 			return nil, err

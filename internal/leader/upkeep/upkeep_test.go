@@ -56,7 +56,7 @@ func TestNoIndexLags(t *testing.T) {
 
 // A table that nobody writes costs next to nothing.
 func TestNothingForNothing(t *testing.T) {
-	play(t, func(w *world) {
+	playEveryRound(t, func(w *world) {
 		w.write("t", 1000)
 		w.wait(12 * hour)
 		if w.reads+w.probes+w.lists > 0 {
@@ -466,7 +466,7 @@ func TestAnIndexThatSomebodyElseLeftOut(t *testing.T) {
 
 // However often writers say that a table has changed, there is time to work on it.
 func TestManyNotices(t *testing.T) {
-	play(t, func(w *world) {
+	playEveryRound(t, func(w *world) {
 		w.write("t", 1000)
 		w.keep(rule.Rule{Tables: "lake/t", Lag: times.Duration(5 * time.Minute), Indexes: []rule.Index{{Column: "id"}}, Never: []string{"CLEANUP", "COMPACT"}})
 		w.wait(hour)
@@ -505,7 +505,7 @@ func TestRoomForOthers(t *testing.T) {
 
 // Nothing is cleaned up twice, though retention forgets when it was done, and a writer's clock that is ahead costs nothing.
 func TestQuietForLong(t *testing.T) {
-	play(t, func(w *world) {
+	playEveryRound(t, func(w *world) {
 		w.write("t", 1000)
 		w.keep(rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "id"}}})
 		w.wait(20 * 24 * hour)

@@ -43,6 +43,7 @@ type world struct {
 	more              int32                      // slots that the worker offers besides
 	slow              map[string]time.Duration   // what jobs on some tables take
 	reporting         time.Duration              // between the commit of a job and its report
+	longestSleep      time.Duration              // of the service's loops
 	onDemand          bool
 	deaf              bool // the service is told of no change
 	// outcome says how a job ends; nil: well.
@@ -83,12 +84,29 @@ func play(t *testing.T, test func(w *world)) {
 	playAt(t, job.CurrentLevel, test)
 }
 
+// playAt is play at a feature level. Tests span months, and waking idle loops each minute takes most of their time.
+// So under -short those loops sleep for an hour, which also exposes a missing wake-up.
 func playAt(t *testing.T, level int32, test func(w *world)) {
+	t.Helper()
+	longestSleep := defaultIdle
+	if testing.Short() {
+		longestSleep = time.Hour
+	}
+	playWith(t, level, longestSleep, test)
+}
+
+// playEveryRound is play for tests of what idle loops do or cost. It leaves out none of their rounds.
+func playEveryRound(t *testing.T, test func(w *world)) {
+	t.Helper()
+	playWith(t, job.CurrentLevel, defaultIdle, test)
+}
+
+func playWith(t *testing.T, level int32, longestSleep time.Duration, test func(w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
 			t: t, state: jobtest.FormedAt(level), changed: make(chan struct{}), slots: make(chan struct{}, slots), shortSlots: make(chan struct{}, slots),
-			took:   20 * time.Second,
+			took: 20 * time.Second, longestSleep: longestSleep,
 			tables: map[string]*lance.Dataset{}, added: map[string]map[uint32]time.Time{}, stored: map[string][]time.Time{},
 		}
 		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "admission.enabled", Value: "true"}}})
@@ -125,6 +143,7 @@ func (w *world) restart() {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+	service.idle = w.longestSleep
 	w.mu.Lock()
 	w.service = service
 	w.mu.Unlock()
