@@ -10,7 +10,7 @@ IDENTIFIED := $(addprefix $(BIN)/twins/node-,$(IDENTIFIED))
 
 .PHONY: compatibility
 compatibility: pylance $(MEASURED:=/done) $(IDENTIFIED:=/done) ## Measure what harms each LanceDB release, and generate the table of it; ONLY=regexp, VERBOSE=1 (npm)
-	GO='$(GO)' '$(LANCEMASTER_PYTHON)' internal/test/compatibility/measure.py $(MEASURED) --identify $(IDENTIFIED) --only '$(ONLY)' $(if $(VERBOSE),--verbose)
+	GO='$(GO)' $(call MODULE,$(LANCEMASTER_PYTHON)) compatibility.measure $(MEASURED) --identify $(IDENTIFIED) --only '$(ONLY)' $(if $(VERBOSE),--verbose)
 	$(if $(ONLY),,LANCEMASTER_CLIENTS='$(abspath $(TEXT_CLIENTS))' $(GO) test ./internal/lance -run TestClients -count=1)
 	$(GO) test ./internal/job -run 'TestCompatibilityPage|TestIndexTypesPage' -count=1 -rewrite
 

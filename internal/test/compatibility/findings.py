@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, TypedDict
 
-from cases import CASES, RANGE, Case
+from compatibility.cases import CASES, RANGE, Case
 
 MEASURED = Path(__file__).with_name("measured")
 TABLE = Path(__file__).parents[2] / "job/readers/compatibility.json"

@@ -6,9 +6,11 @@ import re
 import struct
 from pathlib import Path
 
-from cases import Case
-from client import Client, Failed
+from compatibility import rows
+from compatibility.cases import Case
 from engine.lancelib import manifest, protobuf
+from robustness import Failed
+from robustness.client import Client
 
 BITS = 32
 FOOTER = struct.Struct("<q8s")  # the position of the manifest message, and the format's version and magic
@@ -48,7 +50,10 @@ def accepts(client: Client, table: Path, field: int, bit: int) -> bool:
     """Another error than the refusal comes from the missing feature itself, which shows that the flag is known."""
     set_flag(table, field, bit)
     try:
-        client.call("read" if field == manifest.READER_FLAGS else "append", table, Case(""))
+        if field == manifest.READER_FLAGS:
+            client.call("count", table)
+        else:
+            client.call("append", table, rows=rows.arrow(Case(""), [rows.row(Case(""), -1, 0)]))
     except Failed as failure:
         return not re.search(REFUSAL, str(failure))
     return True

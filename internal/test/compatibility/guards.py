@@ -5,14 +5,11 @@ A finding protects nobody if the engine does not recognize the index, whose meta
 
 from __future__ import annotations
 
-import contextlib
 import re
-import tempfile
 from pathlib import Path
 
-from cases import Case
-from client import Client
-from release import Release
+from compatibility.cases import Case
+from compatibility.release import Release
 
 CASES = [Case(kind) for kind in ("BTREE", "BITMAP", "LABEL_LIST", "INVERTED", "IVF_PQ")]
 JOBS = ("compact", "optimize", "compact", "cleanup")  # our first commit adds to the metadata of an old index
@@ -25,11 +22,7 @@ def selected(environment: Path, only: str) -> list[Case]:
 def check(environment: Path, cases: list[Case]) -> int:
     """Maintain the table of each case as a rule would, and return how many are worse off."""
     harmful = 0
-    with (
-        tempfile.TemporaryDirectory(prefix="compatibility-") as folder,
-        contextlib.closing(Client(environment)) as client,
-    ):
-        release = Release(client, Path(folder))
+    with Release.of(environment) as release:
         for case in cases:
             indexed = release.own_index(case, release.plain(case))
             if not indexed:

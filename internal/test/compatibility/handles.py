@@ -2,23 +2,55 @@
 
 from __future__ import annotations
 
-import contextlib
 import itertools
 import re
 import shutil
 import tempfile
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from unittest import mock
 
 import lance
+import pyarrow as pa
 
-import flags
-import jobs
-from client import Client, Failed
+from compatibility import flags, jobs
+from compatibility.release import PATIENCE
 from engine.maintenance import witnesses
 from engine.safety import compatibility, writers
+from robustness import Failed
+from robustness.client import Client, Handle
 
+OTHER_COLUMNS = pa.table({"text": ["a", "b"], "id": [1.5, 2.5]})
+WRITES: dict[str, Callable[[Handle], object]] = {
+    "create": lambda table: table.create(rows=rows(0, 1).schema.empty_table()),
+    "fill": lambda table: [table.append(rows=rows(first, 100)) for first in (0, 100, 200)],
+    "index": lambda table: table.index(column="id", kind="BTREE"),
+    "read": lambda table: (table.count(where="id = 60"), table.count(where="value = 1")),
+    "append": lambda table: table.append(rows=rows(300, 10)),
+    "delete": lambda table: table.delete(where="id < 50"),
+    "delete a fragment": lambda table: table.delete(where="id >= 200 AND id < 300"),
+    "delete another": lambda table: table.delete(where="id = 70"),
+    "delete the appended": lambda table: table.delete(where="id >= 300"),
+    "upsert": lambda table: table.upsert(rows=rows(0, 50, 1), key="id"),
+    "upsert a fragment": lambda table: table.upsert(rows=rows(0, 100, 1), key="id"),
+    "upsert a column": lambda table: table.upsert(rows=rows(0, 50, 1).select(["id", "value"]), key="id", inserts=False),
+    "add a column": lambda table: table.add_column(name="twice", sql="id * 2"),
+    "add a required column": lambda table: table.add_column(name="one", sql="1"),
+    "rename a column": lambda table: table.rename_column(old="note", new="remark"),
+    "replace the columns": lambda table: table.create(rows=OTHER_COLUMNS, mode="overwrite"),
+    "append to those": lambda table: table.append(rows=OTHER_COLUMNS),
+}
+# What the stale handle tries.
+STALE: dict[str, Callable[[Handle], object]] = {
+    "append one": lambda table: table.append(rows=rows(500, 1)),
+    "delete one": lambda table: table.delete(where="id = 60"),
+    "update one": lambda table: table.update(where="id = 60", values={"value": 2}),
+    "upsert one": lambda table: table.upsert(rows=rows(60, 1, 2), key="id"),
+    "add another column": lambda table: table.add_column(name="thrice", sql="id * 3"),
+    "drop a column": lambda table: table.drop_column(name="value"),
+    "optimize": lambda table: table.optimize(),
+    "index the values": lambda table: table.index(column="value", kind="BTREE"),
+}
 # What another handle does meanwhile. To delete a fragment afterwards calls for a barrier.
 NEWER = [
     ("delete", "append"),
@@ -29,20 +61,10 @@ NEWER = [
     ("add a column", "delete a fragment"),
     ("add a required column", "add a column", "delete a fragment"),
     ("rename a column", "delete a fragment"),
-    ("replace the columns",),
+    ("replace the columns", "append to those"),
     ("upsert a column", "delete another", "append"),
     ("upsert a column", "append", "delete another", "delete the appended", "append"),
 ]
-STALE = (
-    "append one",
-    "delete one",
-    "update one",
-    "upsert one",
-    "add another column",
-    "drop a column",
-    "optimize",
-    "index the values",
-)
 JOBS = {"cleanup": ("cleanup", "cleanup"), "reclaim": ("cleanup", "compact", "cleanup", "cleanup")}
 REBASES = (0, 39)  # from this Lance on, a delete retries after a conflict
 Content = list[str] | None
@@ -50,6 +72,10 @@ Content = list[str] | None
 
 def is_selected(environment: Path, only: str) -> bool:
     return re.search(only, f"{environment.name} handles") is not None
+
+
+def rows(first: int, count: int, value: int = 0) -> pa.Table:
+    return pa.table({"id": range(first, first + count), "value": [value] * count, "note": ["none"] * count})
 
 
 def content(table: Path) -> Content:
@@ -75,7 +101,7 @@ class Trials:
     def write(self, client: Client, table: Path, steps: Iterable[str]) -> bool:
         try:
             for step in steps:
-                client.call(step, table, "")
+                (WRITES | STALE)[step](Handle(client, table, "open"))
         except Failed:
             return False
         return True
@@ -90,19 +116,19 @@ class Trials:
     def stale(self, newer: Iterable[str], job: str, write: str) -> str:
         """Return what is wrong after a write through a stale handle. Its cache may spare it the deleted files."""
         table = self.copy(self.model)
-        self.write(self.holder, table, ["open", "read"])
-        if not self.write(self.other, table, ["open", *newer]):
+        self.write(self.holder, table, ["read"])
+        if not self.write(self.other, table, newer):
             return ""  # the client has no such write
         self.maintain(table, job)
         before, fresh = content(table), self.copy(table)
         if not self.write(self.holder, table, [write]):
             return "" if content(table) == before else "it fails, and has changed the table"
-        self.write(self.other, fresh, ["open", write])
+        self.write(self.other, fresh, [write])
         if content(table) == content(fresh):
             return ""
         twin = self.copy(self.model)
-        self.write(self.holder, twin, ["open", "read"])
-        self.write(self.other, twin, ["open", *newer])
+        self.write(self.holder, twin, ["read"])
+        self.write(self.other, twin, newer)
         alike = self.write(self.holder, twin, [write]) and content(table) == content(twin)
         return "" if alike else "it succeeds, with wrong rows"
 
@@ -111,7 +137,7 @@ class Trials:
         works = []
         for cleaned in (True, False):
             table = self.copy(self.model)
-            self.write(self.holder, table, ["open", *own])
+            self.write(self.holder, table, own)
             if cleaned:
                 jobs.guarded(table, "cleanup", self.lance)
             works.append(self.write(self.holder, table, [write]))
@@ -126,7 +152,7 @@ class Trials:
 
     def current_handles(self) -> list[str]:
         """Without a barrier all writes must work, and with one those that retry."""
-        retries = STALE[:4] if compatibility.version(self.lance) >= REBASES else STALE[:1]
+        retries = list(STALE)[:4] if compatibility.version(self.lance) >= REBASES else ["append one"]
         found = []
         for own, writes in ((NEWER[0], STALE), (NEWER[1], retries), (NEWER[5], retries)):
             for write in writes:
@@ -140,8 +166,8 @@ def check(environment: Path) -> int:
     """Return how many trials do harm. The stale handles of a release that cannot see a barrier are only counted."""
     with (
         tempfile.TemporaryDirectory(prefix="compatibility-") as folder,
-        contextlib.closing(Client(environment, "writer.py")) as holder,
-        contextlib.closing(Client(environment, "writer.py")) as other,
+        Client.of(environment, patience=PATIENCE) as holder,
+        Client.of(environment, patience=PATIENCE) as other,
     ):
         trials = Trials(holder, other, Path(folder))
         stale, harm = trials.stale_handles(), trials.current_handles()

@@ -11,8 +11,7 @@ from unittest import mock
 import lance
 from lance.file import LanceFileReader
 
-from cases import UNINDEXED, Case
-from client import Failed
+from compatibility.cases import UNINDEXED, Case
 from engine import commit, operations
 from engine.attempts import Attempts
 from engine.indexes.build import build
@@ -25,6 +24,7 @@ from engine.message import Message, Reason
 from engine.outcome import Outcome
 from engine.protocol import Request, Supervisor
 from engine.safety import compatibility, readers
+from robustness import Failed
 
 NO_FINDINGS = {"pylance": lance.__version__, "releases": [], "findings": []}
 unguarded = mock.patch.object(compatibility, "table", lambda: NO_FINDINGS)

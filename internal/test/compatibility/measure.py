@@ -6,30 +6,18 @@ import argparse
 import os
 import re
 import sys
-import tempfile
 import time
-from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
-from contextlib import closing, contextmanager
 from multiprocessing import get_context
 from pathlib import Path
 
-os.environ |= {"LANCE_LOG": "error", "LANCEDB_LOG": "error", "RUST_BACKTRACE": "0", "AWS_EC2_METADATA_DISABLED": "true"}
-os.environ["OPENBLAS_NUM_THREADS"] = "1"  # its idle threads spin
-sys.path.insert(0, str(Path(__file__).parents[2] / "worker"))
-
 import lance
 
-import findings
-import guards
-import handles
-import plans
-import repairs
-from cases import CASES, VECTOR_SEARCH, Case
-from client import Client
+from compatibility import findings, guards, handles, plans, repairs
+from compatibility.cases import CASES, VECTOR_SEARCH, Case
+from compatibility.findings import Measured, Results, Shared
+from compatibility.release import Release, Wrong, is_shared
 from engine.lancelib import manifest
-from findings import Measured, Results, Shared
-from release import Release, Wrong, is_shared
 
 UNSUPPORTED = {"no such table", "cannot build it itself"}
 PROCESSES = min((os.cpu_count() or 1) + 1, 8)  # one more, since some wait for a release that hangs
@@ -38,8 +26,8 @@ PROCESSES = min((os.cpu_count() or 1) + 1, 8)  # one more, since some wait for a
 class Measurement:
     """Measures some cases of a release again, and keeps what is known of the others."""
 
-    def __init__(self, name: str, release: Release, verbose: bool) -> None:
-        self.name = name
+    def __init__(self, release: Release, verbose: bool) -> None:
+        name = release.name
         self.release = release
         self.verbose = verbose
         known = {n: m for n, m in findings.measured().items() if m["pylance"] == lance.__version__}
@@ -64,7 +52,7 @@ class Measurement:
             outcome = {job: seen for job, seen in self.results[str(case)].items() if seen}
             shared = f", shared: {self.shared[str(case)]}" if str(case) in self.shared else ""
             took = time.monotonic() - started
-            print(f"{self.name} {case}: {outcome or 'no finding'}{shared} ({took:.1f} s)", flush=True)
+            print(f"{self.release.name} {case}: {outcome or 'no finding'}{shared} ({took:.1f} s)", flush=True)
 
     def summary(self) -> Measured:
         return {
@@ -113,17 +101,12 @@ class Measurement:
         return bool(affected) and all(job in m["shared"].get(str(case), []) for m in affected)
 
 
-@contextmanager
-def measurement(environment: Path, verbose: bool) -> Iterator[Measurement]:
-    with tempfile.TemporaryDirectory(prefix="compatibility-") as folder, closing(Client(environment)) as client:
-        yield Measurement(environment.name, Release(client, Path(folder)), verbose)
-
-
 def measure(environment: Path, cases: list[Case], verbose: bool) -> None:
     """The findings of a table without indexes hold for every type. The types are independent, and run in parallel."""
     types = list(dict.fromkeys(case.type for case in cases if case.type))
     shares = [[case for case in cases if case.type in types[n::PROCESSES]] for n in range(min(PROCESSES, len(types)))]
-    with measurement(environment, verbose) as whole, ProcessPoolExecutor(PROCESSES, get_context("spawn")) as pool:
+    with Release.of(environment) as release, ProcessPoolExecutor(PROCESSES, get_context("spawn")) as pool:
+        whole = Measurement(release, verbose)
         earlier = dict(whole.results)
         whole.forget(cases)
         whole.run([case for case in cases if not case.type])
@@ -137,7 +120,8 @@ def measure(environment: Path, cases: list[Case], verbose: bool) -> None:
 
 
 def measure_share(environment: Path, cases: list[Case], known: Results, verbose: bool) -> tuple[Results, Shared]:
-    with measurement(environment, verbose) as part:
+    with Release.of(environment) as release:
+        part = Measurement(release, verbose)
         part.results = known
         part.shared = {}
         part.run(cases)

@@ -11,12 +11,13 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-import findings
+from compatibility import findings
+from compatibility.queries import FAILED, FOLDER, send
+from robustness.client import Client
 
 HERE = Path(__file__).parent
 RESULTS = HERE / "plans.json"
 SAMPLES = HERE.parents[1] / "lance/planlog/testdata"
-PATIENCE = 120  # seconds; some releases deadlock
 Query = dict[str, Any]
 
 
@@ -58,23 +59,11 @@ def read(*arguments: str, logs: dict[str, str] | None = None) -> Any:
 
 def logged(environment: Path) -> str:
     """Run the application, and return its log as if its folder were /srv."""
-    script = HERE / "queries.py"
-    is_node = (environment / "node_modules").exists()
-    command = (
-        [sys.executable, script, environment.absolute()]
-        if is_node
-        else [environment.absolute() / "bin/python3", script]
-    )
-    variables = os.environ | read("environment")
-    with tempfile.TemporaryDirectory(prefix="compatibility-") as folder:
-        done = subprocess.run(
-            command, cwd=folder, env=variables, stderr=subprocess.PIPE, text=True, timeout=PATIENCE, check=False
-        )
-        log = done.stderr.replace(os.path.realpath(folder).lstrip("/"), "srv")
-    # The status says nothing, as some releases crash when Python ends.
-    if "call: writes, optimize" not in log:
-        raise SystemExit(f"{environment.name} plans: the application has failed\n{log[-2000:]}")
-    return log
+    with tempfile.TemporaryDirectory(prefix="compatibility-") as temporary:
+        folder = Path(temporary).resolve()
+        with Client.of(environment, log=folder / "log", **read("environment")) as client:
+            send(client, folder)
+        return client.log.read_text().replace(str(folder).lstrip("/"), "srv")
 
 
 def faults(stage: str, call: str, queries: list[Query]) -> list[str]:
@@ -85,7 +74,7 @@ def faults(stage: str, call: str, queries: list[Query]) -> list[str]:
         seen = shape(query["kind"], query["max_limit"], *conditions) | {
             key: query[key] for key in ("postfilter", "range") if key in query
         }
-        table = f"srv/my täbles, 1/{'pages' if call == 'multivector' else 'items'}.lance"
+        table = f"srv/{FOLDER}/{'pages' if call == 'multivector' else 'items'}.lance"
         is_search = query["kind"] == "search"
         has_index = stage != "no index"
         indexed = [name for name in ("id", "tenant") if has_index and f"{name} equals" in conditions]
@@ -116,7 +105,7 @@ def check(environment: Path) -> tuple[dict[str, Any], list[str]]:
         tableless = sum(query["count"] for query in queries if not query["table"])
         if re.search("secret|Exec|DEBUG", result["rest"] + json.dumps(queries)):
             wrong.append(f"{name}: a plan has leaked: {result}")
-        if "the client cannot" in logs[name]:
+        if FAILED in logs[name]:
             wrong += [f"{name}: it fails"] if call in ("search", "lookup") else []
             continue
         wrong += faults(stage, call, queries)
@@ -148,7 +137,7 @@ def measure(environments: list[Path]) -> int:
 
 
 if __name__ == "__main__":
-    # Writes the samples of the reader's own tests: plans.py bin/twins/lancedb-0.42.1
+    # Writes the samples of the reader's own tests: python -m compatibility.plans bin/twins/lancedb-0.42.1
     for argument in map(Path, sys.argv[1:]):
         lines = re.findall(r"(?m)^(?:call: .*|    .*|.* Executing plan:)\n", logged(argument))
         (SAMPLES / f"{argument.name}.log").write_text("".join(lines))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import json
 import statistics
@@ -11,10 +10,10 @@ from typing import Any
 
 import numpy as np
 
-import rows
-from cases import FIRST, LEADING, NULLS, OPTIMIZED, RANGE, TEXT_SEARCH, VECTOR_SEARCH, VECTORS, Case
-from library import lancedb
-from rows import GROUPS, Filter, Row, on
+from compatibility import rows
+from compatibility.cases import FIRST, LEADING, NULLS, OPTIMIZED, RANGE, TEXT_SEARCH, VECTOR_SEARCH, VECTORS, Case
+from compatibility.rows import GROUPS, Filter, Row, on
+from robustness.client import Crashed, Handle
 
 ALL = 10_000  # as a limit
 FEW = 5
@@ -30,7 +29,7 @@ TOLERANCE = 1.4
 class Probes:
     """`wrong` gets each probe that fails, as "symptom: probe @ stage", with the error if there was one."""
 
-    def __init__(self, case: Case, table: Any) -> None:
+    def __init__(self, case: Case, table: Handle) -> None:
         self.case, self.table = case, table
         self.metric = case.parameters.get("metric", "l2")
         self.wrong: dict[str, str] = {}
@@ -40,30 +39,30 @@ class Probes:
 
     def run(self) -> dict[str, str]:
         self.check("scan", "all rows", lambda: bool(self.scan()))
-        self.check("index list", "list_indices", lambda: self.table.list_indices() is not None)
+        self.check("index list", "list_indices", lambda: self.table.indexes() is not None)
         self.read(thoroughly=True)
         self.stage = "in writes"
         self.write()
         self.stage = "after writes"
         self.read()
         self.stage = OPTIMIZED
-        self.change("optimize", "optimize()", self.optimize, {})
+        self.change("optimize", "optimize()", self.table.optimize, {})
         self.read()
         self.upsert(range(200, 212), 4000)
         return self.wrong
 
-    def check(self, symptom: str, probe: str, right: Callable[[], bool]) -> None:
+    def check(self, symptom: str, probe: str, right: Callable[[], object]) -> None:
         key = f"{symptom}: {probe} @ {self.stage}"
         try:
             if not right():
                 self.wrong[key] = ""
-        except BaseException as error:  # a panic in Lance is no Exception
-            if isinstance(error, KeyboardInterrupt):
-                raise
-            self.wrong[key] = repr(error)[:300]
+        except Crashed:
+            raise
+        except Exception as error:  # a wrong answer may also break the code that judges it
+            self.wrong[key] = repr(error)[:400]
 
     def scan(self) -> dict[int, Row]:
-        found = self.table.search().select(COLUMNS).limit(ALL).to_arrow().select(COLUMNS).to_pylist()
+        found = self.table.search(select=COLUMNS, limit=ALL).select(COLUMNS).to_pylist()
         self.rows = {r["id"]: r for r in found}
         if len(self.rows) < len(found):
             raise ValueError("a key is there twice")
@@ -90,30 +89,29 @@ class Probes:
         for where in simple + combined:
             self.check("filter", where.sql, functools.partial(self.selects, where))
         for where in combined if thoroughly else combined[:2]:
-            self.check("filter with limit", where.sql, functools.partial(self.pages, where, 0))
+            self.check("filter with limit", where.sql, functools.partial(self.pages, where))
         for where in combined[:2]:
-            self.check("filter with offset", where.sql, functools.partial(self.pages, where, 3))
+            self.check("filter with offset", where.sql, functools.partial(self.pages, where, offset=3))
         for where in (a, ~b):
             self.check("count_rows", where.sql, functools.partial(self.counts, where))
-            self.check("prefilter", where.sql, functools.partial(self.prefilters, where))
+            self.check("prefilter", where.sql, functools.partial(self.selects, where, **self.nearest(7)))
 
-    def selects(self, where: Filter) -> bool:
-        return sorted(keys(self.table.search().where(where.sql), ALL)) == self.matching(where)
+    def keys(self, limit: int, **query: object) -> list[int]:
+        return self.table.search(**query, select=["id"], limit=limit)["id"].to_pylist()
+
+    def selects(self, where: Filter, **query: object) -> bool:
+        return sorted(self.keys(ALL, **query, where=where.sql)) == self.matching(where)
 
     def counts(self, where: Filter) -> bool:
-        return bool(self.table.count_rows(where.sql) == len(self.matching(where)))
+        return self.table.count(where=where.sql) == len(self.matching(where))
 
-    def pages(self, where: Filter, offset: int) -> bool:
-        query = self.table.search().where(where.sql)
-        return is_page(keys(query.offset(offset) if offset else query, FEW), self.matching(where), offset)
+    def pages(self, where: Filter, **skip: int) -> bool:
+        return is_page(self.keys(FEW, where=where.sql, **skip), self.matching(where), **skip)
 
-    def prefilters(self, where: Filter) -> bool:
-        return sorted(keys(self.nearest(7).where(where.sql, prefilter=True), ALL)) == self.matching(where)
-
-    def nearest(self, seed: int) -> Any:
-        query = self.table.search(rows.vector(self.case, seed), vector_column_name="vector")
-        query = (getattr(query, "distance_type", None) or query.metric)(self.metric)
-        return query.ef(200) if hasattr(query, "ef") else query  # the default beam is a matter of recall
+    def nearest(self, seed: int) -> dict[str, Any]:
+        """Return a vector query. The default beam would be a matter of recall."""
+        near = rows.vector(self.case, seed).tolist()
+        return {"column": "vector", "near": near, "distance_type": self.metric, "ef": 200}
 
     def vectors(self) -> None:
         # The groups of rows that the writes add, move, delete, and leave alone.
@@ -132,14 +130,14 @@ class Probes:
     def finds(self, seed: int, where: Filter | None) -> bool:
         query, group = self.nearest(seed), self.group(seed)
         if where:
-            query = query.where(where.sql, prefilter=True)
+            query["where"] = where.sql
             group.intersection_update(self.matching(where))
-        found = keys(query, len(group))
+        found = self.keys(len(group), **query)
         return len(set(found)) == len(group) and len(group.intersection(found)) >= 0.7 * len(group)
 
     def finds_once(self) -> bool:
         """An index that keeps the old vector of an upserted row returns the row twice."""
-        found = keys(self.nearest(1).where("id BETWEEN 5 AND 11 OR id BETWEEN 100 AND 102", prefilter=True), 20)
+        found = self.keys(20, **self.nearest(1), where="id BETWEEN 5 AND 11 OR id BETWEEN 100 AND 102")
         return len(set(found)) == len(found)
 
     def distance(self, seed: int, key: int) -> float:
@@ -150,7 +148,7 @@ class Probes:
 
     def measures(self) -> bool:
         """Compare the distances of far rows, where the error of quantization is small beside them."""
-        found = self.nearest(35).select(["id"]).limit(120).to_arrow().to_pylist()
+        found = self.table.search(**self.nearest(35), select=["id"], limit=120).to_pylist()
         group = self.group(35)
         ratios = [r["_distance"] / self.distance(35, r["id"]) for r in found if r["id"] not in group]
         return all(1 / TOLERANCE < ratio < TOLERANCE for ratio in statistics.quantiles(ratios, n=4))
@@ -160,9 +158,9 @@ class Probes:
         group = self.group(35)
         others = (r for r in self.rows.values() if r["id"] not in group and not rows.lacks_vector(self.case, r))
         gap = min(self.distance(35, r["id"]) for r in others)
-        wide = set(keys(self.nearest(35).distance_range(upper_bound=gap * TOLERANCE), 120))
-        narrow = set(keys(self.nearest(35).distance_range(upper_bound=gap * 0.6), 120))
-        outer = set(keys(self.nearest(35).distance_range(lower_bound=gap * 0.6), 120))
+        wide = set(self.keys(120, **self.nearest(35), distance_range={"upper_bound": gap * TOLERANCE}))
+        narrow = set(self.keys(120, **self.nearest(35), distance_range={"upper_bound": gap * 0.6}))
+        outer = set(self.keys(120, **self.nearest(35), distance_range={"lower_bound": gap * 0.6}))
         near = len(narrow & group) >= 0.7 * len(group) and len(narrow - group) <= FEW
         return near and len(wide - group) >= FEW and len(outer & group) <= FEW < len(outer)
 
@@ -183,31 +181,24 @@ class Probes:
             return
         yield "a word", functools.partial(self.hits, "crab", has("crab"))
         yield "two words", functools.partial(self.hits, "owl green", has("owl") | has("green"))
-        yield "a prefilter", functools.partial(self.hits, "crab", has("crab"), LATE)
+        yield "a prefilter", functools.partial(self.hits, "crab", has("crab") & LATE, where=LATE.sql)
         yield "the best hits", functools.partial(self.ranks, "owl green", has("owl") & has("green"))
         if "with_position" in self.case.named:
-            phrase = (
-                lancedb.query.PhraseQuery("red fox", "value") if hasattr(lancedb.query, "PhraseQuery") else '"red fox"'
-            )
-            yield "a phrase", functools.partial(self.hits, phrase, has("red fox"))
+            yield "a phrase", functools.partial(self.hits, '"red fox"', has("red fox"))
 
-    def hits(self, words: Any, expected: Filter, where: Filter | None = None) -> bool:
-        query = self.table.search(words, query_type="fts", fts_columns="value")
-        found = keys(query.where(where.sql, prefilter=True) if where else query, ALL)
-        return sorted(found) == self.matching(expected & where if where else expected)
+    def hits(self, words: str, expected: Filter, **clauses: str) -> bool:
+        return sorted(self.keys(ALL, column="value", near=words, **clauses)) == self.matching(expected)
 
     def ranks(self, words: str, best: Filter) -> bool:
-        return is_page(
-            keys(self.table.search(words, query_type="fts", fts_columns="value"), FEW), self.matching(best), 0
-        )
+        return is_page(self.keys(FEW, column="value", near=words), self.matching(best))
 
     def write(self) -> None:
-        new = self.made(range(2000, 2040), 0)
+        new = rows.made(self.case, range(2000, 2040))
         self.change("append", "add", lambda: self.add(new), by_key(new))
         a, b, *_ = rows.atoms("integer" if self.case.type in VECTORS else self.case.column)
         for where in (~b & RED & on("seed", "$ % 4 = 2", lambda seed: seed % 4 == 2), a & LATE):
             gone = dict.fromkeys(self.matching(where))
-            self.change("delete", where.sql, functools.partial(self.table.delete, where.sql), gone)
+            self.change("delete", where.sql, functools.partial(self.table.delete, where=where.sql), gone)
         where = a & RED
         noted = {key: self.rows[key] | {"note": 9} for key in self.matching(where)}
         self.change("update", where.sql, lambda: self.table.update(where=where.sql, values={"note": 9}), noted)
@@ -232,29 +223,21 @@ class Probes:
         moved = [rows.row(self.case, r["id"], r["seed"] + 6005) | {"note": r["note"]} for r in self.some(start)]
         self.partial_upsert("id", ["id", "value", "kind", "seed", "vector"], moved)
 
-    def optimize(self) -> None:
-        (getattr(self.table, "optimize", None) or self.table.compact_files)()
-
     def add(self, new: list[Row]) -> None:
-        self.table.add(rows.arrow(self.case, new), **self.options)
-
-    def made(self, ids: Any, shift: int) -> list[Row]:
-        return [rows.row(self.case, key, key + shift) for key in ids]
+        self.table.append(rows=rows.arrow(self.case, new), **self.options)
 
     def some(self, start: int) -> list[Row]:
         return [self.rows[key] for key in range(start, start + 20) if key in self.rows]
 
     def upsert(self, ids: Any, shift: int) -> None:
-        new = self.made(ids, shift)
-        merge = self.table.merge_insert("id").when_matched_update_all().when_not_matched_insert_all()
-        self.change(
-            "upsert", str(shift), lambda: merge.execute(rows.arrow(self.case, new), **self.options), by_key(new)
-        )
+        new = rows.made(self.case, ids, shift)
+        source = rows.arrow(self.case, new)
+        self.change("upsert", str(shift), lambda: self.table.upsert(rows=source, key="id", **self.options), by_key(new))
 
     def partial_upsert(self, key: str, columns: list[str], new: list[Row]) -> None:
-        merge = self.table.merge_insert(key).when_matched_update_all()
         source = rows.arrow(self.case, new, columns)
-        self.change("partial upsert", ", ".join(columns), lambda: merge.execute(source, **self.options), by_key(new))
+        write = functools.partial(self.table.upsert, rows=source, key=key, inserts=False, **self.options)
+        self.change("partial upsert", ", ".join(columns), write, by_key(new))
 
     def change(self, symptom: str, probe: str, write: Callable[[], object], changes: dict[int, Any]) -> None:
         """Write, and compare all rows. The next probe goes by what is there, so that one fault counts once."""
@@ -269,24 +252,8 @@ class Probes:
 
         self.check(symptom, probe, right)
 
-    def grow(self) -> None:
-        """Leave new, changed and deleted rows for maintenance. What this release cannot do is left out."""
-        for step in self.growth():
-            with contextlib.suppress(BaseException):
-                step()
 
-    def growth(self) -> Iterator[Callable[[], object]]:
-        yield lambda: self.add(self.made(range(600, 640), 0))
-        yield lambda: self.add(self.made(range(640, 680), 0))
-        yield lambda: self.upsert(range(100, 130), 7001)
-        yield lambda: self.table.delete("seed % 9 = 5")
-
-
-def keys(query: Any, limit: int) -> list[int]:
-    return list(query.select(["id"]).limit(limit).to_arrow()["id"].to_pylist())
-
-
-def is_page(found: list[int], matching: list[int], offset: int) -> bool:
+def is_page(found: list[int], matching: list[int], offset: int = 0) -> bool:
     return len(found) == len(set(found).intersection(matching)) == min(FEW, max(0, len(matching) - offset))
 
 

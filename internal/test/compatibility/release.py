@@ -5,18 +5,21 @@ A second twin gets the application's own create_index or optimize(), to see whic
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import itertools
 import re
 import shutil
-from collections.abc import Callable
+import tempfile
+from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import lance
 
-import flags
-import jobs
-from cases import (
+from compatibility import flags, jobs, writes
+from compatibility.cases import (
+    COMMON,
     FIRST,
     JOBS,
     NO_INDEX,
@@ -32,10 +35,14 @@ from cases import (
     VECTORS,
     Case,
 )
-from client import Client, Failed
+from compatibility.findings import is_python
+from compatibility.probes import Probes
 from engine.lancelib import manifest
 from engine.lancelib.errors import brief
 from engine.lancelib.table import Table
+from engine.safety.compatibility import version
+from robustness import Failed
+from robustness.client import Client, Handle
 
 Wrong = dict[str, str]  # "symptom: probe", and the error if there was one
 SHARED = "as with its own call. "  # begins the error of a probe that is wrong on the second twin, too
@@ -44,19 +51,44 @@ MAINTENANCE = JOBS[1:]
 COPIED = ("LABEL_LIST", "NGRAM", "IVF_FLAT")  # for their columns: lists, texts and vectors
 MISSING = r"(?i)not ?found|no such file"
 PAGED = r"^filter with (limit|offset)"
+PATIENCE = 60  # seconds; a call takes less than one, and some releases deadlock
+TUNABLE = (0, 25)  # the first measured Lance whose LanceDB for Python has IVF_FLAT and max_iterations
 TRIES = 3  # some releases hang at random, on the twin as well
 
 
 class Release:
-    def __init__(self, client: Client, folder: Path) -> None:
+    def __init__(self, name: str, client: Client, folder: Path) -> None:
+        self.name = name
         self.client, self.folder = client, folder
         self.numbers = itertools.count()
         self.tables: dict[str, Path] = {}
         self.twins: dict[str, Wrong] = {}
         plain = self.plain(Case(NO_INDEX))
         self.lance = flags.writer(plain)
+        self.is_tunable = is_python(name) and version(self.lance) >= TUNABLE
         if error := self.probe(plain, Case(NO_INDEX)).get(UNUSABLE):
             raise Failed(f"the probes do not run on an untouched table, so they would excuse any fault: {error}")
+
+    @classmethod
+    @contextlib.contextmanager
+    def of(cls, environment: Path) -> Iterator[Release]:
+        client = Client.of(environment, patience=PATIENCE)
+        with tempfile.TemporaryDirectory(prefix="compatibility-") as folder, client:
+            yield cls(environment.name, client, Path(folder))
+
+    def use(self, work: Callable[[Handle, Case], Any], table: Path, case: Case) -> Any:
+        """Let the application work on a table through one handle."""
+        with contextlib.closing(Handle(self.client, table, "application")) as handle:
+            if table.exists():
+                handle.open()
+            return work(handle, case)
+
+    def common_index(self, table: Path, kind: str) -> None:
+        """Build one of the indexes that share a table of texts, with LanceDB's defaults."""
+        options = {"kind": kind, "num_partitions": 1} if kind in VECTORS else {"kind": kind}
+        if kind in VECTORS and not self.is_tunable:
+            options |= {"kind": "IVF_PQ", "num_sub_vectors": 4}
+        self.client.call("index", table, column=COMMON[kind], **options)
 
     def place(self) -> Path:
         """Each table has a path of its own, since Lance caches by path."""
@@ -69,7 +101,8 @@ class Release:
         """Return the table of a case, without an index."""
         if case.twin not in self.tables:
             table = self.folder / str(next(self.numbers)) / "t.lance"
-            self.client.call("create", table, case)
+            self.use(writes.fill, table, case)
+            self.client.call("delete", table, where="id % 37 = 36")
             if STABLE in case.features and not lance.dataset(table).has_stable_row_ids:
                 raise Failed("it ignores the option for stable row ids")
             self.tables[case.twin] = table
@@ -80,18 +113,21 @@ class Release:
         return [bit for bit in range(flags.BITS) if flags.accepts(self.client, self.copy(table), field, bit)]
 
     def checks_metric(self) -> bool:
+        """Say whether a cosine query gets cosine distances, although the table's index is for another metric."""
         case = Case("IVF_FLAT")
         table = self.copy(self.plain(case))
         jobs.index(table, case)
+        probes = Probes(Case(case.type, ("metric=cosine",)), Handle(self.client, table))
         try:
-            return bool(self.client.call("checks_metric", table, case))
+            probes.scan()
+            return probes.measures()
         except Failed:
             return False
 
     def probe(self, table: Path, case: Case, tries: int = TRIES) -> Wrong:
         used = self.copy(table)
         try:
-            wrong: Wrong = self.client.call("probe", used, case)
+            wrong: Wrong = self.use(lambda handle, _: Probes(case, handle).run(), used, case)
         except Failed as failure:
             return self.probe(table, case, tries - 1) if tries > 1 else {UNUSABLE: str(failure)}
         if index_names(table) - index_names(used):
@@ -148,8 +184,16 @@ class Release:
         return found | self.after_maintenance(case, ours, maintenance)
 
     def own_index(self, case: Case, plain: Path) -> Path | None:
+        """Build the index with this release, in its own format."""
         table = self.copy(plain)
-        if attempt(lambda: self.client.call("index", table, case)):
+        options = case.parameters if case.type in (*VECTORS, "INVERTED") else {}
+        options.pop("format_version", None)
+        if not self.is_tunable:
+            options.pop("max_iterations", None)
+        try:
+            for column in case.indexed:
+                self.client.call("index", table, column=column, kind=case.type, **options)
+        except Failed:
             return None
         return table
 
@@ -175,13 +219,13 @@ class Release:
     def trial(self, case: Case, indexed: Path) -> Callable[..., Wrong]:
         """Return a function that runs jobs in a row on a table with new rows, and says what they make worse."""
         twin = self.copy(indexed)
-        self.client.call("grow", twin, case)
+        self.use(writes.grow, twin, case)
         excused = functools.cache(lambda: self.probe(twin, case))
 
         @functools.cache
         def after_cron() -> Wrong:
             table = self.copy(twin)
-            return {} if attempt(lambda: self.client.call("optimize", table, case)) else self.probe(table, case)
+            return {} if attempt(lambda: self.use(writes.optimize, table, case)) else self.probe(table, case)
 
         @functools.cache
         def worse(*row: str, split: bool = False, guarded: bool = False) -> Wrong:
@@ -202,7 +246,7 @@ class Release:
         for kind in COPIED:
             columns = Case(kind, (*case.features, NULLS))
             twin = self.place()
-            self.client.call("fill", twin, columns)
+            self.use(writes.fill, twin, columns)
             table = self.copy(twin)
             if failed := attempt(functools.partial(jobs.copy_pages, table)):
                 return failed

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import functools
 import re
-import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -13,13 +12,13 @@ from unittest import mock
 
 import lance
 
-from cases import COMMON, STABLE, Case
-from client import Client, Failed
+from compatibility.cases import COMMON, STABLE, Case
+from compatibility.release import TRIES, Release, Wrong, index_names, is_new
+from compatibility.scenarios import SCENARIOS, NotDone, Scenario
 from engine.damage import sandbox
 from engine.integrity import survey
 from engine.quality import truth
-from release import TRIES, Release, Wrong, index_names, is_new
-from scenarios import SCENARIOS, NotDone, Scenario
+from robustness import Failed
 
 TABLES = (Case("INVERTED"), Case("INVERTED", (STABLE,)))  # their probes use each of the common indexes
 
@@ -38,11 +37,7 @@ def selected(environment: Path, case: Case, only: str) -> list[str]:
 def check(environment: Path, case: Case, names: list[str]) -> int:
     """Run scenarios on one table, and return how many do harm."""
     harmful = 0
-    with (
-        tempfile.TemporaryDirectory(prefix="compatibility-") as folder,
-        contextlib.closing(Client(environment)) as client,
-    ):
-        release = Release(client, Path(folder))
+    with Release.of(environment) as release:
         try:
             indexed = release.copy(release.plain(case))
         except Failed as failure:
@@ -51,7 +46,7 @@ def check(environment: Path, case: Case, names: list[str]) -> int:
             print(f"{title(environment, 'repair and undo', case)}: no such table: {failure}")
             return 0
         for kind in COMMON:
-            client.call("common_index", indexed, Case(kind))
+            release.common_index(indexed, kind)
         probe = functools.cache(functools.partial(release.probe, case=case))
         for name in names:
             started = time.monotonic()

@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from cases import LEADING, NULLS, VECTORS, Case
+from compatibility.cases import LEADING, NULLS, VECTORS, Case
 
 Row = dict[str, Any]
 GROUPS, DIMENSION = 40, 64  # vectors lie in tight groups, so that even coarse codes find the right one
@@ -85,6 +85,10 @@ def row(case: Case, key: int, seed: int) -> Row:
         "note": key // 100,
         "seed": seed,
     }
+
+
+def made(case: Case, keys: Iterable[int], shift: int = 0) -> list[Row]:
+    return [row(case, key, key + shift) for key in keys]
 
 
 def schema(case: Case) -> pa.Schema:

@@ -5,17 +5,20 @@ from __future__ import annotations
 import json
 import os
 import uuid
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import lance
 
-from cases import COMMON, VECTORS, Case
-from client import Failed
+from compatibility import writes
+from compatibility.cases import COMMON, VECTORS, Case
+from compatibility.release import Release, index_names
 from engine import operations
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
-from release import Release, index_names
+from robustness import Failed
+from robustness.client import Handle
 
 NEW_TEXT_FORMAT = 4  # the first Lance that reads it
 Result = dict[str, Any]
@@ -36,28 +39,28 @@ class Scenario:
 
     def repair_by_drop(self) -> None:
         self.twin = self.release.copy(self.table)
-        self._write("delete_second_fragment", self.twin)
+        self._write(writes.delete_second_fragment, self.twin)
         os.truncate(self._data_file(1), 0)
         self._repair(strategy="drop-fragments")
 
     def repair_by_rollback(self) -> None:
-        self._write("upsert", self.table)
+        self._write(writes.upsert, self.table)
         os.truncate(self._data_file(-1), 0)
         self._repair(strategy="rollback")
 
     def repair_of_compaction(self) -> None:
         """A release's own faults vary with the layout, so the twin is compacted unless the repair takes that back."""
-        self._write("optimize", self.table)
+        self._write(writes.optimize, self.table)
         compacted = self.release.copy(self.table)
         os.truncate(self._data_file(0), 0)
         self._repair()
         if fragment_ids(self.table) != fragment_ids(self.twin):
             self.twin = compacted
             for kind in self.recreated:  # its own optimize had broken them
-                self.release.client.call("common_index", compacted, Case(kind))
+                self.release.common_index(compacted, kind)
 
     def repair_of_manifest(self) -> None:
-        written = self._write("upsert", self.table)
+        written = self._write(writes.upsert, self.table)
         self.twin = self.release.copy(self.table)
         for file in written:
             if file.suffix == ".manifest":
@@ -65,7 +68,7 @@ class Scenario:
         self._repair()
 
     def repair_of_commit(self) -> None:
-        for file in self._write("upsert", self.table):
+        for file in self._write(writes.upsert, self.table):
             if file.suffix in (".manifest", ".txn"):
                 os.truncate(file, 0)
         self._repair()
@@ -102,13 +105,13 @@ class Scenario:
             raise NotDone
         file.write_bytes(content)
 
-    def _write(self, function: str, table: Path) -> set[Path]:
+    def _write(self, write: Callable[[Handle, Case], None], table: Path) -> set[Path]:
         """Let the application write, and return the new files."""
         before = set(table.rglob("*"))
         try:
-            self.release.client.call(function, table, self.case)
+            self.release.use(write, table, self.case)
         except Failed as failure:
-            self.notes.append(f"the application's own {function} fails before any job: {failure}")
+            self.notes.append(f"the application's own {write.__name__} fails before any job: {failure}")
             raise NotDone from failure
         return set(table.rglob("*")) - before
 
@@ -139,7 +142,7 @@ class Scenario:
         for kind, column in COMMON.items():
             if f"{column}_idx" in text:
                 self.notes.append(f"the application has to create its {kind} again")
-                self.release.client.call("common_index", self.table, Case(kind))
+                self.release.common_index(self.table, kind)
                 self.recreated.append(kind)
 
     def _undo(self, job: Result) -> Result:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import json
 import os
-import re
 import signal
 import socket
 import subprocess
@@ -38,8 +37,7 @@ def free_port() -> int:
 
 def environment() -> dict[str, str]:
     """Return the variables for a child. lancemaster must use neither the user's master nor the suite's engine."""
-    ours = re.compile("PYTHONPATH|LANCEMASTER_(?!CI_MARK)")  # by that mark, CI finds processes that are left over
-    return {name: value for name, value in os.environ.items() if not ours.match(name)}
+    return {name: value for name, value in os.environ.items() if not name.startswith(("LANCEMASTER_", "PYTHONPATH"))}
 
 
 @contextlib.contextmanager
