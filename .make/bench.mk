@@ -7,7 +7,7 @@ bench: build pylance $(BIN)/tools/versitygw $(BIN)/twins/lancedb-$(LANCEDB_PYTHO
 
 .PHONY: bench-recall
 bench-recall: build pylance $(BIN)/recall/$(LANCEDB_PYTHON) ## Recall, filters, scores and times through LanceDB, beside its default index; ONLY=regexp (apt, Hugging Face)
-	LANCEDB_LOG=error '$(BIN)/recall/env/bin/python3' -B internal/test/recall/bench.py '$(BIN)/lancemaster' '$(LANCEMASTER_PYTHON)' '$(BIN)/recall' --only '$(ONLY)'
+	LANCEDB_LOG=error $(call MODULE,$(BIN)/recall/env/bin/python3) recall.bench '$(BIN)/recall' --only '$(ONLY)'
 $(BIN)/recall/$(LANCEDB_PYTHON):
 	python3 -m venv --clear '$(@D)/env'
 	'$(@D)/env/bin/pip' install --quiet --disable-pip-version-check lancedb==$(LANCEDB_PYTHON) numpy onnxruntime==1.32.0 tokenizers==0.22.1 safetensors
@@ -15,16 +15,16 @@ $(BIN)/recall/$(LANCEDB_PYTHON):
 
 # The chart of the manual is a copy of bin/life/life.png.
 .PHONY: bench-life
-bench-life: build pylance $(BIN)/tools/versitygw $(BIN)/recall/matplotlib ## Query cost and size over a table's life, beside a cron job and a new copy; ONLY=regexp, RETENTION=7 (apt, Hugging Face)
-	LANCEDB_LOG=error '$(BIN)/recall/env/bin/python3' -B internal/test/life/bench.py '$(BIN)/lancemaster' '$(LANCEMASTER_PYTHON)' '$(BIN)/tools/versitygw' \
-		'$(BIN)/recall/data' '$(BIN)/life' --only '$(ONLY)' $(if $(RETENTION),--retention '$(RETENTION)')
+bench-life: build pylance $(BIN)/tools/versitygw $(BIN)/recall/matplotlib ## Query cost and size over a table's life, beside a cron job and a new copy; ONLY=regexp, RETENTION=7 (Linux, apt, Hugging Face)
+	LANCEDB_LOG=error $(call MODULE,$(BIN)/recall/env/bin/python3) life.bench '$(BIN)/recall/data' '$(BIN)/life' \
+		--only '$(ONLY)' $(if $(RETENTION),--retention '$(RETENTION)')
 $(BIN)/recall/matplotlib: $(BIN)/recall/$(LANCEDB_PYTHON)
 	'$(@D)/env/bin/pip' install --quiet --disable-pip-version-check matplotlib
 	touch '$@'
 
 .PHONY: bench-learn
 bench-learn: build pylance $(BIN)/recall/$(LANCEDB_PYTHON) ## An application's calls after learn, beside the right flags and no index; ROWS=500000, ONLY=calls|scalars|wrapper (Linux, apt)
-	LANCEDB_LOG=error '$(BIN)/recall/env/bin/python3' -B -u internal/test/learn/bench.py '$(BIN)/lancemaster' '$(LANCEMASTER_PYTHON)' '$(BIN)/recall/data' \
+	LANCEDB_LOG=error $(call MODULE,$(BIN)/recall/env/bin/python3) learn.bench '$(BIN)/recall/data' \
 		$(if $(ROWS),--rows '$(ROWS)') --only '$(ONLY)'
 
 # The other workloads wait for minutes at any scale, or repeat a suite of faults.
@@ -38,11 +38,11 @@ bench-sample: ## Check that the benchmarks run, and the recall on one real data 
 # The hard vectors are those of a language model, which is fetched only for them.
 TOKENS := $(if $(if $(ONLY),$(findstring hard,$(ONLY)),all),$(BIN)/recall/data/multilingual.npy)
 $(BIN)/recall/data/multilingual.npy: | $(BIN)/recall/$(LANCEDB_PYTHON)
-	PYTHONPATH=internal/test/recall '$(BIN)/recall/env/bin/python3' -B -c 'import sets, sys; sets.multilingual_tokens(sets.Path(sys.argv[1]))' '$(@D)'
+	$(call MODULE,$(BIN)/recall/env/bin/python3) recall.sets '$(@D)'
 
 .PHONY: bench-large
 bench-large: build pylance $(TOKENS) $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done ## Large tables in 1.5 GB, beside pylance and LanceDB; ROWS=1000000, ALONE=1, ONLY=regexp (Linux, Hugging Face, 45 GB in TMPDIR)
-	LANCE_LOG=error '$(LANCEMASTER_PYTHON)' -B -u internal/test/large/bench.py '$(BIN)/lancemaster' '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/bin/python3' \
+	LANCE_LOG=error $(call MODULE,$(LANCEMASTER_PYTHON)) large.bench '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)' \
 		$(if $(ROWS),--rows '$(ROWS)') $(if $(ALONE),--no-baselines) $(if $(TOKENS),--tokens '$(TOKENS)') --only '$(ONLY)'
 
 .PHONY: bench-build

@@ -32,6 +32,5 @@ upkeep-trial: build pylance $(BIN)/tools/versitygw ## Kill workers and masters d
 .PHONY: powercut
 powercut: build pytest $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done ## Cut the power under runs, and under an application; CUTS=200, SEED=n (root, loop devices, mkfs.ext4, strace)
 	'$(LANCEMASTER_PYTHON)' -m pytest -q internal/worker/engine/tests/traced.py
-	'$(LANCEMASTER_PYTHON)' -B internal/test/powercut/powercut.py '$(BIN)/lancemaster' --cuts $(or $(CUTS),200) $(if $(SEED),--seed $(SEED))
-	'$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/bin/python3' -B internal/test/powercut/crash.py '$(BIN)/lancemaster' '$(LANCEMASTER_PYTHON)' \
-		--cuts $(or $(CUTS),200) $(if $(SEED),--seed $(SEED))
+	$(call MODULE,$(LANCEMASTER_PYTHON)) powercut.powercut --cuts $(or $(CUTS),200) $(if $(SEED),--seed $(SEED))
+	$(call MODULE,$(LANCEMASTER_PYTHON)) powercut.crash '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)' --cuts $(or $(CUTS),200) $(if $(SEED),--seed $(SEED))

@@ -7,7 +7,6 @@ import json
 import os
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 import time
@@ -17,18 +16,18 @@ from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).parents[1] / "twins"))
-from cases import CASES, LIBRARIES, RETENTION, Case
-from learning import Learning
-from lessons import LESSONS
-from processes import PATIENCE, Failed, application
-from story import Story
+from applications.cases import CASES, LIBRARIES, RETENTION, Case
+from applications.learning import Learning
+from applications.lessons import LESSONS
+from applications.story import Story
+from robustness import Failed
+from robustness.client import Client
+from robustness.processes import PATIENCE, PROGRAM, PYTHON, run
 
 AT_ONCE = 3  # runs of lancemaster
 QUIET = {
     "AGNO_TELEMETRY": "false",
     "ANONYMIZED_TELEMETRY": "false",
-    "AWS_EC2_METADATA_DISABLED": "true",
     "CREWAI_DISABLE_TELEMETRY": "true",
     "CREWAI_DISABLE_TRACKING": "true",
     "CREWAI_DISABLE_VERSION_CHECK": "true",
@@ -40,21 +39,19 @@ QUIET = {
 }
 
 
-def maintain(program: Path, folder: Path, case: Case, stories: list[Story]) -> None:
+def maintain(folder: Path, case: Case, stories: list[Story]) -> None:
     """Run the README's line. Where versions are to go, run it again once those that it replaced have expired."""
     for pause in [0, RETENTION + 1] if case.cleans else [0]:
         time.sleep(pause)
-        command = [program, "run", folder, *case.flags(), "--python", sys.executable]
+        command = [PROGRAM, "run", folder, *case.flags(), "--python", PYTHON]
         command += stories[0].flags if case.cron else ["-o", "json"]
-        ran = subprocess.run(command, capture_output=True, text=True, timeout=4 * PATIENCE, check=False)
+        ran = run(*command, statuses=range(256) if case.cron else (0,), patience=4 * PATIENCE)
         with folder.with_suffix(".log").open("a") as log:
             print(ran.stderr, ran.stdout, file=log)
         if case.cron:
             stories[0].status = ran.returncode
             stories[0].output = (ran.stderr + ran.stdout).replace(str(folder), "FOLDER")
             return
-        if ran.returncode:
-            raise Failed(f"lancemaster run has the exit status {ran.returncode}: {ran.stderr}")
         for job in json.loads(ran.stdout)["jobs"]:
             for story in stories:
                 if job["state"] == "COMMITTED" and job["target"]["locator"].endswith(str(story.kept)):
@@ -74,7 +71,7 @@ def advance(story: Story, steps: Iterator[None]) -> str:
     return ""
 
 
-def play(program: Path, case: Case, stories: list[Story]) -> int:
+def play(case: Case, stories: list[Story]) -> int:
     """Play stories in step, so that one run maintains all their tables. Return how many have passed."""
     folder = stories[0].kept.parents[0 if case.cron else 1]
     playing = [(story, story.play()) for story in stories]
@@ -86,7 +83,7 @@ def play(program: Path, case: Case, stories: list[Story]) -> int:
             playing = [pair for pair, end in zip(playing, ends, strict=True) if not end]
             try:
                 if playing:
-                    maintain(program, folder, case, stories)
+                    maintain(folder, case, stories)
             except Failed as failure:
                 print(f"FAIL {stories[0].name if case.cron else case.name}: {failure}", flush=True)
                 break
@@ -105,7 +102,6 @@ def learn(learning: Learning) -> bool:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("program", type=Path, help="the lancemaster binary")
     parser.add_argument("environments", type=Path, help="a folder with an environment for each library")
     parser.add_argument("--only", default="", help="a regular expression for the names of the stories")
     args = parser.parse_args()
@@ -119,22 +115,20 @@ def main() -> None:
     root = Path(tempfile.mkdtemp(prefix="applications-")).resolve()
     os.environ.update(QUIET, XDG_DATA_HOME=str(root))
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        learnings = [Learning(lesson, args.program, args.environments, root / lesson.name) for lesson in lessons]
+        learnings = [Learning(lesson, args.environments, root / lesson.name) for lesson in lessons]
         passed = sum(pool.map(learn, learnings))
     with ExitStack() as stack:
         apps = {
-            lib: stack.enter_context(application(root / f"{lib.name}.log", *lib.command(args.environments)))
+            lib: stack.enter_context(Client(*lib.command(args.environments), log=root / f"{lib.name}.log"))
             for lib in dict.fromkeys(lib for _, lib in chosen)
         }
         for case in CASES:
             stories = [
-                Story(lib, case, root / case.name, apps[lib], args.program, args.environments)
-                for c, lib in chosen
-                if c == case
+                Story(lib, case, root / case.name, apps[lib], args.environments) for c, lib in chosen if c == case
             ]
             groups = [[story] for story in stories] if case.cron else [stories] * bool(stories)
             with ThreadPoolExecutor(AT_ONCE) as pool:
-                passed += sum(pool.map(partial(play, args.program, case), groups))
+                passed += sum(pool.map(partial(play, case), groups))
     print(f"applications: {passed} passed, {total - passed} failed")
     if passed < total:
         sys.exit(f"tables and logs are in {root}")

@@ -8,8 +8,8 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
-import profiles
-from profiles import Profile
+from applications import profiles
+from applications.profiles import Profile
 
 HERE = Path(__file__).parent
 PAGE = HERE.parents[2] / "docs/applications.md"
@@ -40,12 +40,12 @@ class Library:
 
     def command(self, environments: Path) -> list[str | Path]:
         environment = environments / (self.client or self.name)
-        python = [environment / "bin/python", "-B"]
+        python = [environment / "bin/python", "-B", "-m"]
         if not self.profile:
-            return [*python, HERE / f"libraries/with_{self.name.replace('-', '_')}.py"]
+            return [*python, f"applications.libraries.with_{self.name.replace('-', '_')}"]
         profile = json.dumps(asdict(self.profile))
         if self.client.startswith("lancedb"):
-            return [*python, HERE / "libraries/with_profile.py", profile]
+            return [*python, "applications.libraries.with_profile", profile]
         return ["node", HERE / "libraries/with_profile.mjs", environment, profile]
 
     def recipe(self) -> str:

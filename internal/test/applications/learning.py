@@ -5,8 +5,6 @@ from __future__ import annotations
 import json
 import re
 import shutil
-import subprocess
-import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,13 +14,14 @@ from typing import Any
 
 import lance
 
-from cases import README_FLAGS
-from layout import Layout
-from lessons import Lesson
-from libraries.embedding import vector
-from processes import PATIENCE, Failed
-from quality import Hits, Quality
-from sessions import Command, learn_command
+from applications.cases import README_FLAGS
+from applications.layout import Layout
+from applications.lessons import Lesson
+from applications.libraries.embedding import vector
+from applications.quality import Hits, Quality
+from applications.sessions import Command, session
+from robustness import Failed
+from robustness.processes import PATIENCE, PROGRAM, PYTHON, learn_command, run
 
 PLAN_LOG = "warn,lance_datafusion_exec::exec=debug,lance_datafusion::exec=debug"
 PRIVATE = "zebrafish"  # every value of a filter has it
@@ -38,7 +37,6 @@ SCALE_ERROR = 0.05
 @dataclass
 class Learning:
     lesson: Lesson
-    program: Path
     environments: Path
     folder: Path
 
@@ -91,8 +89,8 @@ class Learning:
 
     def create(self) -> None:
         self.folder.mkdir(parents=True)
-        with self.lesson.session.start(self.command, self.twin, self.folder / "create.log") as app:
-            app.create([self.document(number) for number in range(self.lesson.rows)])
+        with session(self.command, self.twin, self.folder / "create.log", self.lesson.mcp) as app:
+            app.create(documents=[self.document(number) for number in range(self.lesson.rows)])
         shutil.copytree(self.twin, self.kept)
         approximate = self.profile and self.profile.has_vector_index()
         self.expected, _ = self.search("twin", self.twin, exact=bool(approximate))
@@ -103,23 +101,20 @@ class Learning:
         """Start the application, and send all queries. Return their hits, and all that went to stderr."""
         log = self.folder / f"{step}.log"
         options = {"exact": True} if exact else {}
-        with self.lesson.session.start([*wrapper, *self.command], table, log, **variables) as app:
+        with session([*wrapper, *self.command], table, log, self.lesson.mcp, **variables) as app:
             app.open()
             hits = [app.search(**query, **options) for query in self.queries]
         return hits, log.read_text()
 
     def learn(self, step: str, *flags: str) -> str:
-        _, report = self.search(step, self.kept, learn_command(self.program, self.kept.parent, *flags))
+        _, report = self.search(step, self.kept, learn_command(self.kept.parent, *flags))
         return report
 
     def run(self, *flags: str) -> str:
-        command = [self.program, "run", self.kept.parent, *flags, "--python", sys.executable]
-        ran = subprocess.run(command, capture_output=True, text=True, timeout=4 * PATIENCE, check=False)
+        ran = run(PROGRAM, "run", self.kept.parent, *flags, "--python", PYTHON, patience=4 * PATIENCE)
         output = ran.stderr + ran.stdout
         with (self.folder / "run.log").open("a") as log:
             log.write(output)
-        if ran.returncode:
-            raise Failed(f"lancemaster run {' '.join(flags)} has the exit status {ran.returncode}: {output}")
         self.check_private("the output of run", output)
         return output
 

@@ -6,10 +6,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-import profiles
-from cases import FEW, HERE, Library
-from profiles import Profile
-from sessions import Command, McpSession, Session
+from applications import profiles
+from applications.cases import FEW, HERE, Library
+from applications.profiles import Profile
+from applications.sessions import Command
 
 MANY = 28_000  # rows; scalar indexes are due at 25,000, and mcp-local-rag joins some documents
 
@@ -25,7 +25,7 @@ class Lesson:
     indexed: tuple[str, ...] = ()  # the columns that must get a scalar index
     before: tuple[str, ...] | None = None  # the README's line comes first, and leaves vector indexes for these metrics
     profile: Profile | None = None
-    session: type[Session] = Session
+    mcp: bool = False  # it speaks that protocol
     table: str = "items.lance"
 
 
@@ -55,7 +55,7 @@ LESSONS = [
         "dot",
         MANY,
         indexed=("filePath", "id"),
-        session=McpSession,
+        mcp=True,
         table="chunks.lance",
     ),
     Lesson("learn-langroid", langroid, "cosine", MANY, repeats=2, indexed=("metadata.source", "id")),

@@ -4,19 +4,21 @@ from __future__ import annotations
 
 import shutil
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 from textwrap import indent
 from typing import Any
 
-from cases import Case, Library
-from layout import Layout
-from libraries.embedding import vector
-from processes import Failed
-from quality import Hits, Quality
-from sessions import Session, learn_command
+from applications.cases import Case, Library
+from applications.layout import Layout
+from applications.libraries.embedding import vector
+from applications.quality import Hits, Quality
+from applications.sessions import session
+from robustness import Failed
+from robustness.client import CallFailed, Client, Crashed
+from robustness.processes import learn_command
 
 ADDS = 55  # of one row between two runs: a compaction is due at 50 fragments
 QUERIES = 5  # of each kind in a measurement
@@ -31,8 +33,7 @@ class Story:
     library: Library
     case: Case
     folder: Path
-    app: Callable[..., Any]
-    program: Path
+    app: Client
     environments: Path
 
     def __post_init__(self) -> None:
@@ -120,17 +121,17 @@ class Story:
             arguments["vector"] = vector(text, self.profile.unit, arguments.pop("relevance", 1))
         return arguments
 
-    def call(self, method: str, table: Path, **arguments: Any) -> Any:
+    def call(self, method: str, table: Path, who: str = "writer", **arguments: Any) -> Any:
         """Call the application. The cron job may break its handle, which is no fault of ours: it restarts then."""
         arguments = self.embedded(method, arguments)
         try:
-            return self.app(method, table, **arguments)
-        except Failed:
-            if table != self.cron:
+            return self.app.call(method, table, handle=who, **arguments)
+        except CallFailed as failure:
+            if table != self.cron or isinstance(failure, Crashed):
                 raise
         self.cron_failures += 1
-        self.app("open", table)
-        return self.app(method, table, **arguments)
+        self.app.call("open", table, handle=who)
+        return self.app.call(method, table, handle=who, **arguments)
 
     def everywhere(self, method: str, **arguments: Any) -> list[Any]:
         return [self.call(method, table, **arguments) for table in self.copies]
@@ -154,11 +155,11 @@ class Story:
 
     def learn(self) -> None:
         """Start the application once more, under learn, and let it search."""
-        command = [*learn_command(self.program, self.kept.parent), *self.library.command(self.environments)]
-        with Session.start(command, self.kept, self.folder / f"learn-{self.library.name}.log") as session:
-            session.open()
+        command = [*learn_command(self.kept.parent), *self.library.command(self.environments)]
+        with session(command, self.kept, self.folder / f"learn-{self.library.name}.log") as app:
+            app.open()
             for _, query in self.queries():
-                session.search(**self.embedded("search", query))
+                app.search(**self.embedded("search", query))
 
     def restart(self) -> None:
         if self.case.recipe or self.flags:
@@ -205,7 +206,7 @@ class Story:
     def query(self, **options: Any) -> dict[str, Any]:
         return {"text": str(self.dice.random()), "limit": LIMIT, "kind": "", **options}
 
-    def compare_searches(self, who: str = "") -> None:
+    def compare_searches(self, who: str = "writer") -> None:
         for name, query in self.queries():
             twin, kept = (self.call("search", table, who=who, **query) for table in (self.twin, self.kept))
             self.check_hits(name, twin, kept, query["kind"])
@@ -268,9 +269,9 @@ class Story:
     def check_handles(self) -> None:
         """Only with the recipe does an open handle get the new index, also one that never writes."""
         if self.case.recipe:
-            for who in "", "reader":
+            for who in "writer", "reader":
                 if not self.call("uses_index", self.kept, who=who):
-                    raise Failed(f"the {who or 'writer'} does not use the index, though it follows the recipe")
+                    raise Failed(f"the {who} does not use the index, though it follows the recipe")
             self.compare_searches(who="reader")
         elif self.runs == 1 and self.library.stale and self.call("uses_index", self.kept):
             raise Failed("the open handle uses the index without the recipe, so the manual is out of date")

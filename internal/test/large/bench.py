@@ -4,33 +4,26 @@ from __future__ import annotations
 
 import argparse
 import contextlib
-import json
-import os
 import re
 import shutil
-import socket
-import subprocess
-import sys
 import tempfile
-import time
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import lance
-import tables
-from meter import Usage, measure
+
+from large import bare, tables
+from robustness import meter
+from robustness.client import Client
+from robustness.meter import Usage
+from robustness.processes import PYTHON, Master, lancemaster, wait
 
 WIDE_SHARE = 1000  # times fewer rows of 1 MB
-START = 300  # seconds
+PATIENCE = 6 * 3600  # seconds for one command
 
-BARE = """
-import json, sys, lance
-path, column, kind, settings = sys.argv[1:]
-ds = lance.dataset(path)
-(ds.create_index if kind.startswith("IVF") else ds.create_scalar_index)(column, kind, **json.loads(settings))
-"""
-OPTIMIZE = "import sys, lancedb; lancedb.connect(sys.argv[1]).open_table(sys.argv[2]).optimize()"
+measure = partial(meter.measure, patience=PATIENCE)
 
 
 class Bench:
@@ -58,13 +51,12 @@ class Bench:
     def hard(self, rows: int) -> None:
         """A build either fits the budget, or says beforehand what would."""
         tables.blends(self.table, rows, self.options.tokens)
-        with self.master(*self.budget) as client:
-            create = (*client, "index", "create", self.table, "vector", "--metric", "cosine")
-            estimate = json.loads(measure(*create, "--dry-run").output)["estimate"]
-            ours = measure(*create, "--wait", check=False)
+        with self.master(*self.budget) as master:
+            create = (master, "index", "create", self.table, "vector", "--metric", "cosine")
+            estimate = measure(*create, "--dry-run").value["estimate"]
+            ours = measure(*create, "--wait", statuses=range(256))
         show("build hard vectors", {}, ours)
-        answer = json.loads(ours.output)
-        job = answer.get("job", answer)
+        job = ours.value.get("job", ours.value)
         print(f"  {job['result']['message']}")
         if job["state"] == "COMMITTED":
             show_index("built", index_of(ours))
@@ -74,7 +66,7 @@ class Bench:
 
     def later(self, rows: int) -> None:
         if self.wanted("verify"):
-            verify = (self.options.program, "verify", self.table, "--read-data", "--python", sys.executable)
+            verify = (lancemaster, "verify", self.table, "--read-data", "--python", PYTHON)
             others = {"without a limit": measure(*verify)} if self.options.baselines else {}
             show("verify", others, measure(*verify, *self.budget))
         tables.append(self.table, rows, rows // 20)
@@ -90,12 +82,12 @@ class Bench:
             return
         others = {}
         if self.options.baselines:
-            with self.twin() as twin:
-                others["LanceDB optimize()"] = measure(self.options.lancedb, "-c", OPTIMIZE, self.folder, twin.stem)
-            with self.twin() as twin, self.master() as client:
-                others["without a limit"] = measure(*client, "table", command, twin, "--wait")
-        with self.master(*self.budget) as client:
-            show(work, others, measure(*client, "table", command, self.table, "--wait"))
+            with self.twin() as twin, Client.of(self.options.lancedb, patience=PATIENCE) as client:
+                others["LanceDB optimize()"] = meter.measure(client.call, "optimize", twin)
+            with self.twin() as twin, self.master() as master:
+                others["without a limit"] = measure(master, "table", command, twin, "--wait")
+        with self.master(*self.budget) as master:
+            show(work, others, measure(master, "table", command, self.table, "--wait"))
         lance.dataset(self.table).cleanup_old_versions(retain_versions=1)
 
     def build(self, column: str, *flags: str) -> None:
@@ -104,18 +96,17 @@ class Bench:
         others = {}
         indexes = {}
         if self.options.baselines:
-            with self.twin() as twin, self.master() as client:
-                others["without a limit"] = measure(*client, "index", "create", twin, column, *flags, "--wait")
+            with self.twin() as twin, self.master() as master:
+                others["without a limit"] = measure(master, "index", "create", twin, column, *flags, "--wait")
             indexes["without a limit"] = index_of(others["without a limit"])
         with self.twin() as twin:
-            with self.master(*self.budget) as client:
-                create = (*client, "index", "create", self.table, column, *flags)
-                estimate = json.loads(measure(*create, "--dry-run").output)["estimate"]
+            with self.master(*self.budget) as master:
+                create = (master, "index", "create", self.table, column, *flags)
+                estimate = measure(*create, "--dry-run").value["estimate"]
                 ours = measure(*create, "--wait")
             built = index_of(ours)
             if self.options.baselines:
-                settings = json.dumps(settings_of(built))
-                others["bare pylance"] = measure(sys.executable, "-c", BARE, twin, column, built["type"], settings)
+                others["bare pylance"] = measure(bare.build, twin, {column: built})
         show(f"build {column}", others, ours)
         for name, index in {"built": built, **indexes}.items():
             show_index(name, index)
@@ -128,37 +119,16 @@ class Bench:
         shutil.rmtree(twin)
 
     @contextlib.contextmanager
-    def master(self, *flags: str) -> Iterator[list[str]]:
-        """Run a master with a worker, and yield the start of a client's command."""
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            address = f"127.0.0.1:{free.getsockname()[1]}"
-        client = [self.options.program, "--addr", address, "-o", "json"]
-        up = [self.options.program, "up", self.folder, "--listen", address, "--python", sys.executable, *flags]
-        with (
-            tempfile.TemporaryDirectory() as data,
-            subprocess.Popen(
-                [*up, "--data", data, "--stop-with-stdin"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL
-            ) as process,
-        ):
-            deadline = time.monotonic() + START
-            while (
-                b"pylance" not in subprocess.run([*client, "worker", "list"], capture_output=True, check=False).stdout
-            ):
-                if process.poll() is not None or time.monotonic() > deadline:
-                    raise SystemExit("lancemaster up has not started")
-                time.sleep(0.2)
-            yield client
+    def master(self, *flags: str) -> Iterator[Master]:
+        """Run a master with an empty journal, and wait for its worker."""
+        log = self.folder / "up.log"
+        with tempfile.TemporaryDirectory() as data, Master(self.folder, log, "--data", data, *flags) as master:
+            wait(lambda: "" if "pylance" in str(master("worker", "list")) else "no worker has joined", 0.2)
+            yield master
 
 
 def index_of(build: Usage) -> Any:
-    answer = json.loads(build.output)
-    return answer.get("job", answer)["result"]["measurements"][0]
-
-
-def settings_of(index: dict[str, Any]) -> dict[str, int]:
-    """Return the parameters of a chosen index that are not Lance's defaults."""
-    pairs = (setting.split("=") for setting in index.get("set", []))
-    return {name: int(value) for name, value in pairs if name.startswith("num_")}
+    return build.value.get("job", build.value)["result"]["measurements"][0]
 
 
 def show(work: str, others: dict[str, Usage], ours: Usage) -> None:
@@ -172,7 +142,7 @@ def show(work: str, others: dict[str, Usage], ours: Usage) -> None:
 
 def show_index(name: str, index: dict[str, Any]) -> None:
     recall = f", recall {index['recall']:.3f}" if "recall" in index else ""
-    print(f"  {name}: {index['type']} {settings_of(index)}{recall}, tested in {index['verify_seconds']:.0f} s")
+    print(f"  {name}: {index['type']} {bare.settings_of(index)}{recall}, tested in {index['verify_seconds']:.0f} s")
 
 
 def show_estimate(estimate: dict[str, Any], build: Usage) -> None:
@@ -186,16 +156,13 @@ def show_estimate(estimate: dict[str, Any], build: Usage) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("program")
-    parser.add_argument("lancedb", help="a Python that has it")
+    parser.add_argument("lancedb", type=Path, help="the folder in which it is installed")
     parser.add_argument("--rows", type=int, default=10_000_000, help="of the larger table")
     parser.add_argument("--memory", type=int, default=1430, help="for --job-memory; the default is 1.5 GB")
     parser.add_argument("--only", default="", help="a regular expression for the work")
     parser.add_argument("--tokens", type=Path, help="a .npy file of token embeddings, for the work hard vectors")
     parser.add_argument("--no-baselines", dest="baselines", action="store_false")
     options = parser.parse_args()
-    for name in [name for name in os.environ if name.startswith("LANCEMASTER_")]:
-        del os.environ[name]
     if options.tokens:
         print(f"\n{options.rows // 4:,} hard vectors, --job-memory {options.memory}")
         with tempfile.TemporaryDirectory() as folder:

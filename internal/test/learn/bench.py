@@ -11,18 +11,14 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.path += [str(Path(__file__).parents[1] / folder) for folder in ("recall", "life")]
-import calls
-import scalars
-import wrapper
-from twin import Twin
-from workload import Workload
+from learn import calls, scalars, wrapper
+from learn.twin import Twin
+from learn.workload import Workload
 
 
 def main() -> int:
     parser = argparse.ArgumentParser()
-    for name in ("program", "python", "data"):
-        parser.add_argument(name, type=Path)
+    parser.add_argument("data", type=Path)
     parser.add_argument("--rows", type=int, default=500_000)
     parser.add_argument("--only", default="")
     args = parser.parse_args()
@@ -34,12 +30,12 @@ def main() -> int:
     with tempfile.TemporaryDirectory() as temporary:
         folder = Path(temporary)
         if "calls" in modes:
-            twin = Twin(folder / "calls/learn", args.program, args.python)
+            twin = Twin(folder / "calls/learn")
             missed = calls.bench(twin, Workload(args.data, args.rows))
         if "scalars" in modes:
-            scalars.bench(Twin(folder / "scalars/without", args.program, args.python), args.data)
+            scalars.bench(Twin(folder / "scalars/without"), args.data)
         if "wrapper" in modes:
-            wrapper.bench(Twin(folder / "wrapper/alone", args.program, args.python), args.data)
+            wrapper.bench(Twin(folder / "wrapper/alone"), args.data)
     for goal in missed:
         print(f"goal missed: {goal}")
     return 1 if missed else 0

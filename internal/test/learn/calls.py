@@ -5,10 +5,10 @@ from __future__ import annotations
 import math
 import statistics
 
-import report
-from keepers import jobs_of
-from twin import SCALAR_INDEXES, VECTOR_INDEX, App, Twin, apps, cpu_medians
-from workload import KINDS, SEARCHES, Workload
+from learn import report
+from learn.twin import SCALAR_INDEXES, VECTOR_INDEX, Twin, apps, cpu_medians, send
+from learn.workload import KINDS, SEARCHES, Workload, rows_of
+from robustness.client import Handle
 
 COST = 1.25
 RECALL = 0.95
@@ -22,30 +22,31 @@ def build(learned: Twin, workload: Workload) -> list[Twin]:
     with learned.app(learn=True) as app:
         for kind in KINDS:
             for call in workload.calls(kind, WATCHED):
-                app.send(call)
-    print(app.log.read_text())
+                send(app, call)
+    print(app.client.log.read_text())
     bare = learned.copy("no index")
     unaware = learned.copy("--index vector")
     flagged = learned.copy("flags")
     for twin, flags in ((unaware, ("--index", "vector")), (flagged, VECTOR_INDEX + SCALAR_INDEXES), (learned, ())):
         cost = twin.run(*flags)
         print(f"{twin.database.name}, in {cost.cpu:.0f} s of CPU:")
-        for job in jobs_of(cost):
+        for job in cost.value["jobs"]:
             print(f"  {job['result']['message']}")
     return [bare, unaware, flagged, learned]
 
 
-def recalls(running: dict[str, App], workload: Workload, kind: str) -> dict[str, tuple[float, float]]:
+def recalls(running: dict[str, Handle], workload: Workload, kind: str) -> dict[str, tuple[float, float]]:
     """Return each twin's recall, and half the width of its 95 % confidence interval."""
     calls = list(workload.calls(kind, QUERIES))
-    answers = {name: [app.send(call).result for call in calls] for name, app in running.items()}
-    return {
-        name: (statistics.fmean(values), 1.96 * statistics.stdev(values) / math.sqrt(QUERIES))
-        for name, values in workload.recalls(kind, answers).items()
-    }
+    truth = workload.truth(kind, QUERIES)
+    found = {}
+    for name, app in running.items():
+        values = [truth.recall(number, rows_of(send(app, call).value)) for number, call in enumerate(calls)]
+        found[name] = statistics.fmean(values), 1.96 * statistics.stdev(values) / math.sqrt(QUERIES)
+    return found
 
 
-def check_recall(running: dict[str, App], workload: Workload) -> list[str]:
+def check_recall(running: dict[str, Handle], workload: Workload) -> list[str]:
     indexed = {name: running[name] for name in ("flags", "learn")}  # the others scan, and so are exact
     found = {kind: recalls(indexed, workload, kind) for kind in SEARCHES}
     rows = {name: ["{:.3f} ± {:.3f}".format(*found[kind][name]) for kind in SEARCHES] for name in indexed}
@@ -53,7 +54,7 @@ def check_recall(running: dict[str, App], workload: Workload) -> list[str]:
     return [f"the recall of a {kind} is below {RECALL}" for kind in SEARCHES if sum(found[kind]["learn"]) < RECALL]
 
 
-def check_cost(running: dict[str, App], workload: Workload) -> list[str]:
+def check_cost(running: dict[str, Handle], workload: Workload) -> list[str]:
     medians = cpu_medians(running, workload)
     ratios = {kind: medians["learn"][kind] / medians["flags"][kind] for kind in KINDS}
     rows = {name: [report.number(ms) for ms in kinds.values()] for name, kinds in medians.items()}

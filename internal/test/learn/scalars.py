@@ -6,10 +6,10 @@ import shutil
 import statistics
 from pathlib import Path
 
-import report
-from keepers import jobs_of
-from twin import SCALAR_INDEXES, VECTOR_INDEX, Twin, apps, cpu_medians
-from workload import KINDS, Workload
+from learn import report
+from learn.twin import SCALAR_INDEXES, VECTOR_INDEX, Twin, apps, cpu_medians
+from learn.workload import KINDS, Workload
+from robustness import meter
 
 SIZES = (5_000, 12_000, 25_000, 50_000, 100_000)
 GROWTH = 0.08  # enough new rows for a rule to optimize, also after earlier rounds
@@ -28,7 +28,7 @@ def optimize_seconds(twins: list[Twin], workload: Workload) -> list[float]:
             twin.open().add(batch)
             cost = twin.run()
             if any(index.num_unindexed_rows for index in twin.indexes().values()):
-                raise SystemExit(f"a run has left rows unindexed: {jobs_of(cost)}")
+                raise SystemExit(f"a run has left rows unindexed: {cost.value['jobs']}")
             took.append(cost.cpu)
     return list(map(statistics.median, seconds))
 
@@ -39,7 +39,7 @@ def compare(without: Twin, workload: Workload) -> list[str]:
     indexed = without.copy("with")
     indexed.run(*VECTOR_INDEX, *SCALAR_INDEXES)
     size = sum(index.size_bytes for index in indexed.indexes().values() if index.columns != ["vector"])
-    share = size / sum(without.files().values())
+    share = size / meter.stored(without.table)
     with apps([without, indexed]) as running:
         before, after = cpu_medians(running, workload).values()
     for twin in (without, indexed):

@@ -12,8 +12,9 @@ import lancedb
 import numpy as np
 import pyarrow as pa
 
-import sets
-from searches import BATCH, Application, Search
+from recall import sets
+from recall.searches import BATCH
+from robustness.meter import Truth
 
 SEARCHES = ("search", "filtered search")
 WRITES = ("upsert", "delete")
@@ -22,12 +23,16 @@ TENANTS = 200
 CHUNKS = 10  # rows of a file
 UPSERTED = 20
 
-Call = tuple[str, dict[str, Any]]  # a method of app.py, and its arguments
+Call = tuple[str, dict[str, Any]]  # a function of the application, and its arguments
 
 
 def key(row: int) -> str:
     """Keys are in no order, like hashes, and end with the number of their row."""
     return f"{zlib.crc32(str(row).encode()):08x}-{row}"
+
+
+def rows_of(found: pa.Table) -> list[int]:
+    return [int(key.partition("-")[2]) for key in found["key"].to_pylist()]
 
 
 def path(row: int) -> str:
@@ -72,33 +77,21 @@ class Workload:
             yield self.call(kind, number)
 
     def call(self, kind: str, number: int) -> Call:
-        if kind == "search":
-            return "search", {"vector": self.data.queries[number].tolist()}
-        if kind == "filtered search":
-            where = f"tenant = 'tenant-{number % TENANTS}'"
-            return "search", {"vector": self.data.queries[number].tolist(), "where": where}
+        if kind in SEARCHES:
+            where = {"where": f"tenant = 'tenant-{number % TENANTS}'"} if kind == "filtered search" else {}
+            near = self.data.queries[number].tolist()
+            return "search", {"column": "vector", "near": near, "distance_type": "cosine", "limit": 10, **where}
         rows = self.random.choice(np.flatnonzero(self.alive), UPSERTED, replace=False).tolist()
         if kind == "lookup":
-            return "lookup", {"where": f"key = '{key(rows[0])}'"}
+            return "search", {"where": f"key = '{key(rows[0])}'"}
         if kind == "upsert":
-            return "upsert", {"rows": self.batch(rows).to_pylist()}
+            return "upsert", {"rows": pa.table(self.batch(rows)), "key": "key"}
         first = rows[0] - rows[0] % CHUNKS
         self.alive[first : first + CHUNKS] = False
         return "delete", {"where": f"path = '{path(first)}'"}
 
-    def recalls(self, kind: str, answers: dict[str, list[list[str]]]) -> dict[str, list[float]]:
-        """Return the recall of each twin's answers to the first searches. A row as near as the tenth is a hit."""
-        count = max(map(len, answers.values()))
+    def truth(self, kind: str, count: int) -> Truth:
+        """Return the exact answers to the first searches."""
         tenants = tenant(np.arange(len(self.alive)))
         passing = [self.alive if kind == "search" else self.alive & (tenants == n % TENANTS) for n in range(count)]
-        exact = Application(Path(), self.data, "cosine")
-        nearest = exact.nearest(Search(kind, queries=count), passing)
-
-        def recall(number: int, keys: list[str]) -> float:
-            rows = np.unique([int(found.partition("-")[2]) for found in keys]).astype(int)
-            rows = rows[passing[number][rows]]
-            distances = exact.distances(self.data.queries[number][None], self.data.rows[rows])
-            wanted = nearest[number][np.isfinite(nearest[number])]
-            return float((distances <= wanted.max() + 1e-9).sum() / len(wanted))
-
-        return {name: [recall(*answer) for answer in enumerate(found)] for name, found in answers.items()}
+        return Truth(self.data.rows, self.data.queries[:count], "cosine", passing=passing)

@@ -1,21 +1,16 @@
-"""Times the same calls with and without `learn --` around the application. It reads Linux's /proc."""
+"""Times the same calls with and without `learn --` around the application."""
 
 from __future__ import annotations
 
-import os
 import statistics
 from pathlib import Path
 
-import report
-from twin import SCALAR_INDEXES, VECTOR_INDEX, Twin, take_turns
-from workload import KINDS, Workload
+from learn import report
+from learn.twin import SCALAR_INDEXES, VECTOR_INDEX, Twin, take_turns
+from learn.workload import KINDS, Workload
+from robustness import meter
 
 ROWS = 25_000  # calls are fast, so that the log weighs most
-
-
-def cpu_milliseconds(pid: int) -> float:
-    user, system = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:13]
-    return 1000 * (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
 
 
 def bench(alone: Twin, data: Path) -> None:
@@ -25,14 +20,14 @@ def bench(alone: Twin, data: Path) -> None:
     with alone.app() as plain, alone.copy("wrapped").app(learn=True) as wrapped:
         running = {"alone": plain, "under learn": wrapped}
         take_turns(running, workload, "search")  # the start is not part of a call
-        began = cpu_milliseconds(wrapped.process.pid)
+        began = meter.cpu(wrapped.client.process.pid)
         answers = {kind: take_turns(running, workload, kind) for kind in KINDS}
-        own = cpu_milliseconds(wrapped.process.pid) - began
-    for title, field in (("CPU ms", "cpu"), ("elapsed ms", "elapsed")):
-        rows = {
-            name: [report.number(statistics.median(getattr(a, field) for a in answers[kind][name])) for kind in KINDS]
-            for name in running
-        }
+        own = meter.cpu(wrapped.client.process.pid) - began
+    for title, field in (("CPU ms", "cpu"), ("elapsed ms", "seconds")):
+        rows = {}
+        for name in running:
+            medians = [statistics.median(getattr(usage, field) for usage in answers[kind][name]) for kind in KINDS]
+            rows[name] = [report.number(1000 * seconds) for seconds in medians]
         report.table(title, KINDS, rows)
     count = sum(len(answers[kind]["under learn"]) for kind in KINDS)
-    print(f"\nlancemaster itself takes {own / count:.2f} ms of CPU for each call")
+    print(f"\nlancemaster itself takes {1000 * own / count:.2f} ms of CPU for each call")

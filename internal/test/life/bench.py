@@ -20,12 +20,12 @@ from typing import Any
 
 import lancedb
 
-sys.path += [str(Path(__file__).parents[1] / folder) for folder in ("recall", "twins")]
-import chart
-import probes
-import sets
-from keepers import Cron, Fresh, Ours, jobs_of
-from lives import LIVES, NONE, Life, Model
+from life import chart, probes
+from life.keepers import Cron, Fresh, Ours
+from life.lives import LIVES, NONE, Life, Model
+from recall import sets
+from robustness import meter
+from robustness.processes import s3
 
 TARGET, ACCURACY = 0.95, 0.01  # the second is the error of this benchmark's own queries
 WEEK = 7 * 24 * 3600
@@ -37,9 +37,9 @@ Point = dict[str, Any]  # of one round: each figure for "ours", "cron" and "new"
 def play(life: Life, options: argparse.Namespace, bucket: probes.Bucket) -> Iterator[Point]:
     texts = [text for text, _, _ in sets.definitions(options.data)[: sets.TEXTS]]
     model = Model(life.load(options.data), texts)
-    ours = Ours(bucket.folder / life.name / "ours", options.program, options.python)
+    ours = Ours(bucket.folder / life.name / "ours")
     cron = Cron(bucket.folder / life.name / "cron")
-    new = Fresh(bucket.folder / life.name / "new", options.program, options.python)
+    new = Fresh(bucket.folder / life.name / "new")
     for keeper in (ours, cron):
         lancedb.connect(keeper.database).create_table("items", schema=model.rows(NONE, NONE).schema)
     began: list[float] = []
@@ -54,7 +54,7 @@ def play(life: Life, options: argparse.Namespace, bucket: probes.Bucket) -> Iter
         point: Point = {
             "round": number,
             "rows": len(model.sources),
-            "jobs": [job["result"]["message"] for job in jobs_of(costs["ours"])],
+            "jobs": [job["result"]["message"] for job in costs["ours"].value["jobs"]],
             "cpu": {name: cost.cpu for name, cost in costs.items()},
             "written": {name: cost.written for name, cost in costs.items()},
         }
@@ -72,10 +72,12 @@ def measured(keepers: dict[str, Any], model: Model, bucket: probes.Bucket) -> Po
         "recall": {"ours": probes.recall(tables["ours"], model)},
         "cold": {name: bucket.cold_reads(keeper.database, asked["vector"]) for name, keeper in keepers.items()},
         "fragments": {name: table.stats()["fragment_stats"]["num_fragments"] for name, table in tables.items()},
-        "size": {name: sum(keeper.files().values()) for name, keeper in keepers.items()},
+        "size": {name: meter.stored(keeper.table) for name, keeper in keepers.items()},
     }
     for kind, some in asked.items():
-        point[kind] = dict(zip(tables, probes.milliseconds(list(tables.values()), some), strict=True))
+        point[kind] = dict(
+            zip(tables, meter.milliseconds(list(tables.values()), some, "cpu", probes.TURNS), strict=True)
+        )
     return point
 
 
@@ -120,9 +122,6 @@ def judge(life: Life, points: list[Point]) -> bool:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("program", type=Path)
-    parser.add_argument("python", type=Path, help="one that has pylance")
-    parser.add_argument("server", type=Path, help="versitygw")
     parser.add_argument("data", type=Path, help="the folder that keeps the data sets")
     parser.add_argument("results", type=Path, help="the folder for the figures of each history, and the chart")
     parser.add_argument("--only", default="")
@@ -134,7 +133,9 @@ def main() -> int:
     with tempfile.TemporaryDirectory() as temporary:
         tables = Path(temporary, "store", "bucket")
         tables.mkdir(parents=True)
-        with probes.served(options.server, tables, Path(temporary, "requests.log")) as bucket:
+        log = Path(temporary, "requests.log")
+        with s3(tables.parent, "--access-log", log) as variables:
+            bucket = probes.Bucket(tables, {name.lower(): value for name, value in variables.items()}, log)
             for life in (life for life in LIVES if re.search(options.only, life.name)):
                 print(f"{life.name}: {life.title}. Figures are ours/cron/new, in CPU s, MB, CPU ms and requests.")
                 points = []

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from matplotlib.figure import Figure
 
-from lives import LIVES
+from life.lives import LIVES
 
 LINES = {
     "ours": {"label": "lancemaster", "color": "#0b6bcb", "linewidth": 2.2, "zorder": 3},

@@ -11,8 +11,8 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-import sets
-from sets import Data, Labels
+from recall import sets
+from recall.sets import Data, Labels
 
 NONE: Labels = np.empty(0, np.int64)
 

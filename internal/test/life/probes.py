@@ -2,25 +2,22 @@
 
 from __future__ import annotations
 
-import contextlib
-import socket
-import subprocess
-import time
-from collections.abc import Callable, Iterator, Sequence
+import statistics
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import lancedb
 import numpy as np
 
-from lives import Model
-from processes import running, wait
-from sets import Vectors
+from life.lives import Model
+from recall.sets import Vectors
+from robustness.meter import Truth
 
 K = 10
 GRADED, TIMED, COLD = 300, 30, 4  # queries
 TURNS = 3  # of each timed query, of which the fastest counts
-KEY, SECRET = "tester", "not-a-secret"
 
 Query = Callable[[Any], Any]  # of a table
 
@@ -32,17 +29,15 @@ def vector_queries(model: Model) -> Vectors:
 
 
 def recall(table: Any, model: Model) -> float:
-    """The vectors have length one, so the nearest row has the largest product. A tie is a hit."""
     keys, sources = model.contents()
     queries = vector_queries(model)
-    products = queries @ model.data.rows[sources].T
+    truth = Truth(model.data.rows[sources], queries, "l2", K)
     places = dict(zip(keys.tolist(), range(len(keys)), strict=True))
-    hits = 0
-    for query, product in zip(queries, products, strict=True):
+    recalls = []
+    for number, query in enumerate(queries):
         found = table.search(query).limit(K).select(["id", "_distance"]).to_arrow()["id"].to_pylist()
-        last = np.partition(product, -K)[-K]
-        hits += sum(product[places[key]] >= last - 1e-6 for key in set(found))
-    return hits / (K * len(queries))
+        recalls.append(truth.recall(number, [places[key] for key in found]))
+    return statistics.fmean(recalls)
 
 
 def queries(model: Model) -> dict[str, list[Query]]:
@@ -58,35 +53,13 @@ def queries(model: Model) -> dict[str, list[Query]]:
     }
 
 
-def milliseconds(tables: Sequence[Any], asked: Sequence[Query]) -> list[float]:
-    """Return the median CPU time for each table. They take turns, so that all meet the same machine."""
-    best = []
-    for query in asked:
-        for table in tables:
-            query(table)  # fills the caches
-        best.append(np.min([[timed(query, table) for table in tables] for _ in range(TURNS)], axis=0))
-    return list(map(float, np.median(best, axis=0)))
-
-
-def timed(query: Query, table: Any) -> float:
-    start = time.process_time()
-    query(table)
-    return 1000 * (time.process_time() - start)
-
-
+@dataclass
 class Bucket:
     """A folder, as an S3 server serves it."""
 
-    def __init__(self, folder: Path, address: str, log: Path) -> None:
-        self.folder = folder
-        self.log = log
-        self.options = {
-            "endpoint": f"http://{address}",
-            "allow_http": "true",
-            "region": "us-east-1",
-            "aws_access_key_id": KEY,
-            "aws_secret_access_key": SECRET,
-        }
+    folder: Path
+    options: dict[str, str]
+    log: Path  # of its requests
 
     def cold_reads(self, database: Path, asked: Sequence[Query]) -> float:
         """Return the mean number of requests to open the table and answer one query."""
@@ -98,23 +71,3 @@ class Bucket:
 
     def requests(self) -> int:
         return sum(" s3_" in line for line in self.log.read_text().splitlines())
-
-
-@contextlib.contextmanager
-def served(server: Path, folder: Path, log: Path) -> Iterator[Bucket]:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-
-    def silent() -> str:
-        with socket.socket() as client:
-            return "the S3 server has not started" if client.connect_ex(("127.0.0.1", port)) else ""
-
-    address = f"127.0.0.1:{port}"
-    command = (server, "--quiet", "--port", address, "--access-log", log, "posix", folder.parent)
-    keys = {"ROOT_ACCESS_KEY": KEY, "ROOT_SECRET_KEY": SECRET}
-    with running(*command, env=keys, stdout=subprocess.DEVNULL) as process:
-        wait(silent)
-        try:
-            yield Bucket(folder, address, log)
-        finally:
-            process.kill()  # its orderly stop waits for idle connections

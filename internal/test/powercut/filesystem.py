@@ -5,19 +5,15 @@ from __future__ import annotations
 import fcntl
 import os
 import struct
-import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from robustness.processes import run, wait
+
 SIZE = 256 << 20  # bytes; the image is sparse
+BUSY = 32  # a status of umount
 SHUTDOWN, NO_FLUSH = 0x8004587D, 2  # EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
-PATIENCE = 120  # seconds
-
-
-def call(*command: str | Path) -> None:
-    subprocess.run(command, check=True, timeout=PATIENCE)
 
 
 class FileSystem:
@@ -31,23 +27,18 @@ class FileSystem:
         self.root.mkdir()
         with self._image.open("xb") as image:
             image.truncate(SIZE)
-        call("mkfs.ext4", "-q", "-b", "4096", "-E", "lazy_itable_init=1,lazy_journal_init=1", self._image)
+        run("mkfs.ext4", "-q", "-b", "4096", "-E", "lazy_itable_init=1,lazy_journal_init=1", self._image)
 
     def mount(self) -> None:
-        call("mount", "-o", "loop,noinit_itable", self._image, self.root)
+        run("mount", "-o", "loop,noinit_itable", self._image, self.root)
 
     def unmount(self) -> None:
-        deadline = time.monotonic() + PATIENCE
-        while self.root.is_mount():  # a killed process holds its files for a moment
-            ended = subprocess.run(["umount", self.root], capture_output=True, text=True, timeout=PATIENCE, check=False)
-            if ended.returncode:
-                if time.monotonic() > deadline:
-                    raise TimeoutError(ended.stderr)
-                time.sleep(0.05)
+        """A killed process holds its files for a moment."""
+        wait(lambda: self.root.is_mount() and run("umount", self.root, statuses=(0, BUSY)).stderr, 0.05)
 
     def flush(self) -> None:
         """Write everything to the image."""
-        call("sync", "--file-system", self.root)
+        run("sync", "--file-system", self.root)
 
     def commit_journal(self) -> None:
         """Store the names of all new files but not their contents, as ext4 does every 5 s by itself."""
@@ -78,7 +69,7 @@ class FileSystem:
         """Mount what the cut has left. The processes that used the files must have been ended."""
         self.unmount()
         copy = self._image.with_suffix(".copy")  # shares no cache with the old loop device
-        call("cp", "--sparse=always", self._image, copy)
+        run("cp", "--sparse=always", self._image, copy)
         copy.replace(self._image)
         self.mount()
 

@@ -10,21 +10,14 @@ import lance
 import pyarrow as pa
 from lance import LanceDataset
 
+from robustness import require
+
 # The first is wholly on disk, and has a tag, a branch and a clone. The last writes to the second are not synced.
 SETTLED, FRESH = "settled", "fresh"
 ROWS, APPENDED, FRAGMENTS = 1100, 100, 55
 OLD = set(range(ROWS))
 SYNCED = set(range(ROWS + APPENDED))
 WRITTEN = set(range(10, ROWS + 2 * APPENDED))
-
-
-class BrokenError(Exception):
-    """A promise does not hold."""
-
-
-def expect(holds: object, otherwise: str) -> None:
-    if not holds:
-        raise BrokenError(otherwise)
 
 
 def vector(key: int) -> list[float]:
@@ -75,11 +68,11 @@ def manifests(db: Path, name: str) -> set[Path]:
 def check_rows(ds: LanceDataset, keys: set[int]) -> None:
     """Read all rows, and query each index."""
     found = ds.to_table(["id", "text", "vector"]).sort_by("id")
-    expect(found.equals(rows(min(keys), len(keys))), f"version {ds.version} has other rows")
+    require(found.equals(rows(min(keys), len(keys))), f"version {ds.version} has other rows")
     if "blob" in ds.schema.names:
         large = ds.to_table(["id"], filter="id % 250 = 0", with_row_id=True)
         read = [file.read() for file in ds.take_blobs("blob", ids=large["_rowid"].to_pylist())]
-        expect(read == list(map(blob, large["id"].to_pylist())), "it has other blobs")
+        require(read == list(map(blob, large["id"].to_pylist())), "it has other blobs")
     indexes = {index.name for index in ds.describe_indices()}
     for key in (min(keys), max(keys)):
         queries = {
@@ -88,7 +81,7 @@ def check_rows(ds: LanceDataset, keys: set[int]) -> None:
             "vector_idx": {"nearest": {"column": "vector", "q": vector(key), "k": 1}},
         }
         for name in indexes:
-            expect(ds.to_table(**queries[name])["id"].to_pylist() == [key], f"{name} does not find row {key}")
+            require(ds.to_table(**queries[name])["id"].to_pylist() == [key], f"{name} does not find row {key}")
 
 
 def check_reports(ds: LanceDataset, reports: list[str]) -> None:
@@ -97,12 +90,12 @@ def check_reports(ds: LanceDataset, reports: list[str]) -> None:
     removed = 0
     for report in reports:
         for name in re.findall(r"(?:built|rows in) (\w+)", report):
-            expect(indexed.get(name, 0) >= ds.count_rows(), f"this is lost: {report}")
+            require(indexed.get(name, 0) >= ds.count_rows(), f"this is lost: {report}")
         if re.match(r"rewrote \d+ fragments", report):
-            expect(len(ds.get_fragments()) < FRAGMENTS, f"this is lost: {report}")
+            require(len(ds.get_fragments()) < FRAGMENTS, f"this is lost: {report}")
         if freed := re.match(r"freed .* in (\d+) versions", report):
             removed += int(freed[1])
-            expect(ds.version - len(ds.versions()) >= removed, f"this is lost: {report}")
+            require(ds.version - len(ds.versions()) >= removed, f"this is lost: {report}")
 
 
 def check_settled(db: Path, reports: list[str]) -> None:

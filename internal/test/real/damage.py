@@ -1,17 +1,17 @@
-"""Damages each kind of file in each way, and judges verify and repair: damage.py PROGRAM URI FOLDER SEED.
+"""Damages each kind of file in each way, and judges verify and repair: damage.py URI FOLDER SEED.
 
 The tables are at URI, and their files in FOLDER, where the damage is done.
 """
 
 import itertools
-import json
 import random
-import subprocess
 import sys
 from pathlib import Path
 
 import lance
 import pyarrow as pa
+
+from robustness.processes import PYTHON, lancemaster
 
 PATIENCE = 900  # seconds
 DAMAGE_FOUND = 6
@@ -31,7 +31,7 @@ KINDS = {
     "tag": "_refs/tags/*",
     "branch": "_refs/branches/*",
 }
-program, root, folder, seed = sys.argv[1], sys.argv[2], Path(sys.argv[3]), sys.argv[4]
+root, folder, seed = sys.argv[1], Path(sys.argv[2]), sys.argv[3]
 
 
 def rows(first: int, count: int, mark: str = "") -> pa.Table:
@@ -64,10 +64,8 @@ def content(uri: str) -> set[tuple[str, int, str]]:
 
 def ask(status: int, *command: str, tables: str = root) -> dict[str, dict]:
     """Return the report of each table, by its name."""
-    asked = [program, *command, tables, "--python", sys.executable, "-o", "json"]
-    ended = subprocess.run(asked, capture_output=True, text=True, timeout=PATIENCE, check=False)
-    assert ended.returncode == status, f"{command} ended with {ended.returncode}: {ended.stderr}{ended.stdout[:3000]}"
-    return {Path(table["uri"]).stem: table["report"] for table in json.loads(ended.stdout)["tables"]}
+    answer = lancemaster(*command, tables, "--python", PYTHON, statuses=(status,), patience=PATIENCE)
+    return {Path(table["uri"]).stem: table["report"] for table in answer["tables"]}
 
 
 def check_abort() -> None:

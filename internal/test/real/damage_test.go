@@ -15,14 +15,17 @@ import (
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
-// runScript runs a Python file of this folder, and returns its output.
-func runScript(t testing.TB, env []string, name string, args ...string) string {
+// moduleEnv lets a Python module of this folder import the robustness harness and the engine, and find the programs.
+func moduleEnv(t testing.TB) []string {
 	t.Helper()
-	path, err := filepath.Abs(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := programs.Launch(t, name, env, python, append([]string{path}, args...)...)
+	path := script(t, "..") + string(filepath.ListSeparator) + script(t, "../../worker")
+	return []string{"PYTHONPATH=" + path, "PYTHONDONTWRITEBYTECODE=1", "LANCEMASTER_BIN=" + os.Getenv("LANCEMASTER_BIN")}
+}
+
+// runModule runs a Python module of this folder, and returns its output.
+func runModule(t testing.TB, env []string, name string, args ...string) string {
+	t.Helper()
+	p := programs.Launch(t, name, append(moduleEnv(t), env...), python, append([]string{"-m", "real." + name}, args...)...)
 	if p.Wait(fleetPatience); p.ExitCode() != 0 {
 		t.Fatalf("%s %q: %s", name, args, p.Out())
 	}
@@ -43,7 +46,7 @@ func TestEachDamage(t *testing.T) {
 				s3 := programs.LaunchS3(t)
 				address, folder, env = s3.Bucket+"/db", filepath.Join(s3.Folder, "db"), append(env, s3.Env()...)
 			}
-			t.Log(runScript(t, env, "damage.py", programs.Path(t, "lancemaster"), address, folder, seed))
+			t.Log(runModule(t, env, "damage", address, folder, seed))
 		})
 	}
 }
@@ -60,7 +63,7 @@ func costs(b *testing.B, commands ...[]string) []cost {
 	for range 3 {
 		for i, command := range commands {
 			var c cost
-			out := runScript(b, nil, "verification.py", append([]string{"time"}, command...)...)
+			out := runModule(b, nil, "verification", append([]string{"time"}, command...)...)
 			if _, err := fmt.Sscan(out, &c.seconds, &c.megabytes); err != nil {
 				b.Fatal(out, err)
 			}
@@ -70,19 +73,17 @@ func costs(b *testing.B, commands ...[]string) []cost {
 	return found
 }
 
+const fullRead = "import sys, lance\nfor _ in lance.dataset(sys.argv[1]).to_batches(): pass"
+
 // BenchmarkVerify times whole commands, with their start, on tables in the page cache.
 func BenchmarkVerify(b *testing.B) {
 	program := programs.Path(b, "lancemaster")
-	reader, err := filepath.Abs("verification.py")
-	if err != nil {
-		b.Fatal(err)
-	}
 	for _, rows := range []int{scaled(b, 300_000), scaled(b, 3_000_000)} {
 		address := filepath.Join(b.TempDir(), "items.lance")
-		runScript(b, nil, "verification.py", "make", address, strconv.Itoa(rows))
+		runModule(b, nil, "verification", "make", address, strconv.Itoa(rows))
 		verify := []string{program, "verify", address, "--python", python, "--data", b.TempDir()}
 		c := costs(b, verify, []string{program, "scan", address},
-			append(verify[:len(verify):len(verify)], "--read-data"), []string{python, reader, "read", address})
+			append(verify[:len(verify):len(verify)], "--read-data"), []string{python, "-c", fullRead, address})
 		work := fmt.Sprintf("%d rows of 768 dimensions", rows)
 		figure("verify, "+work, c[0].String(), c[1].String()+" for scan", "-")
 		figure("verify --read-data, "+work, fmt.Sprintf("%s, %.2fx", c[2], c[2].seconds/c[3].seconds),

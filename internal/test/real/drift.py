@@ -6,7 +6,9 @@ import sys
 import lance
 import pyarrow as pa
 
-DIMENSION, DIRECTIONS, QUERIES, K = 32, 8, 100, 10
+from robustness import meter
+
+DIMENSION, DIRECTIONS, QUERIES = 32, 8, 100
 
 
 def vectors(topic: int, count: int) -> list[list[float]]:
@@ -27,13 +29,7 @@ def add(path: str, topic: str, rows: str) -> None:
 
 def recall(path: str, topic: str) -> None:
     """Print the recall of queries that are not in the table."""
-    ds = lance.dataset(path)
-
-    def near(query: list[float], use_index: bool) -> set[int]:
-        nearest = {"column": "vec", "q": query, "k": K, "use_index": use_index}
-        return set(ds.to_table(columns=["_distance"], nearest=nearest, with_row_id=True)["_rowid"].to_pylist())
-
-    print(sum(len(near(q, True) & near(q, False)) for q in vectors(int(topic), QUERIES)) / (K * QUERIES))
+    print(meter.index_recall(lance.dataset(path), "vec", vectors(int(topic), QUERIES)))
 
 
 if __name__ == "__main__":

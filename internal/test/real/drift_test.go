@@ -59,11 +59,7 @@ func TestADriftingTableKeepsItsTargetAndASteadyOneItsIndex(t *testing.T) {
 
 func (tb *table) drift(command string, args ...string) string {
 	tb.t.Helper()
-	script, err := filepath.Abs("drift.py")
-	if err != nil {
-		tb.t.Fatal(err)
-	}
-	r := programs.Run(tb.t, nil, python, append([]string{script, command, tb.address}, args...)...)
+	r := programs.Run(tb.t, moduleEnv(tb.t), python, append([]string{"-m", "real.drift", command, tb.address}, args...)...)
 	if r.Code != 0 {
 		tb.t.Fatalf("%s: %s", command, r)
 	}

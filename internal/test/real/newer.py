@@ -3,8 +3,6 @@
 import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).parents[2] / "worker"))
-
 from engine.lancelib import manifest, protobuf
 from engine.lancelib.manifest import Flags, ManifestFile
 

@@ -17,13 +17,7 @@ func newerTable(t *testing.T, novelty string) *table {
 	tb := newTable(t, 2000, nil)
 	resultOf(t, tb.launchRun(nil, "--index", "id"), 0)
 	tb.lance("append", "3")
-	script, err := filepath.Abs("newer.py")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if r := programs.Run(t, nil, python, "-B", script, novelty, tb.address); r.Code != 0 {
-		t.Fatal(r)
-	}
+	runModule(t, nil, "newer", novelty, tb.address)
 	return tb
 }
 

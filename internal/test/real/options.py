@@ -1,31 +1,30 @@
-"""Opens tables as an application would, each in a process with its own variables: a JSON question and answer a line."""
+"""Opens tables as an application would, each in a process with its own variables."""
 
-import json
 import os
-import sys
-import warnings
+from concurrent.futures import ProcessPoolExecutor
+from dataclasses import dataclass
+from multiprocessing import get_context
 
 import lance
 import pyarrow as pa
 
-warnings.simplefilter("ignore")  # of fork: Lance has done nothing yet
+from robustness.client.protocol import serve
 
 
-def attempt(uri: str, options: dict[str, str], write: bool) -> None:
+def attempt(uri: str, options: dict[str, str], env: list[str] | None, write: bool) -> None:
+    os.environ.update(pair.split("=", 1) for pair in env or [])
     if write:
         lance.write_dataset(pa.table({"id": [1]}), uri, mode="overwrite", storage_options=options)
     lance.dataset(uri, storage_options=options).to_table()
 
 
-for line in sys.stdin:
-    if os.fork():
-        os.wait()
-        continue
-    asked, failure = json.loads(line), ""
-    os.environ.update(pair.split("=", 1) for pair in asked["env"] or [])
-    try:
-        attempt(asked["uri"], asked["options"], asked["write"])
-    except BaseException as error:
-        failure = str(error) or repr(error)
-    print(json.dumps(failure), flush=True)
-    os._exit(0)
+@dataclass
+class Table:
+    uri: str
+
+    def attempt(self, **setup: object) -> None:
+        with ProcessPoolExecutor(1, get_context("fork")) as process:  # Lance has done nothing yet
+            process.submit(attempt, self.uri, **setup).result()
+
+
+serve(Table)

@@ -47,8 +47,9 @@ func newPylance(t *testing.T) pylance {
 	}
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	t.Setenv("HOME", t.TempDir())
-	cmd := exec.CommandContext(t.Context(), python, "options.py")
-	cmd.Env = programs.Environment("LANCE_LOG=error")
+	cmd := exec.CommandContext(t.Context(), python, "-m", "real.options")
+	cmd.Env = programs.Environment(append(moduleEnv(t), "LANCE_LOG=error")...)
+	cmd.Dir = t.TempDir()
 	in, _ := cmd.StdinPipe()
 	out, _ := cmd.StdoutPipe()
 	if err := cmd.Start(); err != nil {
@@ -66,13 +67,14 @@ func unsetenv(t *testing.T, name string) {
 // try returns why pylance cannot read or write a table, or nothing.
 func (p pylance) try(t *testing.T, uri string, options map[string]string, env []string, write bool) (failure string) {
 	t.Helper()
-	if err := p.questions.Encode(map[string]any{"uri": uri, "options": options, "env": env, "write": write}); err != nil {
+	if err := p.questions.Encode([]any{"attempt", uri, map[string]any{"options": options, "env": env, "write": write}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.answers.Decode(&failure); err != nil {
+	var answer map[string]string
+	if err := p.answers.Decode(&answer); err != nil {
 		t.Fatal(err)
 	}
-	return failure
+	return answer["error"]
 }
 
 // setup is one way to configure the access to a table. It spells the names itself, so as not to trust package storage.

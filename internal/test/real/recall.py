@@ -7,6 +7,8 @@ import lance
 import pyarrow as pa
 import pyarrow.parquet as pq
 
+from robustness import meter
+
 DIMENSION, CLUSTERS, QUERIES = 32, 50, 100
 
 
@@ -24,12 +26,7 @@ def make(path: str, rows: str) -> None:
 
 def judge(path: str) -> None:
     """Print the recall@10 that an application gets for those queries."""
-    ds, found = lance.dataset(path), 0
-    for query in pq.read_table(path + ".parquet")["vec"].to_pylist():
-        nearest = [{"column": "vec", "q": query, "k": 10, "use_index": use} for use in (True, False)]
-        indexed, exact = (set(ds.to_table(["id", "_distance"], nearest=n)["id"].to_pylist()) for n in nearest)
-        found += len(indexed & exact)
-    print(found / (10 * QUERIES))
+    print(meter.index_recall(lance.dataset(path), "vec", pq.read_table(path + ".parquet")["vec"].to_pylist()))
 
 
 if __name__ == "__main__":

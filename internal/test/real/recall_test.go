@@ -29,11 +29,7 @@ func clustered(t *testing.T, rows int) *table {
 // recall runs recall.py.
 func (tb *table) recall(command string, args ...string) string {
 	tb.t.Helper()
-	script, err := filepath.Abs("recall.py")
-	if err != nil {
-		tb.t.Fatal(err)
-	}
-	r := programs.Run(tb.t, nil, python, append([]string{script, command, tb.address}, args...)...)
+	r := programs.Run(tb.t, moduleEnv(tb.t), python, append([]string{"-m", "real.recall", command, tb.address}, args...)...)
 	if r.Code != 0 {
 		tb.t.Fatalf("%s: %s", command, r)
 	}

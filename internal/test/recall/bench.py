@@ -1,31 +1,26 @@
 """Compares what `lancemaster index create` reports with what an application gets, and with LanceDB's default index.
 
-bench.py PROGRAM PYTHON FOLDER [--only REGEXP]; PYTHON has pylance, and FOLDER keeps the data sets.
 A missed or overstated recall fails the run. Times depend on the machine, so they are only shown.
 """
 
 from __future__ import annotations
 
 import argparse
-import json
 import re
 import shutil
 import statistics
 import sys
 import tempfile
-import time
-from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from lancedb.index import IvfPq
 
-from searches import PATIENCE, TIMED, Application, Search, Seen
-from sets import SETS, Data, Set, patches
-
-sys.path.append(str(Path(__file__).parents[1] / "twins"))
-from processes import master
+from recall.searches import PATIENCE, TIMED, Application, Search, Seen
+from recall.sets import SETS, Data, Set, patches
+from robustness import meter
+from robustness.processes import Master
 
 ENOUGH, ACCURACY = 0.94, 0.02
 QUERY_TIME, JOB_TIME, GAIN, VERIFICATION = 1.5, 0.5, 1.5, 0.15
@@ -33,15 +28,13 @@ NARROW = 4096  # rows in a partition of the fastest index
 SCANS, PROCESSES = 9, 3
 LARGE = 1_000_000
 
-Command = Callable[..., str]
 Measurement = dict[str, Any]
 
 
-def create(run: Command, table: Path, *flags: str) -> tuple[Measurement, float]:
+def create(master: Master, table: Path, *flags: str) -> tuple[Measurement, float]:
     """Return the measurement of a new index, and the seconds from the command to its end."""
-    start = time.perf_counter()
-    job = json.loads(run("index", "create", str(table), "vector", "--wait", *flags))
-    return job.get("job", job)["result"]["measurements"][0], time.perf_counter() - start
+    build = meter.timed(master, "index", "create", table, "vector", "--wait", *flags, patience=PATIENCE)
+    return build.value.get("job", build.value)["result"]["measurements"][0], build.seconds
 
 
 def show(name: str, text: str, met: bool = True) -> bool:
@@ -79,14 +72,14 @@ def gain(app: Application, found: Measurement) -> None:
     show("gain", text, 1 / GAIN <= reported / seen <= GAIN)
 
 
-def price(run: Command, app: Application, ours: Any, found: Measurement) -> None:
+def price(master: Master, app: Application, ours: Any, found: Measurement) -> None:
     """Show what a single partition costs, and what it is for."""
     app.write("partitioned")
     kept = [pair for pair in found["set"] if "partition" not in pair]
     pairs = [*kept, f"num_partitions={round(found['rows'] / NARROW)}"]
-    create(run, app.folder / "partitioned.lance", "--type", found["type"], *(f"--set={pair}" for pair in pairs))
+    create(master, app.folder / "partitioned.lance", "--type", found["type"], *(f"--set={pair}" for pair in pairs))
     other = app.open("partitioned")
-    (seen,) = app.measure([other], next(search for search in app.searches() if search.name == "other category"))
+    seen = app.measure(other, next(search for search in app.searches() if search.name == "other category"))
     ms, other_ms = app.milliseconds([ours, other])
     text = f"{ms / other_ms:.2f}x the query time of {pairs[-1]}, which has {seen.recall:.3f} in the other category"
     show("one partition", text, ms / other_ms <= QUERY_TIME)
@@ -94,10 +87,8 @@ def price(run: Command, app: Application, ours: Any, found: Measurement) -> None
 
 def beside_default(app: Application, ours: Any, seconds: float) -> None:
     theirs = app.write("default")
-    start = time.perf_counter()
-    theirs.create_index("vector", config=IvfPq(distance_type=app.metric))
-    default_seconds = time.perf_counter() - start
-    (seen,) = app.measure([theirs], app.searches()[0])
+    default_seconds = meter.timed(theirs.create_index, "vector", config=IvfPq(distance_type=app.metric)).seconds
+    seen = app.measure(theirs, app.searches()[0])
     ms, default_ms = app.milliseconds([ours, theirs])
     share = seconds / default_seconds
     show("default", f"recall {seen.recall:.3f}; our queries take {ms / default_ms:.2f}x", ms <= QUERY_TIME * default_ms)
@@ -105,10 +96,10 @@ def beside_default(app: Application, ours: Any, seconds: float) -> None:
     show("job", text, share <= JOB_TIME or len(app.data.rows) >= LARGE)
 
 
-def bench(run: Command, folder: Path, kind: Set, data: Data) -> bool:
+def bench(master: Master, folder: Path, kind: Set, data: Data) -> bool:
     app = Application(folder, data, kind.metric)
     app.write("ours")
-    found, seconds = create(run, folder / "ours.lance", "--metric", kind.metric)
+    found, seconds = create(master, folder / "ours.lance", "--metric", kind.metric)
     print(
         f"{kind.name}, {len(data.rows):,} x {data.rows.shape[1]}: {found['type']} {' '.join(found['set'])}, "
         f"{found['bytes'] / data.rows.nbytes:.0%} of the column, in {seconds:.1f} s; "
@@ -116,24 +107,24 @@ def bench(run: Command, folder: Path, kind: Set, data: Data) -> bool:
         flush=True,
     )
     ours = app.open("ours")
-    verdicts = [judge(search, app.measure([ours], search)[0], found) for search in app.searches()]
+    verdicts = [judge(search, app.measure(ours, search), found) for search in app.searches()]
     gain(app, found)
     if "num_partitions=1" in found["set"]:
-        price(run, app, ours, found)
+        price(master, app, ours, found)
     if kind.beside_default:
         beside_default(app, ours, seconds)
     shutil.rmtree(folder)
     return all(verdicts)
 
 
-def verification(run: Command, folder: Path, data: Data) -> None:
+def verification(master: Master, folder: Path, data: Data) -> None:
     """Time the verification of builds that take about a minute on two cores."""
     print("verification")
     for count, sub_vectors in ((len(data.rows) // 10, 64), (len(data.rows), 32)):
         part = replace(data, rows=data.rows[:count], categories=data.categories[:count])
         Application(folder, part, "l2").write(f"rows-{count}")
         flags = ("--type", "ivf_pq", "--set", f"num_sub_vectors={sub_vectors}")
-        found, _ = create(run, folder / f"rows-{count}.lance", *flags)
+        found, _ = create(master, folder / f"rows-{count}.lance", *flags)
         share = found["verify_seconds"] / found["build_seconds"]
         text = f"{found['verify_seconds']:.1f} s on a build of {found['build_seconds']:.0f} s: {share:.0%}"
         show(f"{count:,} rows", text, share <= VERIFICATION)
@@ -141,20 +132,19 @@ def verification(run: Command, folder: Path, data: Data) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser()
-    for name in ("program", "python", "folder"):
-        parser.add_argument(name, type=Path)
+    parser.add_argument("folder", type=Path, help="it keeps the data sets")
     parser.add_argument("--only", default="")
     args, kept = parser.parse_args(), True
     sets = args.folder / "data"
     sets.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=args.folder) as temporary:
         folder = Path(temporary)
-        with master(args.program, folder, args.folder / "up.log", str(args.python), PATIENCE) as run:
+        with Master(folder, args.folder / "up.log") as master:
             for kind in SETS:
                 if re.search(args.only, kind.name):
-                    kept &= bench(run, folder / kind.name, kind, kind.load(sets))
+                    kept &= bench(master, folder / kind.name, kind, kind.load(sets))
             if re.search(args.only, "verification"):
-                verification(run, folder, patches(sets))
+                verification(master, folder, patches(sets))
     return 0 if kept else 1
 
 

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import statistics
-import time
+import sys
 from collections.abc import Callable, Sequence
-from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
-from multiprocessing import get_context
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +13,10 @@ import lancedb
 import numpy as np
 import pyarrow as pa
 
-from sets import Data, Vectors
+from recall.sets import Data, Vectors
+from robustness import meter
+from robustness.client import Client, Handle
+from robustness.meter import Truth
 
 BATCH = 8192
 FEW = 200  # queries for all but the plain search
@@ -85,76 +86,46 @@ class Application:
         others = np.flatnonzero(self.data.categories != self.data.query_categories[number])
         return int(self.data.categories[np.random.default_rng(number).choice(others)])
 
-    def query(self, table: Any, vector: Vectors, limit: int = 10) -> Any:
-        return query(table, vector, self.metric, limit)
-
-    def distances(self, queries: Vectors, rows: Vectors) -> Any:
-        left, right = queries.astype(np.float64), rows.astype(np.float64)
-        if self.metric == "cosine":
-            return 1 - left @ right.T / np.outer(np.linalg.norm(left, axis=1), np.linalg.norm(right, axis=1))
-        return (left**2).sum(axis=1)[:, None] - 2 * left @ right.T + (right**2).sum(axis=1)
-
-    def nearest(self, search: Search, passing: Sequence[Any]) -> Any:
-        """Return the exact distances of a perfect answer to each query, with infinity where too few rows pass."""
+    def measure(self, table: Any, search: Search) -> Seen:
         queries = self.data.queries[: search.queries]
-        best = np.full((len(queries), search.limit), np.inf)
-        for start in range(0, len(self.data.rows), BATCH):
-            found = self.distances(queries, self.data.rows[start : start + BATCH])
-            if passing:
-                found[~np.array([rows[start : start + BATCH] for rows in passing])] = np.inf
-            best = np.partition(np.hstack([best, found]), search.limit - 1)[:, : search.limit]
-        return best
-
-    def measure(self, tables: Sequence[Any], search: Search) -> list[Seen]:
         filters = [search.where(number) for number in range(search.queries)] if search.where else []
-        nearest = self.nearest(search, [rows for _, rows in filters])
-        return [self.see(table, search, [sql for sql, _ in filters], nearest) for table in tables]
-
-    def see(self, table: Any, search: Search, filters: Sequence[str], nearest: Any) -> Seen:
-        """A row as near as the last of a perfect answer is a hit."""
+        truth = Truth(self.data.rows, queries, self.metric, search.limit, [rows for _, rows in filters])
         recalls, errors = [], []
-        for number, perfect in enumerate(nearest):
-            vector = self.data.queries[number]
-            query = self.query(table, vector, search.limit).select(["id", "_distance"])
-            found = (query.where(filters[number], prefilter=True) if filters else query).to_arrow()
-            exact = self.distances(vector[None], self.data.rows[found["id"].to_numpy()])[0]
-            wanted = perfect[np.isfinite(perfect)]
-            recalls.append((exact <= wanted.max() + 1e-9 * (1 + wanted.max())).sum() / len(wanted))
-            errors += np.abs(found["_distance"].to_numpy() - exact).tolist()
+        for number, vector in enumerate(queries):
+            asked = query(table, vector, self.metric, search.limit).select(["id", "_distance"])
+            found = (asked.where(filters[number][0], prefilter=True) if filters else asked).to_arrow()
+            rows = found["id"].to_pylist()
+            recalls.append(truth.recall(number, rows))
+            errors += np.abs(found["_distance"].to_numpy() - truth.distances([number], rows)[0]).tolist()
         errors.sort()
         return Seen(statistics.fmean(recalls), errors[len(errors) * 95 // 100], bool(np.isinf(errors[-1])))
 
     def milliseconds(self, tables: Sequence[Any]) -> list[float]:
-        return milliseconds(tables, self.data.queries[:TIMED], self.metric)
+        """Time queries that fetch their rows, each straight after the same one. The tables take turns."""
+        times = []
+        for vector in self.data.queries[:TIMED]:
+            asked = [lambda table, vector=vector: query(table, vector, self.metric).to_arrow()]
+            times.append([meter.milliseconds([table], asked)[0] for table in tables])
+        return np.median(times, axis=0).tolist()
 
     def in_new_process(self, counts: dict[str, int]) -> list[float]:
         """Time so many queries on each table, as a user's script does.
 
         This process is no yardstick for scans: NumPy has left it a large heap, which spares them their page faults.
         """
-        with ProcessPoolExecutor(1, get_context("spawn")) as process:
-            timed = [
-                process.submit(open_and_time, self.folder, name, np.array(self.data.queries[:count]), self.metric)
-                for name, count in counts.items()
-            ]
-            return [future.result(PATIENCE) for future in timed]
+
+        def warm(table: Handle, vector: Vectors) -> float:
+            search = {"column": "vector", "near": vector.tolist(), "distance_type": self.metric, "limit": 10}
+            table.search(**search)  # fills the caches
+            return 1000 * table.timed(function="search", **search)["seconds"]
+
+        medians = []
+        with Client.of(Path(sys.prefix)) as client:
+            for name, count in counts.items():
+                table = Handle(client, self.folder / f"{name}.lance", "open")
+                medians.append(statistics.median(warm(table, vector) for vector in self.data.queries[:count]))
+        return medians
 
 
 def query(table: Any, vector: Vectors, metric: str, limit: int = 10) -> Any:
     return table.search(vector).distance_type(metric).limit(limit)
-
-
-def open_and_time(folder: Path, name: str, queries: Vectors, metric: str) -> float:
-    return milliseconds([lancedb.connect(folder).open_table(name)], queries, metric)[0]
-
-
-def milliseconds(tables: Sequence[Any], queries: Vectors, metric: str) -> list[float]:
-    """Time queries that fetch their rows. The tables take turns, so that all meet the same machine."""
-    times: list[list[float]] = [[] for _ in tables]
-    for vector in queries:
-        for table, took in zip(tables, times, strict=True):
-            query(table, vector, metric).to_arrow()  # fills the caches
-            start = time.perf_counter()
-            query(table, vector, metric).to_arrow()
-            took.append(1000 * (time.perf_counter() - start))
-    return list(map(statistics.median, times))

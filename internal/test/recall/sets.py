@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import gzip
 import subprocess
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -191,3 +192,6 @@ SETS = (
     Set("pairs", "cosine", pairs),
     Set("patches", "l2", patches, beside_default=True),
 )
+
+if __name__ == "__main__":
+    multilingual_tokens(Path(sys.argv[1]))

@@ -128,3 +128,14 @@ class Truth:
         rows = [row for row in set(found) if not self.passing or self.passing[query][row]]
         wanted = self.best[query][np.isfinite(self.best[query])]
         return float((self.distances([query], rows) <= wanted.max() + TIE * (1 + wanted.max())).sum() / len(wanted))
+
+
+def index_recall(dataset: Any, column: str, queries: list[list[float]], limit: int = 10) -> float:
+    """Return the mean recall of pylance's queries on a table, by l2."""
+    rows = dataset.to_table([column], with_row_id=True)
+    truth = Truth(np.stack(rows[column].to_numpy()), np.array(queries), "l2", limit)
+    recalls = []
+    for number, query in enumerate(queries):
+        found = dataset.to_table(["_distance"], nearest={"column": column, "q": query, "k": limit}, with_row_id=True)
+        recalls.append(truth.recall(number, np.flatnonzero(np.isin(rows["_rowid"], found["_rowid"]))))
+    return float(np.mean(recalls))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -37,7 +38,8 @@ def free_port() -> int:
 
 def environment() -> dict[str, str]:
     """Return the variables for a child. lancemaster must use neither the user's master nor the suite's engine."""
-    return {name: value for name, value in os.environ.items() if not name.startswith(("LANCEMASTER_", "PYTHONPATH"))}
+    hidden = re.compile("PYTHONPATH|LANCEMASTER_(?!CI_MARK)")
+    return {name: value for name, value in os.environ.items() if not hidden.match(name)}
 
 
 @contextlib.contextmanager
@@ -69,14 +71,28 @@ def lancemaster(*words: object, **options: Any) -> Any:
     return json.loads(ran.stdout) if ran.stdout else {"error": ran.stderr}
 
 
+def learn_command(folder: Path, *flags: str) -> list[str | Path]:
+    """Return the wrapper that learns from an application."""
+    return [PROGRAM, "learn", folder, "--yes", *flags, "--python", PYTHON, "--"]
+
+
 class Master(contextlib.AbstractContextManager):
     """lancemaster up. Calling it runs a command against it."""
 
     def __init__(self, tables: Path | str, log: Path, *flags: str, python: Path | str = PYTHON) -> None:
         self.address = f"127.0.0.1:{free_port()}"
         self.log = log
-        self.command = [PROGRAM, "up", tables, "--listen", self.address, "--python", python, *flags]
-        self.command += ["--log-level=info", "--stop-with-stdin"]
+        self.command = [
+            PROGRAM,
+            "up",
+            tables,
+            "--listen",
+            self.address,
+            "--log-level=info",
+            "--stop-with-stdin",
+            *flags,
+        ]
+        self.command += [] if "--stub" in flags else ["--python", python]
 
     def __enter__(self) -> Master:
         with self.log.open("a") as log:

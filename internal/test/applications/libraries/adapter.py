@@ -1,17 +1,13 @@
-"""What the adapters share. Each input line names a method, a table and arguments, and gets an answer."""
+"""What the adapters share."""
 
 from __future__ import annotations
 
-import json
-import os
-import sys
-import warnings
 from pathlib import Path
 from typing import Any
 
 import lancedb
 
-from embedding import embed
+from applications.libraries.embedding import embed
 
 Document = dict[str, Any]  # id, text and kind
 Hits = list[tuple[str, float | None]]  # texts with their scores, the best first
@@ -26,9 +22,9 @@ class Adapter:
     store: Any
     embedder: Any = None
 
-    def __init__(self, path: Path) -> None:
-        self.uri = str(path.parent)
-        self.name = path.stem
+    def __init__(self, table: str) -> None:
+        self.uri = str(Path(table).parent)
+        self.name = Path(table).stem
 
     def open(self) -> None:
         raise NotImplementedError
@@ -57,21 +53,3 @@ class Adapter:
 
     def uses_index(self) -> bool:
         return "ANNSubIndex" in self.handle().search(embed(""), vector_column_name="vector").explain_plan()
-
-    @classmethod
-    def serve(cls) -> None:
-        warnings.simplefilter("ignore")
-        answers = os.fdopen(os.dup(1), "w")
-        os.dup2(2, 1)  # libraries log to stdout
-        applications: dict[tuple[str, str], Adapter] = {}
-        for line in sys.stdin:
-            method, path, arguments = json.loads(line)
-            key = (path, arguments.pop("who", ""))
-            try:
-                if key not in applications:
-                    applications[key] = cls(Path(path))
-                answer = {"value": getattr(applications[key], method)(**arguments)}
-            except BaseException as error:  # a panic in Lance is no Exception
-                answer = {"error": repr(error)}
-            print(json.dumps(answer), file=answers, flush=True)
-        os._exit(0)  # some versions abort while the interpreter shuts down

@@ -10,8 +10,9 @@ from agno.knowledge.embedder import Embedder
 from agno.vectordb.lancedb import LanceDb
 from agno.vectordb.search import SearchType
 
-from adapter import Adapter, Document, Hits
-from embedding import DIMENSION, embed
+from applications.libraries.adapter import Adapter, Document, Hits
+from applications.libraries.embedding import DIMENSION, embed
+from robustness.client.protocol import serve
 
 
 class StandIn(Embedder):
@@ -61,4 +62,4 @@ class Agno(Adapter):
         return [(found.content, None) for found in self.store.search(text, limit)]
 
 
-Agno.serve()
+serve(Agno)

@@ -8,8 +8,9 @@ from typing import Any
 from crewai.memory.storage.lancedb_storage import LanceDBStorage
 from crewai.memory.types import MemoryRecord
 
-from adapter import Adapter, Document, Hits
-from embedding import embed
+from applications.libraries.adapter import Adapter, Document, Hits
+from applications.libraries.embedding import embed
+from robustness.client.protocol import serve
 
 PATIENCE = 300  # seconds
 
@@ -55,4 +56,4 @@ class CrewAI(Adapter):
         return [(record.content, score) for record, score in found]
 
 
-CrewAI.serve()
+serve(CrewAI)

@@ -8,8 +8,9 @@ from graphrag_vectors.filtering import F
 from graphrag_vectors.lancedb import LanceDBVectorStore
 from graphrag_vectors.vector_store import VectorStoreDocument
 
-from adapter import Adapter, Document, Hits
-from embedding import DIMENSION, embed
+from applications.libraries.adapter import Adapter, Document, Hits
+from applications.libraries.embedding import DIMENSION, embed
+from robustness.client.protocol import serve
 
 
 def convert(document: Document) -> VectorStoreDocument:
@@ -45,4 +46,4 @@ class GraphRAG(Adapter):
         return [(hit.document.data["text"], hit.score) for hit in found]
 
 
-GraphRAG.serve()
+serve(GraphRAG)

@@ -7,8 +7,9 @@ from typing import Any
 from langchain_community.vectorstores import LanceDB
 from langchain_core.embeddings import Embeddings
 
-from adapter import Adapter, Document, Hits
-from embedding import embed
+from applications.libraries.adapter import Adapter, Document, Hits
+from applications.libraries.embedding import embed
+from robustness.client.protocol import serve
 
 
 class StandIn(Embeddings):
@@ -54,4 +55,4 @@ class LangChain(Adapter):
         return [(document.page_content, None) for document in found]  # it has no scores for such a search
 
 
-LangChain.serve()
+serve(LangChain)

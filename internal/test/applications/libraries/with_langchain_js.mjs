@@ -1,40 +1,33 @@
-// An application on LangChain.js, with the protocol of adapter.py: with_langchain_js.mjs FOLDER, where it is installed.
-import { createRequire } from "node:module";
+// An application on LangChain.js, with methods of adapter.py: with_langchain_js.mjs FOLDER, where it is installed.
 import path from "node:path";
-import { createInterface } from "node:readline";
 
+import { serve } from "../../robustness/client/protocol.mjs";
+import { lancedb, require } from "../../robustness/client/release.mjs";
 import { embed } from "./embedding.mjs";
 
-const require = createRequire(path.resolve(process.argv[2], "package.json"));
-const { connect } = require("@lancedb/lancedb");
 const { LanceDB } = require("@langchain/community/vectorstores/lancedb");
 
 const embedder = { embedDocuments: async (texts) => texts.map(embed), embedQuery: async (text) => embed(text) };
-let store;
 
-const methods = {
-  async create({ uri, tableName }, { documents }) {
+class Application {
+  constructor(table) {
+    this.place = { uri: path.dirname(table), tableName: path.basename(table, ".lance") };
+  }
+
+  async create({ documents }) {
     const metadata = documents.map(({ id, kind }) => ({ id, kind }));
-    await LanceDB.fromTexts(documents.map(({ text }) => text), metadata, embedder, { uri, tableName });
-  },
+    await LanceDB.fromTexts(documents.map(({ text }) => text), metadata, embedder, this.place);
+  }
 
-  async open({ uri, tableName }) {
-    store = new LanceDB(embedder, { table: await (await connect(uri)).openTable(tableName) });
-  },
+  async open() {
+    this.store = new LanceDB(embedder, { table: await (await lancedb.connect(this.place.uri)).openTable(this.place.tableName) });
+  }
 
   // Its store has no filters, and returns the distance only among the metadata.
-  async search(_, { text, limit }) {
-    const found = await store.similaritySearch(text, limit);
+  async search({ text, limit }) {
+    const found = await this.store.similaritySearch(text, limit);
     return found.map((document) => [document.pageContent, document.metadata._distance]);
-  },
-};
-
-for await (const line of createInterface({ input: process.stdin })) {
-  const [method, table, parameters] = JSON.parse(line);
-  const place = { uri: path.dirname(table), tableName: path.basename(table, ".lance") };
-  try {
-    console.log(JSON.stringify({ value: (await methods[method](place, parameters)) ?? null }));
-  } catch (error) {
-    console.log(JSON.stringify({ error: String(error) }));
   }
 }
+
+await serve(Application);

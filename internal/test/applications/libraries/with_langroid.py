@@ -6,8 +6,9 @@ import sys
 from typing import Any
 from unittest.mock import patch
 
-from adapter import Adapter, Document, Hits
-from embedding import DIMENSION, vector
+from applications.libraries.adapter import Adapter, Document, Hits
+from applications.libraries.embedding import DIMENSION, vector
+from robustness.client.protocol import serve
 
 
 def stay_offline(event: str, arguments: tuple[Any, ...]) -> None:
@@ -48,4 +49,4 @@ class Langroid(Adapter):
         return [(document.content, 1 - similarity) for document, similarity in found]
 
 
-Langroid.serve()
+serve(Langroid)

@@ -8,8 +8,9 @@ from llama_index.core.schema import NodeRelationship, RelatedNodeInfo, TextNode
 from llama_index.core.vector_stores.types import MetadataFilter, MetadataFilters, VectorStoreQuery
 from llama_index.vector_stores.lancedb import LanceDBVectorStore
 
-from adapter import Adapter, Document, Hits
-from embedding import embed
+from applications.libraries.adapter import Adapter, Document, Hits
+from applications.libraries.embedding import embed
+from robustness.client.protocol import serve
 
 
 def node(document: Document) -> TextNode:
@@ -54,4 +55,4 @@ class LlamaIndex(Adapter):
         return self.store.query(query, query_type=query_type)
 
 
-LlamaIndex.serve()
+serve(LlamaIndex)

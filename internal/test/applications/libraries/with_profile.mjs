@@ -1,16 +1,14 @@
-// Plays a profile on a Node client, with the methods and the protocol of adapter.py: with_profile.mjs FOLDER PROFILE.
+// Plays a profile on a Node client, with the methods of adapter.py: with_profile.mjs FOLDER PROFILE.
 // The client is installed in FOLDER. The profile is one of profiles.py, as JSON. The vectors come with the requests.
-import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 
-const installed = path.resolve(process.argv[2]);
+import { serve } from "../../robustness/client/protocol.mjs";
+import { installed, isVectordb, lancedb } from "../../robustness/client/release.mjs";
+
 const profile = JSON.parse(process.argv[3]);
-const legacy = existsSync(path.join(installed, "node_modules/vectordb"));
-const lancedb = createRequire(path.join(installed, "package.json"))(legacy ? "vectordb" : "@lancedb/lancedb");
 let recipes = 0;
 
 const INDEXES = {
@@ -187,13 +185,4 @@ class Vectordb extends Application {
   }
 }
 
-const applications = new Map();
-for await (const line of createInterface({ input: process.stdin })) {
-  const [method, table, { who = "", ...parameters }] = JSON.parse(line);
-  if (!applications.has(who + table)) applications.set(who + table, legacy ? new Vectordb(table) : new Application(table));
-  try {
-    console.log(JSON.stringify({ value: (await applications.get(who + table)[method](parameters)) ?? null }));
-  } catch (error) {
-    console.log(JSON.stringify({ error: String(error) }));
-  }
-}
+await serve(isVectordb ? Vectordb : Application);

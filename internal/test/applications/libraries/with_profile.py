@@ -16,8 +16,9 @@ from typing import Any
 import lancedb
 import pyarrow as pa
 
-from adapter import Adapter, Document, Hits
-from embedding import DIMENSION
+from applications.libraries.adapter import Adapter, Document, Hits
+from applications.libraries.embedding import DIMENSION
+from robustness.client.protocol import serve
 
 PROFILE = SimpleNamespace(**json.loads(sys.argv[1]))
 INDEXES = {
@@ -115,4 +116,4 @@ class Generic(Adapter):
         return "ANNSubIndex" in self.tuned(self.handle().search(vector)).explain_plan()
 
 
-Generic.serve()
+serve(Generic)

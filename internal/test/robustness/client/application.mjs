@@ -25,6 +25,7 @@ class Application {
   }
 
   version = () => this.use((table) => table.version?.());
+  versions = () => this.use(async (table) => (await table.listVersions()).map((entry) => entry.version));
   refresh = () => this.use((table) => table.checkoutLatest());
   count = ({ where }) => this.use((table) => table.countRows(where));
   indexes = () => this.use(async (table) => (await table.listIndices()).map((index) => index.name));
@@ -44,6 +45,11 @@ class Application {
   open() {
     this.table = undefined;
     return this.version();
+  }
+
+  async tags() {
+    const tags = await this.use(async (table) => (await table.tags()).list());
+    return Object.fromEntries(Object.entries(tags).map(([name, tag]) => [name, tag.version]));
   }
 
   async create({ rows, stable, mode = "create" }) {

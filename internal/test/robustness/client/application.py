@@ -33,6 +33,12 @@ class Application:
     def version(self) -> int:
         return self.table.version
 
+    def versions(self) -> list[int]:
+        return [entry["version"] for entry in self.table.list_versions()]
+
+    def tags(self) -> dict[str, int]:
+        return {name: tag["version"] for name, tag in self.table.tags.list().items()}
+
     def refresh(self) -> None:
         self.table.checkout_latest()
 

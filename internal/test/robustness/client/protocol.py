@@ -4,6 +4,7 @@ An Arrow table travels as {"arrow": its IPC stream in base64}.
 """
 
 import base64
+import gc
 import json
 import os
 import sys
@@ -39,13 +40,15 @@ def serve(application: Callable[[str], object]) -> None:
     warnings.simplefilter("ignore")  # the calls that all releases have are deprecated in the newest
     answers = os.fdopen(os.dup(1), "w")
     os.dup2(2, 1)  # libraries log to stdout
+    gc.freeze()  # so that a collection need not visit the libraries
     handles = {}
 
     def call(function: str, table: str, arguments: dict[str, Any]) -> object:
         handle = arguments.pop("handle", "")
-        opened = handles.pop((table, handle), None) or application(table)
         if function == "close":
-            return None
+            handles.pop((table, handle), None)
+            return gc.collect()  # a traceback may still hold its files open
+        opened = handles.get((table, handle)) or application(table)
         if handle:
             handles[table, handle] = opened
         return getattr(opened, function)(**arguments)
