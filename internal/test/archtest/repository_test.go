@@ -24,6 +24,7 @@ var root = filepath.Join("..", "..", "..")
 type listed struct {
 	ImportPath, Dir, Name, Export                                string
 	GoFiles, CgoFiles, IgnoredGoFiles, TestGoFiles, XTestGoFiles []string
+	Deps                                                         []string
 	Error                                                        *struct{ Err string }
 
 	rel string // the directory from the repository's root, with slashes
@@ -47,7 +48,7 @@ func goTool(t *testing.T, dir string, args ...string) []byte {
 func list(t *testing.T, args ...string) []listed {
 	t.Helper()
 	args = append([]string{
-		"list", "-e", "-json=ImportPath,Dir,Name,Export,GoFiles,CgoFiles,IgnoredGoFiles,TestGoFiles,XTestGoFiles,Error",
+		"list", "-e", "-json=ImportPath,Dir,Name,Export,GoFiles,CgoFiles,IgnoredGoFiles,TestGoFiles,XTestGoFiles,Deps,Error",
 	}, args...)
 	decoder := json.NewDecoder(bytes.NewReader(goTool(t, root, args...)))
 	var result []listed

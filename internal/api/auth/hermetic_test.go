@@ -1,0 +1,3 @@
+package auth
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

@@ -1,0 +1,3 @@
+package httpserver
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

@@ -1,0 +1,3 @@
+package smallfile
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

@@ -1,0 +1,3 @@
+package tlsconf
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

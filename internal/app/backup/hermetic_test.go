@@ -1,0 +1,3 @@
+package backup
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

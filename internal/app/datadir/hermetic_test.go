@@ -1,0 +1,3 @@
+package datadir
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

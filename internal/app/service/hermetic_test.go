@@ -1,0 +1,3 @@
+package service
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

@@ -1,0 +1,3 @@
+package local
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

@@ -1,0 +1,3 @@
+package stubcli
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

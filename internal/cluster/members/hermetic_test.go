@@ -1,0 +1,3 @@
+package members
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

@@ -1,0 +1,3 @@
+package peer
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

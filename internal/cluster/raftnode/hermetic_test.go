@@ -1,0 +1,3 @@
+package raftnode
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

@@ -1,0 +1,3 @@
+package rest
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

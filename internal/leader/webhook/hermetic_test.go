@@ -1,0 +1,3 @@
+package webhook
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

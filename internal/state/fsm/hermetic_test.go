@@ -1,0 +1,3 @@
+package fsm
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

@@ -1,0 +1,3 @@
+package thriftnet
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"
