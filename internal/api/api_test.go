@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -155,9 +156,9 @@ func TestWarnings(t *testing.T) {
 	want("", "") // a new leader has not heard of it yet
 	m.Beats[1] = backends.Status{Failures: 1, LastError: "connection refused"}
 	want("NO_BACKEND BACKEND", "10.0.0.7) does not answer, and has 0 jobs: connection refused")
-	m.Beats[1] = backends.Status{Alive: true, ProcessEpoch: 1, Worker: &job.WorkerInfo{Slots: 1}}
+	m.Beats[1] = backends.Status{Alive: true, ProcessEpoch: 1, Worker: &backendapi.WorkerInfo{Slots: 1}}
 	want("MEMORY", "Delegate=yes")
-	m.Beats[1] = backends.Status{Alive: true, ProcessEpoch: 1, Worker: &job.WorkerInfo{Slots: 1, JobMemory: 1 << 30}}
+	m.Beats[1] = backends.Status{Alive: true, ProcessEpoch: 1, Worker: &backendapi.WorkerInfo{Slots: 1, JobMemory: 1 << 30}}
 	want("", "")
 	m.Must(t, job.ChangeSettings{Header: head(), Values: []settings.Value{{Name: "admission.enabled", Value: "false"}, {Name: "dispatch.paused", Value: "true"}}})
 	want("GATE_CLOSED PAUSED", "admission.enabled=true")
@@ -204,6 +205,6 @@ func TestSlotsOfLostJobs(t *testing.T) {
 	want("this leader sent the last one", false)
 	m.Beats[1] = backends.Status{Alive: true, FirstAsked: m.Now().Add(time.Second)}
 	want("an earlier leader sent it", true)
-	m.Beats[1] = backends.Status{Alive: true, FirstAsked: m.Now().Add(time.Second), Worker: &job.WorkerInfo{Slots: 3, Jobs: []job.Progress{{InvocationID: "inv"}}}}
+	m.Beats[1] = backends.Status{Alive: true, FirstAsked: m.Now().Add(time.Second), Worker: &backendapi.WorkerInfo{Slots: 3, Jobs: []backendapi.Progress{{InvocationID: "inv"}}}}
 	want("its worker runs it", false)
 }

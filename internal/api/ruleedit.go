@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -212,7 +213,7 @@ func (s *Server) editRules(dryRun bool) func(context.Context, *struct{ Body Edit
 func (s *Server) tryRules(ctx context.Context, rules []rule.Rule) (forbidden []job.ForbiddenJob, _ error) {
 	c := job.ChangeRules{Header: s.header(ctx), Put: rules}
 	var refusal *refuse.Refusal
-	s.cfg.State.Read(func(l *job.Live) { _, forbidden, refusal = c.Prepared(l) })
+	s.cfg.State.Read(func(l *job.Live) { _, forbidden, refusal = transition.PrepareRules(c, l) })
 	if refusal != nil {
 		return nil, refusal
 	}

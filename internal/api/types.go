@@ -5,6 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/estimate"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -21,7 +22,7 @@ type Job struct {
 	IsOpen        bool         `json:"open" doc:"whether the job holds anything"`
 	NextRefreshAt times.Millis `json:"next_refresh_at,omitzero" doc:"when a failed refresh is tried again"`
 	// Progress is what the worker of a RUNNING job says.
-	Progress *job.Progress `json:"progress,omitempty"`
+	Progress *backendapi.Progress `json:"progress,omitempty"`
 
 	Targets map[string]float64 `json:"targets,omitzero" doc:"of a CHECK: the recall targets that the measured indexes have now"`
 	Damaged bool               `json:"damaged,omitzero" doc:"a VERIFY has found damage, or a REPAIR has left some; result.integrity has the report"`
@@ -105,8 +106,8 @@ type Backend struct {
 	LastError    string       `json:"last_error,omitzero"`
 	Version      string       `json:"version,omitzero"`
 	// Info is what a worker says of itself.
-	Info    *job.WorkerInfo `json:"worker_info,omitempty"`
-	Warning string          `json:"warning,omitzero" doc:"why this leader would not hear what came of its jobs"`
+	Info    *backendapi.WorkerInfo `json:"worker_info,omitempty"`
+	Warning string                 `json:"warning,omitzero" doc:"why this leader would not hear what came of its jobs"`
 }
 
 // Backends are all backends, by id.

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -90,7 +91,7 @@ func (s *Server) changeRules(ctx context.Context, in *struct{ Body RulesBody }) 
 	if in.Body.stillHolds != nil && !in.Body.stillHolds(stored.Rules) {
 		return Rules{}, rule.ChangedMeanwhile(c.Put[0].Tables)
 	}
-	s.cfg.State.Read(func(l *job.Live) { c, _, _ = c.Prepared(l) }) // only the journal's refusal counts
+	s.cfg.State.Read(func(l *job.Live) { c, _, _ = transition.PrepareRules(c, l) }) // only the journal's refusal counts
 	answer, err := s.cfg.Journal.Propose(ctx, c)
 	if err != nil {
 		return Rules{}, err

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/alert"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
@@ -252,7 +253,7 @@ func unheard(jobs []*job.Record, id job.BackendID, h backends.Status) (held []*j
 		if !j.HoldsSlot() || j.Dispatch.BackendID != id {
 			continue
 		}
-		runs := h.Worker != nil && slices.ContainsFunc(h.Worker.Jobs, func(p job.Progress) bool { return p.InvocationID == j.Dispatch.InvocationID })
+		runs := h.Worker != nil && slices.ContainsFunc(h.Worker.Jobs, func(p backendapi.Progress) bool { return p.InvocationID == j.Dispatch.InvocationID })
 		if j.State.Terminal() || !runs && j.Dispatch.StartedAt.Time().Before(h.FirstAsked) {
 			held = append(held, j)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 )
 
 // verb is something that a person does to a job.
@@ -77,7 +78,9 @@ You are asked whether to go on; a script gives --yes. The note and your name are
 		done: func(j api.Job) remedy.Step {
 			return remedy.Do(fmt.Sprintf("released by %s; warning: %s", j.ForceRelease.Actor, j.ForceRelease.Warning))
 		},
-		applies: func(j api.Job) bool { return j.Orphaned() || j.ForceRelease == nil && job.Releasable(&j.Record) == nil },
+		applies: func(j api.Job) bool {
+			return j.Orphaned() || j.ForceRelease == nil && transition.Releasable(&j.Record) == nil
+		},
 		means: []string{
 			"Its process may still overwrite, remove or bring back the index; releasing stops no process",
 			"Its outcome stays UNKNOWN, and what is released is not taken back",

@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
@@ -251,7 +252,7 @@ func (s *session) onJob(t *testing.T, verb string, id job.ID, how string) {
 		m.Beats[b.ID] = backends.Status{Alive: true, LastOK: m.Now(), ProcessEpoch: 7, Version: "stub"}
 		if verb == "worker" {
 			beat := m.Beats[b.ID]
-			beat.Worker = &job.WorkerInfo{Slots: 1, LocalFiles: true}
+			beat.Worker = &backendapi.WorkerInfo{Slots: 1, LocalFiles: true}
 			m.Beats[b.ID] = beat
 		}
 		return

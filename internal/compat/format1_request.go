@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 )
 
 // Requests is what RepeatedRequest reads of the state.
@@ -48,7 +49,7 @@ func RepeatedRequest(state Requests, sub job.Submission) (*job.Record, error) {
 			return r, nil
 		}
 		if converted {
-			conflict = job.RequestConflict(r)
+			conflict = transition.RequestConflict(r)
 		}
 	}
 	return nil, cmp.Or(err, conflict)

@@ -23,7 +23,7 @@ const (
 	StepFiles    CleanupStep = "files"
 )
 
-func (s CleanupStep) goesWith(m mutation.Kind) bool {
+func (s CleanupStep) GoesWith(m mutation.Kind) bool {
 	return s == "" || m == mutation.Cleanup && (s == StepVersions || s == StepFiles)
 }
 

@@ -324,6 +324,29 @@ type ChangeRules struct {
 	ClosedHours []string `cbor:"6,keyasint,omitzero" level:"6"` // see Rulebook
 }
 
+// NoteTable changes the facts or the status of a table.
+type NoteTable struct {
+	Header  `level:"2"`
+	Store   string `cbor:"3,keyasint"`
+	Locator string `cbor:"4,keyasint"`
+	// SetWriters replaces the remembered writers with Writers.
+	SetWriters bool     `cbor:"5,keyasint,omitzero"`
+	Writers    []Writer `cbor:"6,keyasint,omitzero"`
+	Retained   bool     `cbor:"7,keyasint,omitzero"` // it is under the default retention now
+	Gone       bool     `cbor:"8,keyasint,omitzero"` // it is not there any more
+	// Creations replace the remembered ones, if there are any.
+	Creations []Creation `cbor:"9,keyasint,omitzero"`
+	// Status replaces the one whose revision is one less. If the table has another by now, the command is refused.
+	Status *PlannerStatus `cbor:"10,keyasint,omitzero"`
+	// Forget removes all but the writers.
+	Forget bool `cbor:"11,keyasint,omitzero"`
+	// Point is added to the timeline, if the table has a status.
+	Point *Point `cbor:"12,keyasint,omitzero"`
+	// SetAppBuilds replaces the remembered builds of the application with AppBuilds.
+	SetAppBuilds bool       `cbor:"13,keyasint,omitzero" level:"3"`
+	AppBuilds    []AppBuild `cbor:"14,keyasint,omitzero" level:"3"`
+}
+
 // Told says that the webhook has taken all events up to one.
 type Told struct {
 	Header
@@ -367,4 +390,5 @@ func (RemoveMember) Name() string         { return "REMOVE_MEMBER" }
 func (PutToken) Name() string             { return "PUT_TOKEN" }
 func (RemoveToken) Name() string          { return "REMOVE_TOKEN" }
 func (ChangeRules) Name() string          { return "CHANGE_RULES" }
+func (NoteTable) Name() string            { return "NOTE_TABLE" }
 func (Told) Name() string                 { return "TOLD" }

@@ -1,7 +1,6 @@
 package job
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -93,19 +92,4 @@ func (b *Backend) CheckOwner(c Credential) *refuse.Refusal {
 	}
 	return refuse.New(refuse.CodePermission, fmt.Sprintf("worker %d is registered at this address with another credential", b.ID),
 		remedy.Run("use that credential, revoke it, or free the address with", remedy.Lancemaster("worker", "remove", fmt.Sprint(b.ID))))
-}
-
-// registerAgain answers a worker that has an entry, and records its credential there.
-func registerAgain(old *Backend, c AddBackend) (Change, *refuse.Refusal) {
-	sameCredential := c.Credential == (Credential{}) || c.Credential == old.Credential
-	if sameCredential && !old.Stopped {
-		return Change{Answer: Answer{Backend: old, Existing: true}}, nil
-	}
-	if refusal := old.CheckOwner(c.Credential); refusal != nil && !sameCredential {
-		return Change{}, refusal
-	}
-	b := *old
-	b.Credential = cmp.Or(c.Credential, old.Credential)
-	b.Stopped = false
-	return Change{Backend: &BackendChange{ID: b.ID, Old: old, New: &b}, Answer: Answer{Backend: &b}}, nil
 }

@@ -1,13 +1,10 @@
-// Package job is the core of lancemaster: the durable record of a job, the states it moves through, and the transition of
-// every command of the journal.
+// Package job is the core of lancemaster: the durable record of a job, the states it moves through, and the commands of the
+// journal. The files table_*.go are what the journal keeps of each table; see [TableRecord].
 //
-// The packages in its folder describe what jobs are about: mutation (the kinds of jobs), indextype, readers, estimate, rule,
-// catalog and settings. The files apply_*.go here are the commands that change the last three, and table_*.go are what the
-// journal keeps of each table; see [TableRecord].
+// Package transition applies the commands, and backendapi has what masters and backends tell each other. The other packages in
+// this folder describe what jobs are about: mutation (the kinds of jobs), indextype, readers, estimate, rule, catalog and settings.
 //
-// All of these packages are pure. They do no I/O, read no clock and no randomness, and start no goroutine. A transition
-// takes a View and a Command. It returns a Change (what to write) or a Refusal (why nothing happens). So masters that apply the
-// same commands in the same order hold the same state. The replicated journal rests on that.
+// All of these packages are pure. They do no I/O, read no clock and no randomness, and start no goroutine.
 //
 // # Mutation state
 //
@@ -37,10 +34,4 @@
 //
 // Live keeps in memory what is open, with the indexes that the rules need. It follows each Change and can be rebuilt at
 // any time from what is stored.
-//
-// # Between builds
-//
-// Masters of two builds apply the same journal during an upgrade. So a transition decides by bytes, ASCII letters and
-// stored values only. Some values depend on tables of the build: the lower case of an index name, the form of a
-// locator, the JSON of properties. They are computed before a command is proposed, and travel in it.
 package job

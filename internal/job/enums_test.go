@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 )
 
 // TestEnumNumbers: the numbers are stored and travel; they never change.
@@ -126,7 +127,7 @@ func TestBoundsOnLists(t *testing.T) {
 		for _, o := range options(n) {
 			labels = append(labels, job.Label{Key: o.Key})
 		}
-		_, refusal := job.Apply(jobtest.Formed(), job.Position{}, job.AddBackend{
+		_, refusal := transition.Apply(jobtest.Formed(), job.Position{}, job.AddBackend{
 			Header: job.Header{At: 1, Actor: "ann"}, Address: job.Address{Host: "h", BePort: 1, HeartbeatPort: 2}, Labels: labels,
 		})
 		if got := refusal == nil; got != want {

@@ -1,7 +1,6 @@
 package job
 
 import (
-	"fmt"
 	"reflect"
 	"strconv"
 	"sync"
@@ -80,8 +79,8 @@ func levelOf(v reflect.Value) int32 {
 	return need
 }
 
-// withinLevel returns a struct without its own fields of higher levels.
-func withinLevel[T any](v T, level int32) T {
+// WithinLevel returns a struct without its own fields of higher levels.
+func WithinLevel[T any](v T, level int32) T {
 	fields := reflect.ValueOf(&v).Elem()
 	for i, need := range fieldLevels(fields.Type()) {
 		if need > level {
@@ -117,6 +116,5 @@ func CheckLevel(inForce int32, c Command) *refuse.Refusal {
 	return refuse.AboveLevel("this "+c.Name()+" request", need, level)
 }
 
-func unknownCommand(c Command) *refuse.Refusal {
-	return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s is no command of this contract", c.Name()), "")
-}
+// TakeNextLevel copies the fields that only the build tag nextlevel has.
+func (c *Cluster) TakeNextLevel(from TermStart) { c.later = from.later }

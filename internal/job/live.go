@@ -2,10 +2,13 @@ package job
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
@@ -265,4 +268,13 @@ func (s *idSet) remove(id ID) {
 	if len(*s) == 0 {
 		*s = nil // an emptied set is a new one's equal
 	}
+}
+
+// hostKey makes equal hosts equal strings: names in any case, addresses in any
+// spelling.
+func hostKey(host string) string {
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return ip.Unmap().String()
+	}
+	return strings.TrimSuffix(safetext.Lower(host), ".")
 }

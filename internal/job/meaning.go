@@ -1,8 +1,6 @@
 package job
 
-import (
-	"cmp"
-)
+import "cmp"
 
 var meanings = map[ResultCode]string{
 	CodeStaleAdmission:            "the table has changed since the job was submitted",

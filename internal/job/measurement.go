@@ -159,7 +159,7 @@ func (m Measurement) ScaleAsWarning() Measurement {
 
 // AtLevel returns the measurement as the masters of a feature level can take it.
 func (m Measurement) AtLevel(level int32) Measurement {
-	kept := withinLevel(m.ScaleAsWarning(), level)
+	kept := WithinLevel(m.ScaleAsWarning(), level)
 	if kept.DistanceScale != 0 && len(kept.Warnings) > 0 {
 		kept.Wrong = kept.Warnings[0]
 		kept.Warnings = nilIfEmpty(kept.Warnings[1:])

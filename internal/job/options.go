@@ -6,6 +6,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
+// EngineRay is what workers have that spread builds over a Ray cluster.
+const EngineRay = "ray"
+
 // Options say how a job is to be done. They pass as a whole from a task or a request to the job, and on to its retry.
 // Their CBOR numbers are among those of [Spec], and their order is part of [RequestHash].
 type Options struct {

@@ -3,7 +3,12 @@ package job
 import (
 	"cmp"
 	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
+
+// OutcomeLevel is the feature level from which results carry an outcome and figures.
+const OutcomeLevel = 2
 
 // WorkerOutcome says what happened in an attempt of one of our workers. The result codes of the Thrift contract are too
 // coarse for that, and are derived from it.
@@ -79,4 +84,9 @@ func (f Figures) Get(name string) int64 {
 		return f[i].Value
 	}
 	return 0
+}
+
+// ValidFigureName reports whether a figure of this name may be stored.
+func ValidFigureName(name string) bool {
+	return name != "" && refuse.CheckLine("a figure's name", name, MaxFigureName) == nil
 }

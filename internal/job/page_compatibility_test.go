@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
@@ -42,7 +43,7 @@ func TestCompatibilityPage(t *testing.T) {
 		}
 	}
 	if page, err := os.ReadFile(file); err != nil || string(page) != b.String() {
-		t.Errorf("%s is not what the table says (%v); run with -rewrite\n%s", file, err, firstDifference(string(page), b.String()))
+		t.Errorf("%s is not what the table says (%v); run with -rewrite\n%s", file, err, jobtest.FirstDifference(string(page), b.String()))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
@@ -54,7 +55,7 @@ func TestIndexTypesPage(t *testing.T) {
 		}
 	}
 	if page, err := os.ReadFile(file); err != nil || string(page) != b.String() {
-		t.Errorf("%s is not what the table says (%v); run with -rewrite\n%s", file, err, firstDifference(string(page), b.String()))
+		t.Errorf("%s is not what the table says (%v); run with -rewrite\n%s", file, err, jobtest.FirstDifference(string(page), b.String()))
 	}
 }
 

@@ -1,13 +1,17 @@
 package job_test
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
+
+var rewrite = flag.Bool("rewrite", false, "write the generated pages instead of checking them")
 
 // The reference lists exactly the settings that exist, with their defaults and help.
 func TestSettingsPage(t *testing.T) {
@@ -40,6 +44,6 @@ func TestSettingsPage(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if string(page) != want {
-		t.Errorf("%s is not what the settings are; run with -rewrite\n%s", file, firstDifference(string(page), want))
+		t.Errorf("%s is not what the settings are; run with -rewrite\n%s", file, jobtest.FirstDifference(string(page), want))
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -39,11 +38,4 @@ func EncodeQueries(vectors [][]float32, dimension int) (string, *refuse.Refusal)
 		}
 	}
 	return base64.StdEncoding.EncodeToString(data), nil
-}
-
-func checkQueries(spec Spec) *refuse.Refusal {
-	if spec.Queries != "" && spec.Mutation != mutation.Check {
-		return refuse.Invalid("queries go with CHECK only")
-	}
-	return refuse.CheckText("the queries", spec.Queries, MaxQueries)
 }

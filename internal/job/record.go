@@ -130,6 +130,10 @@ type Origin struct {
 	Reason string `cbor:"2,keyasint" json:"reason"`
 }
 
+// MaxSchemaContract bounds a schema contract, in bytes. It describes one column, and the rest of the invocation must
+// fit into the same frame.
+const MaxSchemaContract = 64 << 10
+
 // Snapshot is what admission knew of the dataset.
 type Snapshot struct {
 	DatasetVersion int64          `cbor:"1,keyasint" json:"dataset_version"`                                    // of CLEANUP: the first that it must keep
@@ -265,6 +269,12 @@ func (r *Record) HoldsSlot() bool { return r.Dispatch.SlotHeld }
 
 // Open reports whether the job holds anything.
 func (r *Record) Open() bool { return r.HoldsFence() || r.HoldsSlot() }
+
+// Orphaned reports whether a job of another backend is RUNNING, though the process that it was for is proven gone. Only
+// its deadline is left to wait for, which makes it UNKNOWN.
+func (r *Record) Orphaned() bool {
+	return r.State == StateRunning && !r.Dispatch.Settles && r.Dispatch.Proof == ProofProcessEpochGone
+}
 
 // Resolved reports whether the job's fence is released.
 func (r *Record) Resolved() bool { return !r.HoldsFence() }

@@ -26,10 +26,10 @@ type Rulebook struct {
 // RulebookAt returns the leader's Rulebook at some time.
 func RulebookAt(l *Live, now time.Time) Rulebook {
 	rules := l.Rules()
-	return Rulebook{Rules: rules, Catalogs: l.Catalogs(), ClosedHours: closedHours(rules, now)}
+	return Rulebook{Rules: rules, Catalogs: l.Catalogs(), ClosedHours: ClosedHours(rules, now)}
 }
 
-func closedHours(rules []*rule.Rule, now time.Time) (closed []string) {
+func ClosedHours(rules []*rule.Rule, now time.Time) (closed []string) {
 	seen := map[string]bool{"": true}
 	for _, r := range rules {
 		if !seen[r.Hours] && r.Opens(now).After(now) {

@@ -20,8 +20,8 @@ type Spared struct {
 	HandlesFrom int64
 }
 
-// lateCommit is how long after its worker's deadline a commit may still be on its way to the store.
-const lateCommit = 10 * time.Minute
+// LateCommit is how long after its worker's deadline a commit may still be on its way to the store.
+const LateCommit = 10 * time.Minute
 
 // NeedsHistory reports whether the versions since a job's admission must stay. An attempt that was lost may go on until
 // its deadline, also after the job has ended, and only those versions keep it from committing.
@@ -30,7 +30,7 @@ func (r *Record) NeedsHistory(now times.Millis) bool {
 		return true
 	}
 	mayRun := func(started times.Millis) bool {
-		return started > 0 && now < started+times.Millis((time.Duration(r.Spec.ExecuteDeadline)+lateCommit).Milliseconds())
+		return started > 0 && now < started+times.Millis((time.Duration(r.Spec.ExecuteDeadline)+LateCommit).Milliseconds())
 	}
 	return r.State == StateUnknown && mayRun(r.Dispatch.StartedAt) ||
 		!r.Spec.Mutation.Upkeep() && slices.ContainsFunc(r.Attempts, func(a Attempt) bool {
@@ -45,12 +45,4 @@ func LeastRetention(level int32, s settings.Settings) times.Duration {
 		return times.Duration(2 * s.MaxExecuteDeadline)
 	}
 	return times.Duration(min(time.Second, 2*s.MaxExecuteDeadline))
-}
-
-// keepLonger is the next step when a retention is too short.
-func keepLonger(level int32) string {
-	if level < 2 {
-		return "keep them for longer, or upgrade every master: until then the limit is twice the setting dispatch.max_execute_deadline"
-	}
-	return "keep them for longer"
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-// noteEnd has the status of a table follow a job that a command has ended. A table gets one from maintenance, or with
+// NoteEnd has the status of a table follow a job that a command has ended. A table gets one from maintenance, or with
 // the first job whose result a rule must know.
-func (c *Change) noteEnd(v View) {
+func (c *Change) NoteEnd(v View) {
 	if len(c.Jobs) == 0 || v.Cluster().Level < 2 {
 		return
 	}
@@ -25,7 +25,7 @@ func (c *Change) noteEnd(v View) {
 	}
 	r = clone(r)
 	r.Spec.Queries = old.Spec.Queries // the ended job has dropped them
-	c.editTable(v, r.Target.TableKey(), func(stored *TableRecord) {
+	c.EditTable(v, r.Target.TableKey(), func(stored *TableRecord) {
 		if stored.Status == nil && r.Creator != ActorSystem && !r.informsRules(v.Cluster().Level) {
 			return
 		}
@@ -40,7 +40,7 @@ func (c *Change) noteEnd(v View) {
 			status.undone(r, v.Job(r.Spec.Undoes.Job), RuleOf(v.Rules(), v.Catalogs(), r.Target))
 		}
 		status.Seen.Name = cmp.Or(r.Target.Name, status.Seen.Name)
-		stored.Status = new(withinLevel(*status, v.Cluster().Level))
+		stored.Status = new(WithinLevel(*status, v.Cluster().Level))
 		stored.Timeline = stored.Timeline.after(r, stored.Status)
 	})
 }

@@ -110,9 +110,9 @@ func (r *Record) WentWell() bool {
 	return r.State == StateCommitted || r.State == StateNotCommitted && r.Result.Reason == ReasonIfConditionNoop
 }
 
-// countMaintenance adds an ended maintenance job to what is known of its table. The master's own job of the same kind before it is
+// CountMaintenance adds an ended maintenance job to what is known of its table. The master's own job of the same kind before it is
 // forgotten.
-func countMaintenance(v View, c Complete, change Change) Change {
+func CountMaintenance(v View, c Complete, change Change) Change {
 	r := change.Jobs[0].New
 	old := v.TableRecord(change.Jobs[0].New.Target.TableKey())
 	builds := old != nil && r.Spec.Mutation.Builds() && r.State == StateCommitted
@@ -152,9 +152,9 @@ func countMaintenance(v View, c Complete, change Change) Change {
 	return change
 }
 
-// forget takes a removed job out of what is known of its table. When none is left, nothing has been done there for long, and
+// Forget takes a removed job out of what is known of its table. When none is left, nothing has been done there for long, and
 // the table may be gone. So its record goes, too, but for its facts. One with a status stays as long as its table.
-func (c *Change) forget(v View, r *Record) {
+func (c *Change) Forget(v View, r *Record) {
 	key := r.Target.TableKey()
 	i := slices.IndexFunc(c.Tables, func(changed TableChange) bool { return changed.Table == key })
 	stored := v.TableRecord(key)
@@ -233,8 +233,8 @@ func (c *TableRecord) RecordedTimeline() Timeline {
 	return c.Timeline
 }
 
-// editTable adds an edit of a table's record to a change that is about this table alone.
-func (c *Change) editTable(v View, table TableKey, edit func(*TableRecord)) {
+// EditTable adds an edit of a table's record to a change that is about this table alone.
+func (c *Change) EditTable(v View, table TableKey, edit func(*TableRecord)) {
 	old := v.TableRecord(table)
 	if len(c.Tables) > 0 {
 		old = c.Tables[0].New

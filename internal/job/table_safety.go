@@ -92,8 +92,8 @@ func OldestReader(recent []Writer, rule *rule.Rule) (oldest readers.LanceVersion
 	return oldest
 }
 
-// countCreation keeps SafetyFacts.Creations current when a job has ended.
-func (c *Change) countCreation(v View, r *Record) {
+// CountCreation keeps SafetyFacts.Creations current when a job has ended.
+func (c *Change) CountCreation(v View, r *Record) {
 	m, key := r.Spec.Mutation, r.Target.IndexKey
 	if undoes := r.Spec.Undoes; undoes.Mutation == mutation.Create {
 		m, key = mutation.Drop, indextype.NormalizeName(undoes.Index)
@@ -102,7 +102,7 @@ func (c *Change) countCreation(v View, r *Record) {
 		RuleOf(v.Rules(), v.Catalogs(), r.Target) == nil {
 		return
 	}
-	c.editTable(v, r.Target.TableKey(), func(stored *TableRecord) {
+	c.EditTable(v, r.Target.TableKey(), func(stored *TableRecord) {
 		f := &stored.Facts
 		if m == mutation.Repair { // an index may have gone with the versions that were lost
 			f.Creations = nil

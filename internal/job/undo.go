@@ -63,22 +63,3 @@ func (r *Record) mayHaveRepaired() bool {
 	}
 	return false
 }
-
-func checkUndoes(spec Spec) *refuse.Refusal {
-	u := spec.Undoes
-	switch {
-	case spec.Mutation != mutation.Undo && u != Undone{}:
-		return refuse.Invalid("undo goes with UNDO only")
-	case spec.Mutation != mutation.Undo:
-		return nil
-	case u.Job <= 0:
-		return refuse.Invalid("UNDO needs the job to take back")
-	case u.Mutation == mutation.Repair:
-		return refuse.CheckName("the UUID of the repair", u.UUID)
-	case !u.Mutation.Builds() && u.Mutation != mutation.Drop:
-		return refuse.Invalid("only CREATE, REPLACE, DROP and REPAIR can be undone, not %s", u.Mutation)
-	case u.Version <= 0:
-		return refuse.Invalid("UNDO of %s needs the version that it committed", u.Mutation)
-	}
-	return refuse.CheckName("the index name", u.Index)
-}

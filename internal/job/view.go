@@ -172,6 +172,13 @@ type Cluster struct {
 	Hold DeletionHold `cbor:"15,keyasint,omitzero" json:"deletion_hold,omitzero" level:"6"`
 }
 
+// Bounds on the registry of members.
+const (
+	MaxMembers    = 16
+	MaxNodeID     = 64
+	MaxInstanceID = 64
+)
+
 // Member is a registered master. Its node id names it for good; its instance id
 // names the data directory with which it joined.
 type Member struct {
@@ -185,6 +192,9 @@ type Member struct {
 	AddedBy      string       `cbor:"6,keyasint" json:"added_by"`
 }
 
+// MaxTokens bounds the access tokens of a cluster.
+const MaxTokens = 256
+
 // Token is an access token. Its text is known to its holder alone.
 type Token struct {
 	Name      string       `cbor:"1,keyasint" json:"name"`
@@ -197,12 +207,22 @@ type Token struct {
 	ExpiresAt times.Millis `cbor:"7,keyasint,omitzero" json:"expires_at,omitzero" level:"4"`
 }
 
+// Expired reports whether a token is no longer valid.
+func (t *Token) Expired(now times.Millis) bool { return t.ExpiresAt != 0 && t.ExpiresAt <= now }
+
 // Address is where a backend listens.
 type Address struct {
 	Host          string `cbor:"1,keyasint" json:"host"`
 	BePort        int32  `cbor:"2,keyasint" json:"be_port"`
 	HeartbeatPort int32  `cbor:"3,keyasint" json:"heartbeat_port"`
 }
+
+// Bounds on a backend's labels.
+const (
+	MaxLabels     = 32
+	MaxLabelKey   = 64
+	MaxLabelValue = 256
+)
 
 // Label is one label of a backend.
 type Label struct {

@@ -7,13 +7,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/metrics"
 )
 
 func TestSlotsAreThoseThatTheDispatcherKeepsTo(t *testing.T) {
 	w := newWorld(t)
-	announced := map[job.BackendID]*job.WorkerInfo{}
+	announced := map[job.BackendID]*backendapi.WorkerInfo{}
 	r := prometheus.NewPedanticRegistry()
 	r.MustRegister(metrics.NewSlots(w, func(id job.BackendID) (backends.Status, bool) {
 		return backends.Status{Worker: announced[id]}, announced[id] != nil
@@ -38,7 +39,7 @@ func TestSlotsAreThoseThatTheDispatcherKeepsTo(t *testing.T) {
 	expect("without backends", map[string]float64{"slots_limit": 2})
 	w.do(job.AddBackend{Header: w.head(), Worker: true, Address: job.Address{Host: "w", BePort: 9060, HeartbeatPort: 9050}})
 	expect("on a follower", nil)
-	announced[1] = &job.WorkerInfo{Slots: 1, ShortSlots: 16}
+	announced[1] = &backendapi.WorkerInfo{Slots: 1, ShortSlots: 16}
 	expect("with a worker", map[string]float64{"slots_limit": 1, "slots 1 build": 1, "slots 1 short": 16})
 	w.backend(2)
 	w.set("dispatch.max_inflight_per_backend", "3")

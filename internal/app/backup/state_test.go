@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
@@ -22,7 +23,7 @@ const (
 	testCluster = 7
 	testTerm    = 3
 	// testBefore is the incarnation of a fresh test state.
-	testBefore = job.FirstIncarnation
+	testBefore = transition.FirstIncarnation
 )
 
 // author writes commands to a state machine as Raft would.

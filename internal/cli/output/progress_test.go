@@ -8,10 +8,11 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-func building(id job.ID, table string, at job.Progress) api.Job {
+func building(id job.ID, table string, at backendapi.Progress) api.Job {
 	return api.Job{Progress: &at, Record: job.Record{
 		ID: id, State: job.StateRunning, Target: job.Target{Name: table, IndexName: "vec_idx"},
 		Dispatch: job.Dispatch{Revision: 1, BackendID: 2, StartedAt: 1000},
@@ -22,8 +23,8 @@ func TestProgressOnATerminal(t *testing.T) {
 	out := &screen{columns: 101}
 	p := NewConsole(Streams{Err: out}, noEnv, nil)
 	p.Now = func() time.Time { return time.UnixMilli(66_000) }
-	counted := building(7, "local/a", job.Progress{Stage: "load_data", Done: 43, Total: 100, Left: times.Duration(8 * time.Second)})
-	uncounted := building(8, "local/\x1b"+strings.Repeat("表", 50), job.Progress{Stage: "train_ivf"})
+	counted := building(7, "local/a", backendapi.Progress{Stage: "load_data", Done: 43, Total: 100, Left: times.Duration(8 * time.Second)})
+	uncounted := building(8, "local/\x1b"+strings.Repeat("表", 50), backendapi.Progress{Stage: "train_ivf"})
 	p.Progress(counted, uncounted)
 	p.Progress(uncounted)
 	p.Progress()
@@ -42,9 +43,9 @@ func TestProgressWithoutATerminal(t *testing.T) {
 	p := NewConsole(Streams{Err: out}, noEnv, nil)
 	p.Now = func() time.Time { return now }
 	for second := range int64(60) {
-		at := job.Progress{Stage: "shuffle", Done: second, Total: 50}
+		at := backendapi.Progress{Stage: "shuffle", Done: second, Total: 50}
 		if second >= 50 {
-			at = job.Progress{Stage: "verifying"}
+			at = backendapi.Progress{Stage: "verifying"}
 		}
 		p.Progress(building(7, "local/a", at))
 		now = now.Add(time.Second)

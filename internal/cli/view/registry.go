@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
@@ -63,7 +64,7 @@ func Workers(out *output.Page, list api.Backends) {
 	slices.SortStableFunc(list.Backends, func(x, y api.Backend) int { return cmp.Compare(output.YesNo(x.Alive), output.YesNo(y.Alive)) })
 	t := out.Table("WORKER", "STATE", "JOBS", "LAST-SEEN", "ADDRESS", "ENGINE").Wide("SLOTS", "SHORT-SLOTS", "JOB-MEMORY", "VERSION").Last("PROBLEM")
 	for _, b := range list.Backends {
-		state, info, memory := "offline", cmp.Or(b.Info, &job.WorkerInfo{}), ""
+		state, info, memory := "offline", cmp.Or(b.Info, &backendapi.WorkerInfo{}), ""
 		switch {
 		case b.Refused:
 			state = "refused"

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 )
 
 // plan is what the founders agree on before the first member list is written.
@@ -247,7 +247,7 @@ func (c *Cluster) keepLocked(p plan) (changed bool, err error) {
 	if had.ClusterID == p.ClusterID && had.RegisteredAt == 0 && maps.Equal(had.Instances, p.Instances) {
 		return false, nil
 	}
-	return true, c.cfg.Disk.SetStanding(Standing{ClusterID: p.ClusterID, Incarnation: job.FirstIncarnation, Instances: p.Instances})
+	return true, c.cfg.Disk.SetStanding(Standing{ClusterID: p.ClusterID, Incarnation: transition.FirstIncarnation, Instances: p.Instances})
 }
 
 // onForm stores the coordinator's plan on an empty founder.

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 )
 
 // State is everything that a state file holds. It is a job.View.
@@ -74,7 +75,7 @@ func Members(nodeIDs ...string) []job.Member {
 // takes a position too and changes nothing else.
 func (s *State) Apply(c job.Command) (job.Change, *refuse.Refusal) {
 	s.Position.Index++
-	change, refusal := job.Apply(s, s.Position, c)
+	change, refusal := transition.Apply(s, s.Position, c)
 	if refusal == nil {
 		s.Write(change)
 	}

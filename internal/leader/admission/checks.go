@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
@@ -53,7 +54,7 @@ func checkRequest(p *plan) error {
 		MaxNumPartitions: p.settings.MaxNumPartitions, MaxNumSubVectors: p.settings.MaxNumSubVectors,
 		ExecuteDeadline: deadline, Engine: sub.Engine,
 	}
-	if refusal := cmp.Or(p.takeOptions(), mutation.CheckLevel(p.level, sub.Mutation), job.CheckEngine(p.spec)); refusal != nil {
+	if refusal := cmp.Or(p.takeOptions(), mutation.CheckLevel(p.level, sub.Mutation), transition.CheckEngine(p.spec)); refusal != nil {
 		return refusal
 	}
 	if err := takeIntegrity(p); err != nil {
@@ -64,7 +65,7 @@ func checkRequest(p *plan) error {
 			return err
 		}
 	}
-	if refusal := job.CheckOlderThan(p.level, p.settings, p.spec); refusal != nil {
+	if refusal := transition.CheckOlderThan(p.level, p.settings, p.spec); refusal != nil {
 		return refusal
 	}
 	if sub.Mutation.Builds() {

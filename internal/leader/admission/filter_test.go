@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
@@ -27,7 +28,7 @@ func TestAFilterBindsTheTargetAndNeedsACurrentWorker(t *testing.T) {
 		if goal := out.Job.Spec.Goal; goal.Recall != recall || !slices.Equal(goal.Filters, []string{"id"}) {
 			t.Errorf("%s has the goal %+v", s.Mutation, goal)
 		}
-		w := job.WorkerInfo{IndexTypes: []indextype.Type{indextype.IVFPQ}, Mutations: []string{"CHECK"}, LocalFiles: true}
+		w := backendapi.WorkerInfo{IndexTypes: []indextype.Type{indextype.IVFPQ}, Mutations: []string{"CHECK"}, LocalFiles: true}
 		for protocol, want := range map[int32]string{job.GoalProtocol: "is too old to measure recall under filters; upgrade it", job.WorkerProtocol: ""} {
 			w.Protocol = protocol
 			if why := dispatch.Unable(&w, out.Job, c.Settings(), true); why != want {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
@@ -69,7 +70,7 @@ func TestGoalOfARequest(t *testing.T) {
 			if spec := out.Job.Spec; !reflect.DeepEqual(spec.Goal, tc.goal) || spec.IndexType != tc.guess {
 				t.Errorf("got %+v", spec)
 			}
-			old := &job.WorkerInfo{IndexTypes: []indextype.Type{tc.guess}, LocalFiles: true}
+			old := &backendapi.WorkerInfo{IndexTypes: []indextype.Type{tc.guess}, LocalFiles: true}
 			if why := dispatch.Unable(old, out.Job, c.Settings(), true); why != "" != tc.protocol {
 				t.Errorf("a worker without the protocol: %q", why)
 			}

@@ -5,6 +5,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 )
 
 // takeMandate refuses a job that is to keep to its table's rule and does not, and notes what it relies on.
@@ -21,7 +22,7 @@ func (p *plan) takeMandate() *refuse.Refusal {
 	rec.Spec.Mandate = m
 	inForce := rec.Excerpt(p.rules.RuleFor(rec))
 	m.Rule = p.assumedRule(rec, inForce)
-	if refusal := p.rules.CheckAdmission(rec); refusal != nil {
+	if refusal := transition.CheckAdmission(p.rules, rec); refusal != nil {
 		if p.retries != nil {
 			return job.NotRetried(p.retries, refusal.Code, p.rules.Forbids(rec), remedy.Do("to do it anyway, submit a new job"))
 		}

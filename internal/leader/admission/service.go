@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -151,7 +152,7 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (job.Sub
 	now := s.now()
 	var gate *refuse.Refusal
 	s.state.Read(func(l *job.Live) {
-		p.settings, gate = l.Settings(), job.CheckGate(l)
+		p.settings, gate = l.Settings(), transition.CheckGate(l)
 		p.rules = job.RulebookAt(l, now)
 		p.hold = l.Cluster().Hold
 		backends := l.Backends()
@@ -223,7 +224,7 @@ func (s *Service) known(sub job.Submission, hash job.Hash) (*job.Record, error) 
 		}
 	}
 	if rec != nil {
-		return nil, job.RequestConflict(rec)
+		return nil, transition.RequestConflict(rec)
 	}
 	return nil, nil
 }
@@ -278,10 +279,10 @@ func (s *Service) prepare(ctx context.Context, p *plan) (noop string, err error)
 func (s *Service) limits(p *plan) []*refuse.Refusal {
 	var out []*refuse.Refusal
 	s.state.Read(func(l *job.Live) {
-		out = append(out, p.hold.Check(p.sub.Actor, p.spec), job.CheckFence(l, p.target), job.CheckQuotas(l, p.sub.Actor, p.target))
+		out = append(out, p.hold.Check(p.sub.Actor, p.spec), transition.CheckFence(l, p.target), transition.CheckQuotas(l, p.sub.Actor, p.target))
 		for _, other := range p.otherSpellings(l) {
 			other.IndexName, other.IndexKey = p.target.IndexName, p.target.IndexKey
-			out = append(out, job.CheckFence(l, other))
+			out = append(out, transition.CheckFence(l, other))
 		}
 	})
 	return out

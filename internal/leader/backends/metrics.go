@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 )
 
 // result classes one heartbeat.
@@ -25,7 +26,7 @@ const (
 var results = []result{resultOK, resultRefused, resultNoStartTime, resultTimeout, resultError}
 
 // judge classes an answer. One without a remote address does not count: the listener it came from is unknown.
-func judge(reply job.HeartbeatReply, err error) result {
+func judge(reply backendapi.HeartbeatReply, err error) result {
 	switch {
 	case errors.Is(err, errLate):
 		return resultTimeout

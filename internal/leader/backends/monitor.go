@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 )
 
 // aliveIntervals is how many heartbeat intervals an OK answer keeps a backend
@@ -32,7 +33,7 @@ const ForgetAfter = time.Hour
 // Pinger asks one backend for a sign of life. Heartbeat returns soon after its
 // context ends.
 type Pinger interface {
-	Heartbeat(ctx context.Context, address job.Address, request job.HeartbeatRequest) (job.HeartbeatReply, error)
+	Heartbeat(ctx context.Context, address job.Address, request backendapi.HeartbeatRequest) (backendapi.HeartbeatReply, error)
 }
 
 // Reader shows the replicated state: the registry, the settings, the cluster.

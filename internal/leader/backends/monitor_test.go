@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/test/await"
@@ -38,8 +39,8 @@ type fleet struct {
 	epochs   map[string]int64
 	requests []string
 	changes  int
-	last     job.HeartbeatRequest
-	worker   *job.WorkerInfo // what they all say of themselves
+	last     backendapi.HeartbeatRequest
+	worker   *backendapi.WorkerInfo // what they all say of themselves
 }
 
 func newFleet(t *testing.T, registerer prometheus.Registerer) *fleet {
@@ -93,25 +94,25 @@ func (f *fleet) set(host, behaviour string, epoch int64) {
 	f.behave[host], f.epochs[host] = behaviour, epoch
 }
 
-func (f *fleet) Heartbeat(ctx context.Context, a job.Address, r job.HeartbeatRequest) (job.HeartbeatReply, error) {
+func (f *fleet) Heartbeat(ctx context.Context, a job.Address, r backendapi.HeartbeatRequest) (backendapi.HeartbeatReply, error) {
 	f.mu.Lock()
 	f.requests = append(f.requests, fmt.Sprintf("%s %s", time.Since(f.started), a.Host))
 	f.last = r
 	how := f.behave[a.Host]
-	reply := job.HeartbeatReply{ProcessEpoch: f.epochs[a.Host], RemoteAddr: "10.0.0.1:9050", Version: "1", Worker: f.worker}
+	reply := backendapi.HeartbeatReply{ProcessEpoch: f.epochs[a.Host], RemoteAddr: "10.0.0.1:9050", Version: "1", Worker: f.worker}
 	f.mu.Unlock()
 	switch kind, arg, _ := strings.Cut(how, ":"); kind {
 	case "refused":
-		return job.HeartbeatReply{Status: 6, Messages: []string{"not today"}}, nil
+		return backendapi.HeartbeatReply{Status: 6, Messages: []string{"not today"}}, nil
 	case "no-start":
 		reply.ProcessEpoch = 0
 	case "no-address":
 		reply.RemoteAddr = ""
 	case "error":
-		return job.HeartbeatReply{}, errors.New("connection refused")
+		return backendapi.HeartbeatReply{}, errors.New("connection refused")
 	case "hangs":
 		<-ctx.Done()
-		return job.HeartbeatReply{}, ctx.Err()
+		return backendapi.HeartbeatReply{}, ctx.Err()
 	case "late": // an answer that its context does not stop
 		d, err := time.ParseDuration(arg)
 		if err != nil {
@@ -200,7 +201,7 @@ func TestRequest(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fleet) {
 		id := f.add("be1")
 		f.start(7)
-		want := job.HeartbeatRequest{
+		want := backendapi.HeartbeatRequest{
 			Backend: id, ClusterID: 1, Epoch: 1<<40 | 7, ReportHost: "master1", ReportPort: 9020, HTTPPort: 8030, Token: "s3cr3t-token",
 		}
 		if !reflect.DeepEqual(f.last, want) {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/expiry"
 )
 
@@ -26,7 +27,7 @@ type Status struct {
 	Refused      bool        // that process says that a credential is refused
 	Certificate  expiry.Life // that it showed at the newest heartbeat; zero: none
 	Observations []Observation
-	Worker       *job.WorkerInfo // nil: it is none of our workers
+	Worker       *backendapi.WorkerInfo // nil: it is none of our workers
 }
 
 // Stopped reports whether a worker was stopped on purpose, and no other process has taken its place.

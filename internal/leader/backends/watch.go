@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/expiry"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -53,7 +54,7 @@ type probe struct {
 	refused      bool
 	certificate  expiry.Life
 	observations []Observation
-	worker       *job.WorkerInfo
+	worker       *backendapi.WorkerInfo
 	wake         chan struct{} // asks for a heartbeat at once
 }
 
@@ -228,10 +229,10 @@ func (w *watch) ask(ctx context.Context, p *probe, pacing pace) {
 	}
 }
 
-func (w *watch) request(p *probe, pacing pace) job.HeartbeatRequest {
+func (w *watch) request(p *probe, pacing pace) backendapi.HeartbeatRequest {
 	cfg := w.monitor.cfg
 	cancelled, others := w.unwanted(p)
-	return job.HeartbeatRequest{
+	return backendapi.HeartbeatRequest{
 		Backend: p.backend.ID, ClusterID: pacing.clusterID, Epoch: pacing.epoch,
 		ReportHost: cfg.ReportHost, ReportPort: cfg.ReportPort, HTTPPort: cfg.HTTPPort, Token: cfg.Token,
 		Cancelled: slices.Concat(cancelled, others), Abandoned: cancelled,
@@ -242,7 +243,7 @@ func (w *watch) request(p *probe, pacing pace) job.HeartbeatRequest {
 // forgotten in a restore.
 func (w *watch) unwanted(p *probe) (cancelled, others []string) {
 	w.mu.Lock()
-	var at job.WorkerInfo
+	var at backendapi.WorkerInfo
 	if p.worker != nil {
 		at = *p.worker
 	}
@@ -273,7 +274,7 @@ var errLate = errors.New("no answer in time")
 // record keeps the outcome of a heartbeat and reports whether the dispatcher
 // should look.
 func (w *watch) record(
-	ctx context.Context, p *probe, requestedAt time.Time, reply job.HeartbeatReply, err error, result result,
+	ctx context.Context, p *probe, requestedAt time.Time, reply backendapi.HeartbeatReply, err error, result result,
 ) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -286,7 +287,7 @@ func (w *watch) record(
 			"heartbeat_port", p.backend.Address.HeartbeatPort)
 	}
 	p.listens = result != resultOK && (err == nil || failedTLS(err))
-	p.refused = err == nil && reply.Status == job.StatusNotAuthorized
+	p.refused = err == nil && reply.Status == backendapi.StatusNotAuthorized
 	p.certificate = certificateOf(reply, err)
 	if result != resultOK {
 		p.failures++
@@ -327,14 +328,14 @@ func failedTLS(err error) bool {
 }
 
 // certificateOf returns the life of a backend's certificate, also of one that was rejected: it may have expired.
-func certificateOf(reply job.HeartbeatReply, err error) expiry.Life {
+func certificateOf(reply backendapi.HeartbeatReply, err error) expiry.Life {
 	if rejected, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return expiry.OfChains(rejected.UnverifiedCertificates)
 	}
 	return reply.Certificate
 }
 
-func failure(reply job.HeartbeatReply, err error, r result) string {
+func failure(reply backendapi.HeartbeatReply, err error, r result) string {
 	switch {
 	case err != nil:
 		return safetext.SanitizeMessage(err.Error())

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
@@ -71,7 +72,7 @@ func TestWorkersHearWhatToStop(t *testing.T) {
 			SecretHash: job.Hash{1}, DeadlineAt: header.At + 3_600_000, Slots: 1,
 		}).Job
 		f.mu.Lock()
-		f.worker = &job.WorkerInfo{Jobs: []job.Progress{{InvocationID: "inv-1"}}}
+		f.worker = &backendapi.WorkerInfo{Jobs: []backendapi.Progress{{InvocationID: "inv-1"}}}
 		f.mu.Unlock()
 		advance(time.Minute)
 		if len(f.last.Cancelled) > 0 {
@@ -83,7 +84,7 @@ func TestWorkersHearWhatToStop(t *testing.T) {
 			t.Errorf("told to stop %v, want inv-1", f.last.Cancelled)
 		}
 		f.mu.Lock()
-		f.worker = &job.WorkerInfo{Jobs: []job.Progress{{InvocationID: "old"}}}
+		f.worker = &backendapi.WorkerInfo{Jobs: []backendapi.Progress{{InvocationID: "old"}}}
 		f.mu.Unlock()
 		advance(time.Minute)
 		if !slices.Equal(f.last.Cancelled, []string{"inv-1", "old"}) {

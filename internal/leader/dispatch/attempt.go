@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
@@ -68,7 +69,7 @@ func (r *run) attempted(id job.ID) {
 
 // prepare builds the invocation and checks its bounds. A job that is over them is
 // rejected; one that cannot be prepared waits.
-func (a *attempt) prepare() (*job.Invocation, bool) {
+func (a *attempt) prepare() (*backendapi.Invocation, bool) {
 	r := a.run
 	invocation, err := a.build()
 	var over string
@@ -119,7 +120,7 @@ func (a *attempt) count(how class, c *conclusion) {
 
 // enter puts the send into the process's table, with its latch OPEN, before MarkRunning is journaled. So whoever sees
 // the job RUNNING finds the latch. It returns false when the term is over.
-func (r *run) enter(a *attempt, invocation *job.Invocation) (*send, bool) {
+func (r *run) enter(a *attempt, invocation *backendapi.Invocation) (*send, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.stopping {
@@ -139,7 +140,7 @@ func (r *run) enter(a *attempt, invocation *job.Invocation) (*send, bool) {
 
 // markRunning journals the permission to send. It is true only if the command was
 // certainly applied and the record shows exactly this dispatch.
-func (a *attempt) markRunning(e *send, invocation *job.Invocation) bool {
+func (a *attempt) markRunning(e *send, invocation *backendapi.Invocation) bool {
 	r := a.run
 	if err := a.hold(); err != nil {
 		a.withdraw(e, err)
@@ -213,7 +214,7 @@ func (a *attempt) doubt(e *send, err error) {
 const calledOff = "the send was called off before anything was written"
 
 // send makes the connection, checks everything again, takes the latch and writes.
-func (a *attempt) send(e *send, invocation *job.Invocation) (class, *conclusion) {
+func (a *attempt) send(e *send, invocation *backendapi.Invocation) (class, *conclusion) {
 	r := a.run
 	window := a.window()
 	if window <= 0 {
@@ -299,9 +300,9 @@ func (a *attempt) recheck(e *send) string {
 }
 
 // classify says what an answer to a written call means.
-func (a *attempt) classify(reply job.Reply, err error) (class, *conclusion) {
+func (a *attempt) classify(reply backendapi.Reply, err error) (class, *conclusion) {
 	switch {
-	case errors.Is(err, job.ErrUnknownMethod):
+	case errors.Is(err, backendapi.ErrUnknownMethod):
 		return classUnknownMethod, notEnqueued("backend %d answered UNKNOWN_METHOD", a.backend.ID)
 	case err != nil && a.run.sends.Err() != nil:
 		// The term's end cut the wait short. The job stays RUNNING: the next leader
@@ -310,11 +311,11 @@ func (a *attempt) classify(reply job.Reply, err error) (class, *conclusion) {
 	case err != nil:
 		return classUntrusted, untrusted("the answer of backend %d to the call: %v", a.backend.ID, err)
 	}
-	name, known := job.KnownStatus(reply.Status)
+	name, known := backendapi.KnownStatus(reply.Status)
 	switch {
 	case !known:
 		return classUntrusted, untrusted("backend %d answered the call with the unknown status %d", a.backend.ID, reply.Status)
-	case reply.Status == job.StatusOK:
+	case reply.Status == backendapi.StatusOK:
 		return classAccepted, nil
 	}
 	var said string

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
@@ -79,7 +80,7 @@ type capacity struct {
 // candidate is one registered backend as this round sees it.
 type candidate struct {
 	backend *job.Backend
-	worker  *job.WorkerInfo
+	worker  *backendapi.WorkerInfo
 	epoch   int64
 	limits  Limits
 	load    Load // slots held and reserved

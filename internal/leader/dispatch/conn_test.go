@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 )
 
 // at returns the backend that listens at an address. w.mu is held.
@@ -63,12 +64,12 @@ func (c *fakeConn) RemoteAddr() string {
 
 // Submit is the write. Here the promise is checked: RUNNING with exactly this
 // identity and secret was journaled before, and no job is ever written twice.
-func (c *fakeConn) Submit(ctx context.Context, i *job.Invocation) (job.Reply, error) {
+func (c *fakeConn) Submit(ctx context.Context, i *backendapi.Invocation) (backendapi.Reply, error) {
 	w := c.n.w
 	w.mu.Lock()
 	if c.n.dead {
 		w.mu.Unlock()
-		return job.Reply{}, errors.New("the process is gone")
+		return backendapi.Reply{}, errors.New("the process is gone")
 	}
 	worker := c.backend.status.Worker != nil
 	switch {
@@ -96,17 +97,17 @@ func (c *fakeConn) Submit(ctx context.Context, i *job.Invocation) (job.Reply, er
 	how := c.backend.answer
 	w.mu.Unlock()
 	if err := w.pass(ctx, how, fmt.Sprintf("answer %d", c.id)); err != nil {
-		return job.Reply{}, err
+		return backendapi.Reply{}, err
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	reply, err := answer(c.backend.answer)
-	if err == nil && reply.Status == job.StatusOK && worker {
+	if err == nil && reply.Status == backendapi.StatusOK && worker {
 		about := *c.backend.status.Worker
-		about.Jobs = []job.Progress{{InvocationID: i.InvocationID}}
+		about.Jobs = []backendapi.Progress{{InvocationID: i.InvocationID}}
 		c.backend.status.Worker = &about
 	}
-	if name, known := job.KnownStatus(reply.Status); err == nil && known && name != "OK" || errors.Is(err, job.ErrUnknownMethod) {
+	if name, known := backendapi.KnownStatus(reply.Status); err == nil && known && name != "OK" || errors.Is(err, backendapi.ErrUnknownMethod) {
 		w.maybe[i.Record.ID] = false
 	}
 	return reply, err
@@ -115,23 +116,23 @@ func (c *fakeConn) Submit(ctx context.Context, i *job.Invocation) (job.Reply, er
 func (c *fakeConn) Close() error { return nil }
 
 // answer is what a backend says: OK, a status with a message, or an error.
-func answer(how string) (job.Reply, error) {
+func answer(how string) (backendapi.Reply, error) {
 	if strings.HasPrefix(how, "takes:") {
 		_, how, _ = strings.Cut(how, ",")
 	}
 	switch how {
 	case "unknown-method":
-		return job.Reply{}, fmt.Errorf("calling: %w", job.ErrUnknownMethod)
+		return backendapi.Reply{}, fmt.Errorf("calling: %w", backendapi.ErrUnknownMethod)
 	case "eof":
-		return job.Reply{}, errors.New("EOF")
+		return backendapi.Reply{}, errors.New("EOF")
 	}
 	var number int32
 	var text string
 	if _, err := fmt.Sscanf(how, "status:%d:%s", &number, &text); err == nil {
-		return job.Reply{Status: number, Messages: []string{text}}, nil
+		return backendapi.Reply{Status: number, Messages: []string{text}}, nil
 	}
 	if _, err := fmt.Sscanf(how, "status:%d", &number); err == nil {
-		return job.Reply{Status: number}, nil
+		return backendapi.Reply{Status: number}, nil
 	}
-	return job.Reply{Status: job.StatusOK}, nil
+	return backendapi.Reply{Status: backendapi.StatusOK}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 )
@@ -35,13 +36,13 @@ type Reader interface {
 // the call. Size is the invocation's size as sent, in compact form.
 type Sender interface {
 	Dial(ctx context.Context, address job.Address) (Conn, error)
-	Size(invocation *job.Invocation) (int, error)
+	Size(invocation *backendapi.Invocation) (int, error)
 }
 
-// Conn is one fresh connection, good for one call. An error of Submit that wraps job.ErrUnknownMethod is a complete
+// Conn is one fresh connection, good for one call. An error of Submit that wraps backendapi.ErrUnknownMethod is a complete
 // answer. After any other error the outcome is unknown. Submit returns soon after its context ends.
 type Conn interface {
-	Submit(ctx context.Context, invocation *job.Invocation) (job.Reply, error)
+	Submit(ctx context.Context, invocation *backendapi.Invocation) (backendapi.Reply, error)
 	// RemoteAddr returns the resolved host:port that was reached.
 	RemoteAddr() string
 	Close() error

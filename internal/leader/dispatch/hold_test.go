@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -38,7 +39,7 @@ func TestTakeSaysWhatHolds(t *testing.T) {
 	plain := func(slots int) candidate {
 		return candidate{backend: &job.Backend{ID: 1}, limits: Limits{Slots: slots}, load: Load{Builds: 2}}
 	}
-	worker := candidate{backend: &job.Backend{ID: 2, Worker: true}, worker: &job.WorkerInfo{}, limits: Limits{Slots: 1}}
+	worker := candidate{backend: &job.Backend{ID: 2, Worker: true}, worker: &backendapi.WorkerInfo{}, limits: Limits{Slots: 1}}
 	for _, c := range []struct {
 		name string
 		free *capacity
@@ -73,8 +74,8 @@ func TestExplainHold(t *testing.T) {
 
 // A job goes only to a backend that can build it: by type, by the slots it announces, and by the files it sees.
 func TestUnable(t *testing.T) {
-	all := &job.WorkerInfo{Slots: 1, IndexTypes: []indextype.Type{indextype.BTree}, LocalFiles: true}
-	far := &job.WorkerInfo{Slots: 1, IndexTypes: all.IndexTypes, Mutations: []string{"COMPACT"}}
+	all := &backendapi.WorkerInfo{Slots: 1, IndexTypes: []indextype.Type{indextype.BTree}, LocalFiles: true}
+	far := &backendapi.WorkerInfo{Slots: 1, IndexTypes: all.IndexTypes, Mutations: []string{"COMPACT"}}
 	local := &job.Record{Target: job.Target{Locator: "file:///t"}, Spec: job.Spec{IndexType: indextype.BTree, Mutation: mutation.Create}}
 	other := &job.Record{Target: job.Target{Locator: "s3://b/t"}, Spec: job.Spec{IndexType: indextype.Bitmap, Mutation: mutation.Create}}
 	drop := &job.Record{Target: job.Target{Locator: "s3://b/t"}, Spec: job.Spec{IndexType: indextype.Bitmap, Mutation: mutation.Drop}}
@@ -83,7 +84,7 @@ func TestUnable(t *testing.T) {
 	words := &job.Record{Target: drop.Target, Spec: job.Spec{IndexType: indextype.Inverted, Mutation: mutation.Create}}
 	nullable := &job.Record{Spec: local.Spec, Snapshot: job.Snapshot{SchemaContract: `{"scv":1,"flds":[{"fid":0,"nn":"x","nt":"int64","nul":true}]}`}}
 	for i, c := range []struct {
-		worker *job.WorkerInfo
+		worker *backendapi.WorkerInfo
 		alone  bool
 		rec    *job.Record
 		builds bool
@@ -103,7 +104,7 @@ func TestUnable(t *testing.T) {
 		{all, true, spread, false},
 		{nil, true, spread, false},
 		{nil, true, words, false},
-		{&job.WorkerInfo{Slots: 1, IndexTypes: all.IndexTypes, Engine: "pylance 15.0.0, ray"}, true, spread, true},
+		{&backendapi.WorkerInfo{Slots: 1, IndexTypes: all.IndexTypes, Engine: "pylance 15.0.0, ray"}, true, spread, true},
 	} {
 		if why := Unable(c.worker, c.rec, settings.Settings{}, c.alone); (why == "") != c.builds {
 			t.Errorf("case %d: %q", i, why)

@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
@@ -12,7 +13,7 @@ type Limits struct {
 }
 
 // LimitsOf returns a backend's limits: those that a worker announces, else the setting. w is what it announces.
-func LimitsOf(b *job.Backend, w *job.WorkerInfo, settings settings.Settings) Limits {
+func LimitsOf(b *job.Backend, w *backendapi.WorkerInfo, settings settings.Settings) Limits {
 	switch {
 	case !b.Worker || w == nil:
 		return Limits{Slots: settings.MaxInflightPerBackend}
@@ -23,7 +24,7 @@ func LimitsOf(b *job.Backend, w *job.WorkerInfo, settings settings.Settings) Lim
 }
 
 // SlotLimit is how many jobs of all kinds a backend may hold.
-func SlotLimit(b *job.Backend, w *job.WorkerInfo, settings settings.Settings) int {
+func SlotLimit(b *job.Backend, w *backendapi.WorkerInfo, settings settings.Settings) int {
 	return LimitsOf(b, w, settings).Total()
 }
 

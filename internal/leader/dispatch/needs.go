@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
@@ -55,23 +56,25 @@ func needsOf(rec *job.Record) needs {
 }
 
 // TooSmall reports whether the job has already failed with as much memory as a worker has.
-func TooSmall(w *job.WorkerInfo, rec *job.Record) bool {
+func TooSmall(w *backendapi.WorkerInfo, rec *job.Record) bool {
 	return w != nil && rec.Settling == "" && atMost(w, rec.Memory)
 }
 
-func asksForPermits(w *job.WorkerInfo, rec *job.Record) bool {
+func asksForPermits(w *backendapi.WorkerInfo, rec *job.Record) bool {
 	return rec.NeedsPermits() && w != nil && w.Protocol >= job.PermitProtocol
 }
 
-func rechecksClones(w *job.WorkerInfo, level int32) bool {
+func rechecksClones(w *backendapi.WorkerInfo, level int32) bool {
 	return level >= job.RecheckLevel && w != nil && w.Protocol >= job.RecheckProtocol
 }
 
-func atMost(w *job.WorkerInfo, memory int64) bool { return w.JobMemory > 0 && w.JobMemory <= memory }
+func atMost(w *backendapi.WorkerInfo, memory int64) bool {
+	return w.JobMemory > 0 && w.JobMemory <= memory
+}
 
 // Unable says why a backend cannot do a job; empty when it can. w is what a worker says of itself; others only say that
 // they live. alone: there is no other backend.
-func Unable(w *job.WorkerInfo, rec *job.Record, settings settings.Settings, alone bool) string {
+func Unable(w *backendapi.WorkerInfo, rec *job.Record, settings settings.Settings, alone bool) string {
 	n := needsOf(rec)
 	return n.unmet(w, settings.NullableColumnsAllowed, alone)
 }
@@ -79,7 +82,7 @@ func Unable(w *job.WorkerInfo, rec *job.Record, settings settings.Settings, alon
 const unseen = "does not see this master's files"
 
 // unmet is Unable. nullable: backends that are no workers take nullable columns.
-func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
+func (n *needs) unmet(w *backendapi.WorkerInfo, nullable, alone bool) string {
 	switch {
 	case w == nil:
 		return n.unmetPlain(nullable, alone)
@@ -120,7 +123,7 @@ func (n *needs) unmetProtocol(protocol int32) string {
 }
 
 // beyondCleanup keeps builds and drops, which no worker has to announce, from one that announces nothing but cleanups.
-func (n *needs) beyondCleanup(w *job.WorkerInfo) bool {
+func (n *needs) beyondCleanup(w *backendapi.WorkerInfo) bool {
 	return n.mutation == "" && slices.Equal(w.Mutations, []string{mutation.Cleanup.String()})
 }
 
@@ -130,7 +133,7 @@ var oldestSafeLance = readers.Lance(15, 0)
 
 // mayWrite reports whether a worker has a pylance whose jobs were measured. One that has not the pylance of its own release
 // offers only checks, but the first workers offer everything with any pylance.
-func mayWrite(w *job.WorkerInfo) bool {
+func mayWrite(w *backendapi.WorkerInfo) bool {
 	var major int32
 	if _, err := fmt.Sscanf(w.Engine, "pylance %d", &major); err != nil {
 		return true

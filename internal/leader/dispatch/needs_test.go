@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -26,7 +27,7 @@ func TestWhoWritesDoesNotDependOnThePin(t *testing.T) {
 		{"pylance 16.0.0", []string{"CHECK"}, false},
 		{"pylance 15.0.0", []string{"CHECK"}, false}, // a worker was upgraded, and its Python was not
 	} {
-		w := &job.WorkerInfo{Engine: c.engine, Mutations: c.mutations, LocalFiles: true, Protocol: job.WorkerProtocol}
+		w := &backendapi.WorkerInfo{Engine: c.engine, Mutations: c.mutations, LocalFiles: true, Protocol: job.WorkerProtocol}
 		for _, pin := range []readers.LanceVersion{pinned, pinned + readers.Lance(1, 0), pinned + readers.Lance(20, 1)} {
 			readers.CurrentLance = pin
 			for _, m := range []mutation.Kind{mutation.Check, mutation.Cleanup, mutation.Drop} {
@@ -43,7 +44,7 @@ func TestWhoWritesDoesNotDependOnThePin(t *testing.T) {
 // An older worker would do an ordinary compaction, and report success.
 func TestOnlyAWorkerThatErasesGetsAnErasure(t *testing.T) {
 	for protocol, want := range map[int32]string{job.FilterProtocol: "is too old to erase; upgrade it", job.WorkerProtocol: ""} {
-		w := &job.WorkerInfo{Mutations: []string{"COMPACT"}, Protocol: protocol}
+		w := &backendapi.WorkerInfo{Mutations: []string{"COMPACT"}, Protocol: protocol}
 		if why := Unable(w, &job.Record{Spec: job.Spec{Mutation: mutation.Compact, Options: job.Options{Erase: true}}}, settings.Settings{}, true); why != want {
 			t.Errorf("with protocol %d: %q", protocol, why)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
@@ -170,14 +171,14 @@ func StorageOptions(ctx context.Context, resolver Resolver, catalog *catalog.Cat
 }
 
 // build makes the whole invocation, with an identity and a secret of its own.
-func (a *attempt) build() (*job.Invocation, error) {
+func (a *attempt) build() (*backendapi.Invocation, error) {
 	random := make([]byte, 32)
 	if _, err := io.ReadFull(a.run.d.cfg.Random, random); err != nil {
 		return nil, fmt.Errorf("no randomness for the invocation's secret: %w", err)
 	}
 	options := a.storageOptions()
 	a.time = a.run.timeOf(a.rec)
-	return &job.Invocation{
+	return &backendapi.Invocation{
 		Record: a.rec, DispatchRevision: a.rec.Revision + 1, InvocationID: job.UUID([16]byte(random[16:])), ProcessEpoch: a.epoch,
 		DeadlineAt:     times.Millis(nowMillis(a.run.d.wall(time.Now())) + a.time.Milliseconds()),
 		StorageOptions: options, Secret: hex.EncodeToString(random[:16]), Spared: a.spared,
@@ -197,13 +198,13 @@ func (a *attempt) storageOptions() map[string]string {
 	return options
 }
 
-func secretHash(invocation *job.Invocation) job.Hash {
+func secretHash(invocation *backendapi.Invocation) job.Hash {
 	return sha256.Sum256([]byte(invocation.Secret))
 }
 
 // overBounds says which bound an invocation breaks; empty when it breaks none. It
 // names options and never shows their values.
-func overBounds(sender Sender, invocation *job.Invocation) (string, error) {
+func overBounds(sender Sender, invocation *backendapi.Invocation) (string, error) {
 	if n := len(invocation.StorageOptions); n > maxStorageOptions {
 		return fmt.Sprintf("the catalog has %d storage options; at most %d can be sent", n, maxStorageOptions), nil
 	}

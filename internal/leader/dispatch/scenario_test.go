@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
@@ -359,7 +360,7 @@ func backendVerb(w *world, a args) string {
 		w.backends[answer.Backend.ID] = &fakeBackend{process: 100, lists: a.get("lists", "") != ""}
 		if worker { // memory=GB engine=ray short=SLOTS lists=yes
 			short, _ := strconv.ParseInt(a.get("short", "0"), 10, 32)
-			w.backends[answer.Backend.ID].status.Worker = &job.WorkerInfo{
+			w.backends[answer.Backend.ID].status.Worker = &backendapi.WorkerInfo{
 				IndexTypes: []indextype.Type{indextype.BTree}, Slots: 1, JobMemory: w.bytes(a.get("memory", "0")), Engine: a.get("engine", ""),
 				ShortSlots: int32(short), Mutations: []string{"COMPACT", "CLEANUP"},
 			}

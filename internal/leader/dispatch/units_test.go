@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -159,7 +160,7 @@ type sized struct {
 	err  error
 }
 
-func (s sized) Size(*job.Invocation) (int, error) { return s.size, s.err }
+func (s sized) Size(*backendapi.Invocation) (int, error) { return s.size, s.err }
 
 func TestBounds(t *testing.T) {
 	options := func(n int) map[string]string {
@@ -184,7 +185,7 @@ func TestBounds(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			over, err := overBounds(sized{size: tt.size}, &job.Invocation{StorageOptions: tt.options})
+			over, err := overBounds(sized{size: tt.size}, &backendapi.Invocation{StorageOptions: tt.options})
 			if err != nil || (tt.want == "") != (over == "") || !strings.Contains(over, tt.want) {
 				t.Errorf("%q, %v; want %q", over, err, tt.want)
 			}
@@ -193,7 +194,7 @@ func TestBounds(t *testing.T) {
 			}
 		})
 	}
-	if _, err := overBounds(sized{err: errors.New("no")}, &job.Invocation{}); err == nil {
+	if _, err := overBounds(sized{err: errors.New("no")}, &backendapi.Invocation{}); err == nil {
 		t.Error("an invocation that cannot be encoded is no error")
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -467,7 +468,7 @@ func (n *node) Status(id job.BackendID) (backends.Status, bool) {
 	if b.lists {
 		s.Worker = new(*s.Worker)
 		for _, rec := range n.w.state.SlotHolders(id) {
-			s.Worker.Jobs = append(s.Worker.Jobs, job.Progress{InvocationID: rec.Dispatch.InvocationID})
+			s.Worker.Jobs = append(s.Worker.Jobs, backendapi.Progress{InvocationID: rec.Dispatch.InvocationID})
 		}
 	}
 	s.Observations = slices.Clone(s.Observations)
@@ -494,7 +495,7 @@ func (n *node) Refresh(ctx context.Context, _ refresh.Spec, a refresh.Attempt) (
 	return "HTTP 200", nil
 }
 
-func (n *node) Size(i *job.Invocation) (int, error) {
+func (n *node) Size(i *backendapi.Invocation) (int, error) {
 	size := len(i.Record.Snapshot.SchemaContract) + 200
 	for k, v := range i.StorageOptions {
 		size += len(k) + len(v)

@@ -3,10 +3,10 @@ package explain
 import (
 	"cmp"
 
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 )
 
 // attempts says where a job of our workers stands, which may be sent again.
@@ -14,7 +14,7 @@ func (x *explanation) attempts() {
 	d := x.rec.Dispatch
 	if x.rec.Settling != "" {
 		next := nothing
-		if job.Releasable(x.rec) == nil { // a worker has tried
+		if transition.Releasable(x.rec) == nil { // a worker has tried
 			next = remedy.Run("if the table is gone for good", x.rec.ID.Command("force-release", "--note", "TEXT"))
 		}
 		x.say(Settling, next, "it is ending: %s; a worker is checking whether it changed the table, and then its end is final", x.rec.Settling)

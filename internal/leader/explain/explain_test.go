@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
@@ -159,7 +161,7 @@ func (w *world) attempt(r *job.Record) *job.Record {
 	if w.state.Backend(2) == nil {
 		w.do(job.AddBackend{Header: w.head("w"), Worker: true, Address: job.Address{Host: "10.0.0.8", BePort: 9060, HeartbeatPort: 9050}})
 		w.beats[2] = backends.Status{
-			Alive: true, LastOK: start.Add(-2 * time.Second), ProcessEpoch: 7, Worker: &job.WorkerInfo{IndexTypes: []indextype.Type{indextype.BTree}, Slots: 1},
+			Alive: true, LastOK: start.Add(-2 * time.Second), ProcessEpoch: 7, Worker: &backendapi.WorkerInfo{IndexTypes: []indextype.Type{indextype.BTree}, Slots: 1},
 		}
 	}
 	return w.do(job.MarkRunning{
@@ -348,7 +350,7 @@ var scenarios = []scenario{
 	}},
 	{"UNKNOWN, force released, its late refresh failed", func(w *world) job.ID {
 		r := w.end(w.run(w.admit("idx", remote)), job.CodeNoTrustedResult, job.ProofNone)
-		r = w.do(job.ForceRelease{Header: w.head("ada"), Job: r.ID, Expected: r.Revision, Note: "host scrapped", Warning: job.ForceReleaseWarning}).Job
+		r = w.do(job.ForceRelease{Header: w.head("ada"), Job: r.ID, Expected: r.Revision, Note: "host scrapped", Warning: transition.ForceReleaseWarning}).Job
 		r = w.do(job.RecordLateResult{Header: w.head("backend:1"), Identity: identity(r), Code: job.CodeNativeOK, Proof: job.ProofNone}).Job
 		w.do(job.RefreshStart{Header: w.head(job.ActorSystem), Job: r.ID, Expected: r.Revision})
 		w.do(job.RefreshFinish{Header: w.head(job.ActorSystem), Job: r.ID, Attempt: 1, Failed: true, Message: "HTTP 503"})

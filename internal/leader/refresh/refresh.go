@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 )
 
 // DefaultTimeout bounds an attempt where the catalog does not say.
@@ -89,7 +89,7 @@ func (r *Registry) Refresh(ctx context.Context, spec Spec, attempt Attempt) (str
 type None struct{}
 
 // NoneEvidence is what DONE rests on where there is nothing to refresh.
-const NoneEvidence = job.NoRefresher
+const NoneEvidence = transition.NoRefresher
 
 // Refresh has nothing to do and says so.
 func (None) Refresh(context.Context, Spec, Attempt) (string, error) { return NoneEvidence, nil }

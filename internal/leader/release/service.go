@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
@@ -129,7 +130,7 @@ func (s *Service) ForceRelease(ctx context.Context, actor string, id job.ID, exp
 		}
 		rec = ended.Job
 	}
-	answer, err := s.cfg.Journal.Propose(ctx, job.ForceRelease{Header: head, Job: id, Expected: rec.Revision, Note: note, Warning: job.ForceReleaseWarning})
+	answer, err := s.cfg.Journal.Propose(ctx, job.ForceRelease{Header: head, Job: id, Expected: rec.Revision, Note: note, Warning: transition.ForceReleaseWarning})
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +139,7 @@ func (s *Service) ForceRelease(ctx context.Context, actor string, id job.ID, exp
 
 // check makes the checks that cost nothing.
 func (s *Service) check(rec *job.Record, expected *job.Revision, note string) error {
-	if refusal := job.Releasable(rec); refusal != nil && !rec.Orphaned() {
+	if refusal := transition.Releasable(rec); refusal != nil && !rec.Orphaned() {
 		if rec.State == job.StateRunning && !rec.Dispatch.Settles {
 			refusal.Step = remedy.Run("its backend may be at work; see what to do if it is not", rec.ID.Command("explain"))
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/release"
@@ -168,7 +169,7 @@ func TestForceRelease(t *testing.T) {
 	}
 	b.wantDid(t, "read file:///data/t", "refresh c for job 1", "FORCE_RELEASE")
 	r := rec.ForceRelease
-	if r == nil || r.Actor != "ada" || r.Note != "it burned" || r.At != b.head().At || r.Warning != job.ForceReleaseWarning {
+	if r == nil || r.Actor != "ada" || r.Note != "it burned" || r.At != b.head().At || r.Warning != transition.ForceReleaseWarning {
 		t.Errorf("the release is %+v", r)
 	}
 	if rec.State != job.StateUnknown || rec.Open() {

@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -53,7 +54,7 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 		p = placesOf(l)
 		out.HaltedWhy = s.halted(l)
 		out.Halted = out.HaltedWhy.Line()
-		out.Rules, refusal = job.TryRules(l, rules)
+		out.Rules, refusal = transition.TryRules(l, rules)
 	})
 	if refusal != nil {
 		return out, refusal
@@ -253,7 +254,7 @@ func (s *Service) drops(v *visit, plan planner.Plan) (list []planner.Chore) {
 			c.Warn(v.input.Manifest)
 			target.IndexName = name
 			target.IndexKey = job.FenceName(c.Mutation, name)
-			if refusal := job.CheckFence(l, target); refusal != nil && l.Job(job.ID(refusal.Holder)).Creator != job.ActorSystem {
+			if refusal := transition.CheckFence(l, target); refusal != nil && l.Job(job.ID(refusal.Holder)).Creator != job.ActorSystem {
 				c.Suspend(reason.OtherWorkFirst.With(refusal.Message)) // a drop on its way, mostly
 			}
 			c.HoldBack(plan.Status)

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -133,7 +134,7 @@ func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
 		lock := target
 		lock.IndexName = s.IndexName
 		lock.IndexKey = job.FenceName(s.Mutation, s.IndexName)
-		if room.slots[kind] <= 0 || job.CheckFence(l, lock) != nil || building(l, lock) {
+		if room.slots[kind] <= 0 || transition.CheckFence(l, lock) != nil || building(l, lock) {
 			continue
 		}
 		r.withdraw(t)

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -129,7 +130,7 @@ func paused(l *job.Live) reason.Reason {
 	resume := func(setting string) remedy.Step {
 		return remedy.Run("resume with", remedy.Lancemaster("settings", "set", setting+"=false"))
 	}
-	switch settings, gate := l.Settings(), job.CheckGate(l); {
+	switch settings, gate := l.Settings(), transition.CheckGate(l); {
 	case settings.UpkeepPaused:
 		return reason.Paused.With("maintenance is paused").Then(resume("upkeep.paused"))
 	case settings.DispatchPaused:

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
@@ -130,7 +131,7 @@ func (w *world) restart() {
 	service, err := New(Config{
 		State: w, Tables: w, Submit: w.submit, Propose: w.Propose, Forecaster: func() spare.Forecast { return w.forecast },
 		OnDemand: w.onDemand, Now: time.Now, Heartbeats: func(job.BackendID) (backends.Status, bool) {
-			info := &job.WorkerInfo{Slots: slots + w.more, ShortSlots: w.short}
+			info := &backendapi.WorkerInfo{Slots: slots + w.more, ShortSlots: w.short}
 			if w.engine != nil {
 				info.Mutations = []string{mutation.Check.String()}
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
@@ -162,7 +163,7 @@ func (b *batch) entries(entries []*raft.Log) error {
 }
 
 func (b *batch) command(pos job.Position, c job.Command) *Result {
-	change, refusal := job.Apply(view{Live: b.m.ahead, file: &b.tx.Reader, fail: b.tx.Fail}, pos, c)
+	change, refusal := transition.Apply(view{Live: b.m.ahead, file: &b.tx.Reader, fail: b.tx.Fail}, pos, c)
 	if refusal != nil {
 		return &Result{Position: pos, Refusal: refusal}
 	}

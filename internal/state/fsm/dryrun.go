@@ -6,6 +6,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
 
@@ -23,7 +24,7 @@ func (m *Machine) DryRun(ctx context.Context, c job.Command) error {
 				return err
 			}
 			at.Index++
-			_, refusal = job.Apply(view{Live: m.live, file: r, fail: func(e error) { err = cmp.Or(err, e) }}, at, c)
+			_, refusal = transition.Apply(view{Live: m.live, file: r, fail: func(e error) { err = cmp.Or(err, e) }}, at, c)
 			ran = true
 			return err
 		})

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -308,7 +309,7 @@ func (a *author) aboutTerminal(r *job.Record, expected job.Revision) job.Command
 	case 1:
 		return job.ReleaseSlot{Header: a.head(), Job: r.ID, Expected: expected, Note: "seen dead"}
 	case 2:
-		return job.ForceRelease{Header: a.head(), Job: r.ID, Expected: expected, Note: "host burnt", Warning: job.ForceReleaseWarning}
+		return job.ForceRelease{Header: a.head(), Job: r.ID, Expected: expected, Note: "host burnt", Warning: transition.ForceReleaseWarning}
 	case 3:
 		return job.RecordLateResult{Header: a.head(), Identity: identity(r), Code: a.code(), Message: "late", Proof: a.proof()}
 	case 4, 5:

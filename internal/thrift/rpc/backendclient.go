@@ -20,6 +20,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/expiry"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
@@ -103,13 +104,13 @@ func noTLS(err error) error {
 }
 
 // Submit sends the invocation and returns the backend's complete answer, whatever its status number. An error that
-// wraps job.ErrUnknownMethod is a complete refusal. After any other error the outcome is unknown: the backend may have
+// wraps backendapi.ErrUnknownMethod is a complete refusal. After any other error the outcome is unknown: the backend may have
 // accepted the job.
-func (c *BackendConn) Submit(ctx context.Context, inv *job.Invocation) (job.Reply, error) {
+func (c *BackendConn) Submit(ctx context.Context, inv *backendapi.Invocation) (backendapi.Reply, error) {
 	clean := withoutEchoes(append(slices.Collect(maps.Values(inv.StorageOptions)), inv.Secret)...)
 	status, err := backend.NewBackendServiceClient(c.client).SubmitLanceIndexJob(ctx, dispatchOf(inv))
 	if err != nil {
-		return job.Reply{}, callError("submit_lance_index_job", err, clean)
+		return backendapi.Reply{}, callError("submit_lance_index_job", err, clean)
 	}
 	return replyOf(status, clean), nil
 }
@@ -122,7 +123,7 @@ func (c *BackendConn) Close() error { return c.client.Close() }
 
 // Size returns the invocation's size in the compact protocol. The bound on dispatches is measured so, whatever protocol
 // is spoken.
-func (b *BackendClient) Size(inv *job.Invocation) (int, error) {
+func (b *BackendClient) Size(inv *backendapi.Invocation) (int, error) {
 	counter := thrift.NewTMemoryBufferLen(4 << 10)
 	p := thrift.NewTCompactProtocolConf(counter, &thrift.TConfiguration{})
 	if err := dispatchOf(inv).Write(context.Background(), p); err != nil {
@@ -132,23 +133,23 @@ func (b *BackendClient) Size(inv *job.Invocation) (int, error) {
 }
 
 // Heartbeat asks the process at an address for a sign of life.
-func (b *BackendClient) Heartbeat(ctx context.Context, at job.Address, req job.HeartbeatRequest) (job.HeartbeatReply, error) {
+func (b *BackendClient) Heartbeat(ctx context.Context, at job.Address, req backendapi.HeartbeatRequest) (backendapi.HeartbeatReply, error) {
 	c, err := b.dial(ctx, at.Host, at.HeartbeatPort)
 	if err != nil {
-		return job.HeartbeatReply{}, fmt.Errorf("cannot connect: %w", err)
+		return backendapi.HeartbeatReply{}, fmt.Errorf("cannot connect: %w", err)
 	}
 	defer c.Close()
 	clean := withoutEchoes(req.Token)
 	result, err := backend.NewHeartbeatServiceClient(c).Heartbeat(ctx, masterInfoOf(req))
 	if err != nil {
-		return job.HeartbeatReply{}, callError("heartbeat", err, clean)
+		return backendapi.HeartbeatReply{}, callError("heartbeat", err, clean)
 	}
 	if result.Status == nil || result.BackendInfo == nil {
-		return job.HeartbeatReply{}, errors.New("heartbeat: the answer has no status or no backend info")
+		return backendapi.HeartbeatReply{}, errors.New("heartbeat: the answer has no status or no backend info")
 	}
 	status := replyOf(result.Status, clean)
 	info := result.BackendInfo
-	return job.HeartbeatReply{
+	return backendapi.HeartbeatReply{
 		Status: status.Status, Messages: status.Messages, ProcessEpoch: info.GetBeStartTime(),
 		RemoteAddr: c.RemoteAddr(), BePort: info.BePort, Version: cleanText(info.GetVersion(), maxReplyVersion),
 		Certificate: expiry.OfChains(c.PeerChains()...), Worker: workerOf(info),
@@ -156,13 +157,13 @@ func (b *BackendClient) Heartbeat(ctx context.Context, at job.Address, req job.H
 }
 
 // workerOf reads what only workers say; nil for other backends.
-func workerOf(info *backend.TBackendInfo) *job.WorkerInfo {
+func workerOf(info *backend.TBackendInfo) *backendapi.WorkerInfo {
 	if info.Slots == nil {
 		return nil
 	}
-	w := &job.WorkerInfo{
+	w := &backendapi.WorkerInfo{
 		Slots: info.GetSlots(), ShortSlots: info.GetShortSlots(), Engine: cleanText(info.GetEngine(), maxReplyVersion),
-		JobMemory: info.GetJobMemoryBytes(), LocalFiles: info.GetLocalFiles(), Protocol: info.GetProtocol(), Jobs: []job.Progress{},
+		JobMemory: info.GetJobMemoryBytes(), LocalFiles: info.GetLocalFiles(), Protocol: info.GetProtocol(), Jobs: []backendapi.Progress{},
 	}
 	for _, t := range info.IndexTypes {
 		w.IndexTypes = append(w.IndexTypes, indextype.Type(cleanText(t, maxReplyVersion)))
@@ -171,7 +172,7 @@ func workerOf(info *backend.TBackendInfo) *job.WorkerInfo {
 		w.Mutations = append(w.Mutations, cleanText(m, maxReplyVersion))
 	}
 	for _, p := range info.Jobs {
-		w.Jobs = append(w.Jobs, job.Progress{
+		w.Jobs = append(w.Jobs, backendapi.Progress{
 			InvocationID: p.InvocationID, Stage: cleanText(p.Stage, maxReplyVersion), Done: p.GetDone(), Total: p.GetTotal(),
 			Unit: cleanText(p.GetUnit(), maxReplyVersion), Memory: p.GetMemoryBytes(), Left: times.Duration(time.Duration(max(p.GetLeftMs(), 0)) * time.Millisecond),
 		})
@@ -188,7 +189,7 @@ func callError(method string, err error, clean func(string) string) error {
 	switch {
 	case errors.As(err, &application):
 		if application.TypeId() == thrift.UNKNOWN_METHOD {
-			return fmt.Errorf("%s: %w", method, job.ErrUnknownMethod)
+			return fmt.Errorf("%s: %w", method, backendapi.ErrUnknownMethod)
 		}
 		text := clean(application.Error())
 		return fmt.Errorf("%s: the peer answered with an exception of type %d: %s", method, application.TypeId(), text)
@@ -201,8 +202,8 @@ func callError(method string, err error, clean func(string) string) error {
 	}
 }
 
-func replyOf(s *shared.TStatus, clean func(string) string) job.Reply {
-	r := job.Reply{Status: int32(s.StatusCode)} //nolint:gosec // read from the wire as an i32
+func replyOf(s *shared.TStatus, clean func(string) string) backendapi.Reply {
+	r := backendapi.Reply{Status: int32(s.StatusCode)} //nolint:gosec // read from the wire as an i32
 	for _, text := range s.ErrorMsgs {
 		if len(r.Messages) == maxReplyTexts {
 			break
@@ -213,7 +214,7 @@ func replyOf(s *shared.TStatus, clean func(string) string) job.Reply {
 }
 
 // addGuards tells a worker what it must leave alone.
-func addGuards(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
+func addGuards(d *backend.TLanceIndexJobDispatch, inv *backendapi.Invocation) {
 	if inv.Record.NeedsPermits() {
 		d.NeedsPermits = new(true)
 	}
@@ -238,7 +239,7 @@ func addGuards(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
 }
 
 // addCleanup tells a worker what a job that frees space may remove and use.
-func addCleanup(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
+func addCleanup(d *backend.TLanceIndexJobDispatch, inv *backendapi.Invocation) {
 	spec := &inv.Record.Spec
 	if spec.OlderThan > 0 || spec.Mutation == mutation.Cleanup {
 		d.OlderThanMs = new(time.Duration(spec.OlderThan).Milliseconds())
@@ -313,7 +314,7 @@ func encoded(v any) *string {
 	return new(string(text))
 }
 
-func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
+func dispatchOf(inv *backendapi.Invocation) *backend.TLanceIndexJobDispatch {
 	rec := inv.Record
 	d := &backend.TLanceIndexJobDispatch{
 		JobID:                  int64(rec.ID),
@@ -362,7 +363,7 @@ func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
 	return d
 }
 
-func masterInfoOf(req job.HeartbeatRequest) *backend.TMasterInfo {
+func masterInfoOf(req backendapi.HeartbeatRequest) *backend.TMasterInfo {
 	id := int64(req.Backend)
 	m := &backend.TMasterInfo{
 		NetworkAddress: &shared.TNetworkAddress{Hostname: req.ReportHost, Port: req.ReportPort},

@@ -22,6 +22,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
@@ -66,8 +67,8 @@ func addressOf(t testing.TB, a net.Addr) job.Address {
 	return job.Address{Host: host, BePort: int32(port), HeartbeatPort: int32(port)}
 }
 
-func invocation() *job.Invocation {
-	return &job.Invocation{
+func invocation() *backendapi.Invocation {
+	return &backendapi.Invocation{
 		Record: &job.Record{
 			ID: 7, Target: job.Target{IndexName: "Idx", Locator: "s3://b/t"},
 			Spec: job.Spec{
@@ -195,7 +196,7 @@ func TestSubmitAgainstAMisbehavingBackend(t *testing.T) {
 				t.Errorf("got status %d, error %v; want a complete answer with status %d", got.Status, err, c.status)
 			case c.want != complete && err == nil:
 				t.Errorf("got status %d, want an error", got.Status)
-			case (c.want == unknownMethod) != errors.Is(err, job.ErrUnknownMethod):
+			case (c.want == unknownMethod) != errors.Is(err, backendapi.ErrUnknownMethod):
 				t.Errorf("got %v", err)
 			}
 			if err != nil && strings.Contains(err.Error(), secret) {
@@ -213,7 +214,7 @@ func TestSubmitAgainstASilentBackend(t *testing.T) {
 			return // noticed while dialling: nothing was sent
 		}
 		defer conn.Close()
-		if got, err := conn.Submit(t.Context(), invocation()); err == nil || errors.Is(err, job.ErrUnknownMethod) {
+		if got, err := conn.Submit(t.Context(), invocation()); err == nil || errors.Is(err, backendapi.ErrUnknownMethod) {
 			t.Errorf("got %v, %v", got, err)
 		}
 	})
@@ -339,7 +340,7 @@ func TestDispatchCarriesTheWholeInvocation(t *testing.T) {
 			}
 			reply, err := conn.Submit(t.Context(), invocation())
 			_ = conn.Close()
-			if err != nil || reply.Status != job.StatusOK {
+			if err != nil || reply.Status != backendapi.StatusOK {
 				t.Fatalf("%s framed=%v: %v, %v", protocol, framed, reply, err)
 			}
 			if m := reply.Messages[0]; len(m) > safetext.MaxMessage || strings.Contains(m, "\n") || !utf8.ValidString(m) {
@@ -354,7 +355,7 @@ func TestDispatchCarriesTheWholeInvocation(t *testing.T) {
 
 // Strings that a DROP does not use go as empty ones, secret and bounds always go.
 func TestDispatchOfDrop(t *testing.T) {
-	d := dispatchOf(&job.Invocation{Secret: secret, Record: &job.Record{
+	d := dispatchOf(&backendapi.Invocation{Secret: secret, Record: &job.Record{
 		Target: job.Target{IndexName: "i"}, Spec: job.Spec{Mutation: mutation.Drop, IfExists: true},
 	}})
 	if d.PropertiesJSON != nil || d.IfNotExists != nil || d.StorageOptions != nil {
@@ -363,14 +364,14 @@ func TestDispatchOfDrop(t *testing.T) {
 	if d.IfExists == nil || !*d.IfExists || d.InvocationSecret == nil || d.MaxNumPartitions == nil || d.MaxNumSubVectors == nil {
 		t.Error("fields that every DROP sends are not set")
 	}
-	if r := dispatchOf(&job.Invocation{Record: &job.Record{Spec: job.Spec{Mutation: mutation.Replace}}}); r.IfExists != nil || r.IfNotExists != nil {
+	if r := dispatchOf(&backendapi.Invocation{Record: &job.Record{Spec: job.Spec{Mutation: mutation.Replace}}}); r.IfExists != nil || r.IfNotExists != nil {
 		t.Error("a REPLACE has no condition")
 	}
 }
 
 func TestFilterColumnsGoWithBuildsAndChecks(t *testing.T) {
 	for _, m := range []mutation.Kind{mutation.Create, mutation.Check} {
-		d := dispatchOf(&job.Invocation{Record: &job.Record{Spec: job.Spec{Mutation: m, Goal: indextype.Goal{Filters: []string{"tenant"}}}}})
+		d := dispatchOf(&backendapi.Invocation{Record: &job.Record{Spec: job.Spec{Mutation: m, Goal: indextype.Goal{Filters: []string{"tenant"}}}}})
 		if request, err := json.Marshal(d); err != nil || !strings.Contains(string(request), `"filter_columns":["tenant"]`) {
 			t.Errorf("the engine's request for %s is %s, %v", m, request, err)
 		}
@@ -413,7 +414,7 @@ func TestMaximalDispatch(t *testing.T) {
 }
 
 func TestHeartbeat(t *testing.T) {
-	req := job.HeartbeatRequest{Backend: 3, ClusterID: 9, Epoch: 1<<40 | 5, ReportHost: "::1", ReportPort: 9020, HTTPPort: 8030, Token: "tok"}
+	req := backendapi.HeartbeatRequest{Backend: 3, ClusterID: 9, Epoch: 1<<40 | 5, ReportHost: "::1", ReportPort: 9020, HTTPPort: 8030, Token: "tok"}
 	r := &recorder{result: &backend.THeartbeatResult_{
 		Status:      &shared.TStatus{StatusCode: 0},
 		BackendInfo: &backend.TBackendInfo{BePort: 9060, HTTPPort: 8040, Version: ptr("v\x00 1"), BeStartTime: ptr(int64(epoch))},
@@ -424,7 +425,7 @@ func TestHeartbeat(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := job.HeartbeatReply{ProcessEpoch: epoch, RemoteAddr: fmt.Sprintf("127.0.0.1:%d", at.BePort), BePort: 9060, Version: "v  1"}
+	want := backendapi.HeartbeatReply{ProcessEpoch: epoch, RemoteAddr: fmt.Sprintf("127.0.0.1:%d", at.BePort), BePort: 9060, Version: "v  1"}
 	if got.ProcessEpoch != want.ProcessEpoch || got.RemoteAddr != want.RemoteAddr || got.BePort != want.BePort || got.Version != want.Version {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -471,7 +472,7 @@ func TestBackendWithoutTLS(t *testing.T) {
 		"it reads the hello as a message and hangs up": {func(c net.Conn) { _, _ = c.Read(make([]byte, 8<<10)) }, "the backend closed the connection on TLS"},
 		"it answers with something else":               {func(c net.Conn) { _, _ = c.Write([]byte("something else")) }, "no TLS is spoken there"},
 	} {
-		_, err := client.Heartbeat(t.Context(), wild(t, tc.serve), job.HeartbeatRequest{})
+		_, err := client.Heartbeat(t.Context(), wild(t, tc.serve), backendapi.HeartbeatRequest{})
 		if err == nil || !strings.Contains(err.Error(), "cannot connect: "+tc.says) || !strings.Contains(err.Error(), "backend.tls") {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -481,7 +482,7 @@ func TestBackendWithoutTLS(t *testing.T) {
 // Each mutation has the same name on the wire as in the journal, though upkeep has other numbers there.
 func TestMutationsOnTheWire(t *testing.T) {
 	for m := mutation.Create; m.Valid(); m++ {
-		d := dispatchOf(&job.Invocation{Record: &job.Record{Spec: job.Spec{Mutation: m, Options: job.Options{OlderThan: times.Duration(time.Hour)}}}})
+		d := dispatchOf(&backendapi.Invocation{Record: &job.Record{Spec: job.Spec{Mutation: m, Options: job.Options{OlderThan: times.Duration(time.Hour)}}}})
 		if d.MutationType.String() != m.String() || d.GetOlderThanMs() != 3_600_000 {
 			t.Errorf("%s is sent as %s", m, d.MutationType)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 )
 
 const methodClones = "findLanceIndexJobClones"
@@ -28,7 +29,7 @@ func (s *Reports) FindLanceIndexJobClones(ctx context.Context, r *report.TLanceI
 
 // lent answers only an attempt that may go on, so a long search ends with its job.
 func (s *Reports) lent(ctx context.Context, e Report, rec *job.Record) Verdict {
-	if refusal := s.rulebook().CheckPermit(rec); refusal != nil {
+	if refusal := transition.CheckPermit(s.rulebook(), rec); refusal != nil {
 		return Verdict{Fate: fateStale, Job: rec.ID, Detail: refusal.Message}
 	}
 	return Verdict{Fate: fateApplied, Job: rec.ID, Lent: new(s.cfg.Lent(ctx, rec, *e.Retired))}

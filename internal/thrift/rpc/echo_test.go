@@ -9,7 +9,7 @@ import (
 	"github.com/apache/thrift/lib/go/thrift"
 
 	"github.com/lancemaster/lancemaster/gen-go/shared"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 )
 
 // A backend may repeat what it was called with, and the job's message must not store that. The values follow no key
@@ -69,7 +69,7 @@ func TestAHeartbeatsTokenIsNotKept(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), bound)
 	defer cancel()
-	_, err := NewBackendClient(BackendClientConfig{}).Heartbeat(ctx, at, job.HeartbeatRequest{Token: token})
+	_, err := NewBackendClient(BackendClientConfig{}).Heartbeat(ctx, at, backendapi.HeartbeatRequest{Token: token})
 	if err == nil || strings.Contains(err.Error(), token) || !strings.Contains(err.Error(), "not the one I know: ***") {
 		t.Errorf("got %v", err)
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
 
@@ -195,7 +195,7 @@ func FuzzBackendReply(f *testing.F) {
 		if errors.Is(err, context.DeadlineExceeded) {
 			t.Error("the call did not end with the connection")
 		}
-		if err == nil && reply.Status == job.StatusOK && !bytes.Contains(data, []byte(submitMethod)) {
+		if err == nil && reply.Status == backendapi.StatusOK && !bytes.Contains(data, []byte(submitMethod)) {
 			t.Error("an answer to nothing counts as an acceptance")
 		}
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
@@ -29,7 +30,7 @@ func wireStructs() map[string]thrift.TStruct {
 	full.IfExists = ptr(true)
 	return map[string]thrift.TStruct{
 		"dispatch": full,
-		"dispatch-drop": dispatchOf(&job.Invocation{
+		"dispatch-drop": dispatchOf(&backendapi.Invocation{
 			Record: &job.Record{
 				ID: 8, Target: job.Target{IndexName: "Idx", Locator: "s3://b/t"}, Snapshot: job.Snapshot{DatasetVersion: 3},
 				Spec: job.Spec{Mutation: mutation.Drop, IfExists: true, MaxNumPartitions: 4096, MaxNumSubVectors: 256},

@@ -7,6 +7,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/transition"
 )
 
 const methodPermit = "permitLanceIndexJob"
@@ -55,7 +56,7 @@ func (s *Reports) rulebook() (book job.Rulebook) {
 
 // permit journals only the first permit of a job.
 func (s *Reports) permit(ctx context.Context, e Report, rec *job.Record) (Verdict, bool, error) {
-	if refusal := s.rulebook().CheckPermit(rec); refusal != nil {
+	if refusal := transition.CheckPermit(s.rulebook(), rec); refusal != nil {
 		return Verdict{Fate: fateStale, Job: rec.ID, Detail: refusal.Message}, false, nil //nolint:nilerr // a denial is an answer
 	}
 	var err error

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 )
 
 // Secrets go in by every door of the package, and come out of none but the wire they are meant for.
@@ -46,7 +47,7 @@ func TestNoSecretIsLoggedCountedOrTold(t *testing.T) {
 	// The domain's carriers of secrets, by every way of printing.
 	inv := invocation()
 	inv.StorageOptions["secret_access_key"] = password
-	req := job.HeartbeatRequest{Token: token}
+	req := backendapi.HeartbeatRequest{Token: token}
 	e := resultReport(reportOf(r, nativeOK))
 	var log bytes.Buffer
 	for _, logger := range []*slog.Logger{slog.New(slog.NewTextHandler(&log, nil)), slog.New(slog.NewJSONHandler(&log, nil))} {

@@ -1,0 +1,64 @@
+package transition
+
+import (
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+)
+
+// holdDeletions also cancels the unfinished jobs that take something away, whoever has asked for them. They may have been
+// done or cancelled in the lost part of the journal, and would now meet another table.
+func holdDeletions(v job.View, p job.Position, c job.HoldDeletions) (job.Change, *refuse.Refusal) {
+	if refusal := refuse.CheckNote("the cause", c.Cause); refusal != nil {
+		return job.Change{}, refusal
+	}
+	cluster := v.Cluster()
+	cluster.Hold = job.DeletionHold{Since: c.At, Cause: c.Cause}
+	change := job.Change{Cluster: &cluster}
+	for _, id := range v.OpenJobs() {
+		r := v.Job(id)
+		if r == nil || r.State.Terminal() || !destructive(&r.Spec) {
+			continue
+		}
+		// Only a DROP that was sent is refused. It names its index by id, and deletes no file.
+		cancelled, _ := cancel(v, p, job.Cancel{Header: c.Header, Job: id, Expected: r.Revision, Note: "it was unfinished in a journal that was restored"})
+		change.Jobs = append(change.Jobs, cancelled.Jobs...)
+	}
+	change.Answer.Count = len(change.Jobs)
+	return change, nil
+}
+
+// destructive reports whether a job can take versions, rows or an index from its table.
+func destructive(s *job.Spec) bool {
+	switch s.Mutation {
+	case mutation.Cleanup, mutation.Repair, mutation.Undo, mutation.Drop:
+		return true
+	default:
+		autoCleanup := s.KeepSince != 0 || s.Mandate != nil && s.Mandate.AutoCleanup // any commit may set that off
+		return s.Erase || autoCleanup && s.KeepSince != job.KeepAll
+	}
+}
+
+func confirmRules(v job.View, c job.ConfirmRules) (job.Change, *refuse.Refusal) {
+	cluster := v.Cluster()
+	if !cluster.Hold.Active() {
+		return job.Change{Answer: job.Answer{Existing: true}}, nil
+	}
+	if c.Preview != cluster.Hold.Preview() {
+		return job.Change{}, refuse.New(refuse.CodeRevisionMismatch,
+			"nothing was confirmed: the preview is not that of the present rules and catalogs", cluster.Hold.Why().Step)
+	}
+	cluster.Hold = job.DeletionHold{}
+	return job.Change{Cluster: &cluster}, nil
+}
+
+// outdatePreviews counts a change of rules or catalogs during a hold.
+func outdatePreviews(c *job.Change, v job.View) {
+	if len(c.Rules) == 0 && c.Catalog == nil || !v.Cluster().Hold.Active() {
+		return
+	}
+	if c.Cluster == nil {
+		c.Cluster = new(v.Cluster())
+	}
+	c.Cluster.Hold.Changes++
+}
