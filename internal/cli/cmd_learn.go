@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cli/view"
+	"github.com/lancemaster/lancemaster/internal/cli/watch"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
@@ -91,7 +92,7 @@ func (a *cli) watch(ctx context.Context, cmd *cobra.Command, s *flow.Session, o 
 		}
 		a.Note("note: there is no folder %s yet; unless the application makes it, nothing will be learned", o.Folder)
 	}
-	log, ended, err := planlog.Watch(ctx, command, a.In, a.Out, a.Err)
+	log, ended, err := watch.Run(ctx, command, a.In, a.Out, a.Err)
 	if err != nil {
 		return exit.With(ended.Code, "%v", err).Next("check the command after --")
 	}

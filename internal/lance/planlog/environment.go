@@ -50,8 +50,8 @@ func withPlans(env []string, name string) []string {
 	return with(env, name, directives)
 }
 
-// asksForPlans reports whether the user's own settings log plans.
-func asksForPlans(env []string) bool {
+// AsksForPlans reports whether the user's own settings log plans.
+func AsksForPlans(env []string) bool {
 	return slices.ContainsFunc([]string{Variable, PylanceVariable}, func(name string) bool {
 		setting, _ := lookup(env, name)
 		directives, _, _ := strings.Cut(setting, "/")
@@ -79,8 +79,8 @@ func logsPlans(directives, module string) bool {
 	return logs
 }
 
-// withColours keeps the colours that the logger would use on a terminal, although it writes to our pipe.
-func withColours(env []string) []string {
+// WithColours keeps the colours that the logger would use on a terminal, although it writes to our pipe.
+func WithColours(env []string) []string {
 	noColour, _ := lookup(env, "NO_COLOR")
 	cliColour, _ := lookup(env, "CLICOLOR")
 	terminal, _ := lookup(env, "TERM")

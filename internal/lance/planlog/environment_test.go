@@ -25,7 +25,7 @@ func TestEnvironmentKeepsWhatElseIsLogged(t *testing.T) {
 		got := Environment(env)
 
 		equal(t, strings.Join(got, " "), "HOME=/ LANCEDB_LOG="+c.want+" LANCE_LOG=warn"+added)
-		equal(t, asksForPlans(env), c.asks)
+		equal(t, AsksForPlans(env), c.asks)
 	}
 }
 
@@ -39,7 +39,7 @@ func TestColoursAreThoseOfATerminal(t *testing.T) {
 	for env, want := range map[string]string{
 		"TERM=xterm": "always", "TERM=dumb": "", "TERM=xterm NO_COLOR=1": "", "TERM=xterm LANCEDB_LOG_STYLE=never": "never",
 	} {
-		style, _ := lookup(withColours(strings.Fields(env)), "LANCEDB_LOG_STYLE")
+		style, _ := lookup(WithColours(strings.Fields(env)), "LANCEDB_LOG_STYLE")
 
 		equal(t, style, want)
 	}

@@ -1,4 +1,4 @@
-package planlog
+package watch
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package planlog
+package watch
 
 import (
 	"bufio"
@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 )
 
 // The requests to a standby. Each has a number, and the answer repeats both before true or false.
@@ -22,7 +24,7 @@ const (
 // sameSignal is how long before a request a signal counts as the one that is asked about.
 const sameSignal = 250 * time.Millisecond
 
-// Any program that can call Watch can be its standby, also a test.
+// Any program that can call Run can be its standby, also a test.
 func init() {
 	if len(os.Args) == 2 && os.Args[0] == standbyName {
 		standBy(os.Args[1] == "true")
@@ -30,7 +32,7 @@ func init() {
 	}
 }
 
-// standBy has the log as its stdin, and the connection to Watch as its stdout.
+// standBy has the log as its stdin, and the connection to Run as its stdout.
 func standBy(showsPlans bool) {
 	closeInherited()
 	signal.Ignore(syscall.SIGPIPE, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
@@ -40,10 +42,10 @@ func standBy(showsPlans bool) {
 
 	// From here on it ends with the last writer of the log, and no terminal's signal must end it sooner.
 	_, _ = syscall.Setsid()
-	pump := newPump(os.Stderr, showsPlans)
-	pump.reader.splitter.finished = func(*plan) {}
-	pump.run(os.Stdin, nil)
-	pump.close()
+	relay := planlog.NewRelay(os.Stderr, showsPlans)
+	relay.SkipPlans()
+	pump(os.Stdin, relay, nil)
+	relay.Close()
 }
 
 // closeInherited closes the descriptors that were meant for the application. Those of Go's runtime are marked close-on-exec.

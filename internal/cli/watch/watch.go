@@ -1,4 +1,5 @@
-package planlog
+// Package watch supervises the application that `learn` starts: its streams, its signals and its exit status.
+package watch
 
 import (
 	"context"
@@ -10,32 +11,34 @@ import (
 	"syscall"
 
 	"golang.org/x/term"
+
+	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 )
 
-// Watch runs an application with the plan log turned on, and returns when it has ended, with a closed Reader.
+// Run runs an application with the plan log turned on, and returns when it has ended, with a closed Reader.
 //
 // The application stays in our process group, and gets stdin and stdout themselves if they are files. What it writes to stderr is passed
 // on, without plans unless its own settings ask for them. Signals are forwarded, so ctx, which sends it SIGTERM, must not end by one.
 // If we are killed, so is the application. An error means that it did not start; Exit is then that of a shell.
-func Watch(ctx context.Context, argv []string, stdin io.Reader, stdout, stderr io.Writer) (*Reader, Exit, error) {
+func Run(ctx context.Context, argv []string, stdin io.Reader, stdout, stderr io.Writer) (*planlog.Reader, Exit, error) {
 	if len(argv) == 0 {
-		return NewReader(nil), Exit{Code: exitNotFound}, exec.ErrNotFound
+		return planlog.NewReader(nil), Exit{Code: exitNotFound}, exec.ErrNotFound
 	}
 	log, err := openStream(stderr)
 	if err != nil {
-		return NewReader(nil), Exit{Code: exitCannotRun}, fmt.Errorf("cannot read the log of %s: %w", argv[0], err)
+		return planlog.NewReader(nil), Exit{Code: exitCannotRun}, fmt.Errorf("cannot read the log of %s: %w", argv[0], err)
 	}
 	defer log.close()
 
-	showsPlans := asksForPlans(os.Environ())
+	showsPlans := planlog.AsksForPlans(os.Environ())
 	standby := startStandby(log.reader, stderr, showsPlans)
 	signals := notifyForwarded()
 	defer signal.Stop(signals)
 
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // To run the user's command is the purpose.
-	cmd.Env = Environment(os.Environ())
+	cmd.Env = planlog.Environment(os.Environ())
 	if terminal(stderr) != nil && log.terminal == nil {
-		cmd.Env = withColours(cmd.Env)
+		cmd.Env = planlog.WithColours(cmd.Env)
 	}
 	cmd.Stdin = stdin
 	cmd.Stdout = stdout
@@ -43,7 +46,7 @@ func Watch(ctx context.Context, argv []string, stdin io.Reader, stdout, stderr i
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	if err := start(cmd); err != nil {
 		standby.dismiss()
-		return NewReader(nil), failedStart(err), fmt.Errorf("cannot run %s: %w", argv[0], err)
+		return planlog.NewReader(nil), failedStart(err), fmt.Errorf("cannot run %s: %w", argv[0], err)
 	}
 	_ = log.writer.Close()
 	standby.guard(cmd.Process.Pid)
@@ -56,15 +59,15 @@ func Watch(ctx context.Context, argv []string, stdin io.Reader, stdout, stderr i
 	}()
 	go forward(signals, ended, cmd.Process, standby, log)
 
-	pump := newPump(stderr, showsPlans)
-	isAtEnd := pump.run(log.reader, ended)
+	relay := planlog.NewRelay(stderr, showsPlans)
+	isAtEnd := pump(log.reader, relay, ended)
 	<-ended
 	if isAtEnd {
 		standby.dismiss()
 	} else {
 		standby.handOver()
 	}
-	return pump.close(), exitOf(cmd.ProcessState), nil
+	return relay.Close(), exitOf(cmd.ProcessState), nil
 }
 
 func notifyForwarded() chan os.Signal {

@@ -1,4 +1,4 @@
-package planlog
+package watch
 
 import (
 	"bufio"
@@ -15,22 +15,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	_ "github.com/lancemaster/lancemaster/internal/test/hermetic"
 )
 
-// TestMain lets the test binary stand in for a command that calls Watch.
+// TestMain lets the test binary stand in for a command that calls Run.
 func TestMain(m *testing.M) {
 	if len(os.Args) < 2 || os.Args[1] != "watch" {
 		os.Exit(m.Run())
 	}
-	reader, exit, _ := Watch(context.Background(), os.Args[2:], os.Stdin, os.Stdout, os.Stderr)
+	reader, exit, _ := Run(context.Background(), os.Args[2:], os.Stdin, os.Stdout, os.Stderr)
 	fmt.Printf("plans: %d\n", reader.Stats().Plans)
 	exit.Raise()
 	os.Exit(exit.Code)
 }
 
-// wrapped is a shell script under Watch, in a process group of its own. It finds a plan in $PLAN.
+// wrapped is a shell script under Run, in a process group of its own. It finds a plan in $PLAN.
 type wrapped struct {
 	*exec.Cmd
 	stdout *bufio.Reader
@@ -47,7 +48,7 @@ func wrap(t *testing.T, script string, prepare ...func(*exec.Cmd)) wrapped {
 	ok(t, err)
 	defer stdout.Close()
 	ok(t, seen.SetDeadline(time.Now().Add(time.Minute)))
-	w.Env = append(os.Environ(), "PLAN="+lookupPlan("secret"))
+	w.Env = append(os.Environ(), "PLAN="+loggedPlan)
 	w.Stdout = stdout
 	w.Stderr = stderr
 	w.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -92,7 +93,7 @@ func TestWatchKeepsStreamsAndStatus(t *testing.T) {
 	three, err := os.ReadFile(extra.Name())
 
 	ok(t, err)
-	equal(t, stdout, "input\n"+Setting+"\nplans: 1\n")
+	equal(t, stdout, "input\n"+planlog.Setting+"\nplans: 1\n")
 	equal(t, stderr, "a\n50%b")
 	equal(t, status, "exit status 7")
 	equal(t, string(three), "three\n")
@@ -104,7 +105,7 @@ func TestWatchShowsPlansThatTheUserAsksFor(t *testing.T) {
 	stdout, stderr, _ := w.end(t)
 
 	equal(t, stdout, "plans: 1\n")
-	equal(t, stderr, lookupPlan("secret"))
+	equal(t, stderr, loggedPlan)
 }
 
 func TestWatchDiesOfTheSameSignal(t *testing.T) {
@@ -117,7 +118,7 @@ func TestWatchDiesOfTheSameSignal(t *testing.T) {
 
 func TestWatchFailsToStartAsAShellDoes(t *testing.T) {
 	for command, want := range map[string]int{"no-such-command": 127, "./no/such/file": 127, os.DevNull: 126} {
-		_, exit, err := Watch(t.Context(), []string{command}, nil, nil, nil)
+		_, exit, err := Run(t.Context(), []string{command}, nil, nil, nil)
 
 		if err == nil || exit.Code != want {
 			t.Errorf("%s: %v, %v", command, exit, err)
@@ -226,17 +227,8 @@ type panicking struct{}
 func (panicking) Write([]byte) (int, error) { panic("a fault of ours") }
 
 func TestAPanicHarmsNobody(t *testing.T) {
-	_, exit, err := Watch(t.Context(), []string{"sh", "-c", "seq 500000 >&2"}, nil, nil, panicking{})
+	_, exit, err := Run(t.Context(), []string{"sh", "-c", "seq 500000 >&2"}, nil, nil, panicking{})
 
 	ok(t, err)
 	equal(t, exit, Exit{})
-}
-
-func TestPlansAreDroppedWhenTheReaderIsBehind(t *testing.T) {
-	p := newPump(nil, false)
-	p.waitingBytes.Store(maxWaitingBytes + 1)
-
-	p.write([]byte(lookupPlan("a")))
-
-	equal(t, p.close().Stats(), Stats{Plans: 1, Dropped: 1, Lines: 3})
 }
