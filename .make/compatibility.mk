@@ -11,7 +11,7 @@ IDENTIFIED := $(addprefix $(BIN)/twins/node-,$(IDENTIFIED))
 .PHONY: compatibility
 compatibility: pylance $(MEASURED:=/done) $(IDENTIFIED:=/done) ## Measure what harms each LanceDB release, and generate the table of it; ONLY=regexp, VERBOSE=1 (npm)
 	GO='$(GO)' $(call MODULE,$(LANCEMASTER_PYTHON)) compatibility.measure $(MEASURED) --identify $(IDENTIFIED) --only '$(ONLY)' $(if $(VERBOSE),--verbose)
-	$(if $(ONLY),,LANCEMASTER_CLIENTS='$(abspath $(TEXT_CLIENTS))' $(GO) test ./internal/lance -run TestClients -count=1)
+	$(if $(ONLY),,LANCEMASTER_CLIENTS='$(abspath $(TEXT_CLIENTS))' $(GO) test ./internal/lance/inspect -run TestClients -count=1)
 	$(GO) test ./internal/job -run 'TestCompatibilityPage|TestIndexTypesPage' -count=1 -rewrite
 
 # Some old releases hang at random, so only a sample must give the shipped findings every time.

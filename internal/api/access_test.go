@@ -14,7 +14,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -72,7 +75,7 @@ func (s *shared) withJobs() {
 	s.t.Helper()
 	for i, table := range []string{"lake/rival/items", "lake/rival/items", "lake/ours/items"} {
 		index := fmt.Sprint(filepath.Base(filepath.Dir(table)), i)
-		if _, err := s.Config.Submit(s.t.Context(), job.Submission{Actor: "team", Table: table, IndexName: index, IndexType: "btree", Column: "id"}); err != nil {
+		if _, err := s.Config.Submit(s.t.Context(), intake.Submission{Actor: "team", Table: table, IndexName: index, IndexType: "btree", Column: "id"}); err != nil {
 			s.t.Fatal(err)
 		}
 	}
@@ -89,7 +92,7 @@ func TestALimitedTokenLearnsNothingOfOtherTables(t *testing.T) {
 	}
 	t.Cleanup(s.Config.Upkeep.Stop)
 	await.Until(t, time.Minute, "the leader knows both tables", func() bool { return s.Config.Upkeep.Summary().Tables == 2 })
-	limited := s.token(api.NewToken{Name: "team", Role: job.RoleSubmit, Tables: "lake/ours/**"})
+	limited := s.token(api.NewToken{Name: "team", Role: authz.RoleSubmit, Tables: "lake/ours/**"})
 
 	lists := map[string]string{ // and what they still show
 		"/jobs": "ours2", "/jobs?search=items": "ours2", "/status": `"waiting_jobs":1,`, "/rules": "lake/ours/items", "/rules/history": "lake/ours/items",
@@ -112,7 +115,7 @@ func TestALimitedTokenLearnsNothingOfOtherTables(t *testing.T) {
 	if status, text := call(t, http.MethodGet, s.url+"/metrics", limited, nil); status != http.StatusForbidden {
 		t.Errorf("the metrics: %d %s", status, text)
 	}
-	if page, err := s.Config.State.List(job.Query{States: []job.State{job.StatePending}}); err != nil || len(page.Jobs) != 2 {
+	if page, err := s.Config.State.List(joblist.Query{States: []job.State{job.StatePending}}); err != nil || len(page.Jobs) != 2 {
 		t.Errorf("since %d, the pending jobs have become %+v, %v", before, page.Jobs, err)
 	}
 }
@@ -120,7 +123,7 @@ func TestALimitedTokenLearnsNothingOfOtherTables(t *testing.T) {
 func TestALimitedTokenCannotNameOtherTables(t *testing.T) {
 	s := newShared(t)
 	s.withJobs()
-	limited := s.token(api.NewToken{Name: "team", Role: job.RoleSubmit, Tables: "lake/ours/**"})
+	limited := s.token(api.NewToken{Name: "team", Role: authz.RoleSubmit, Tables: "lake/ours/**"})
 	expect := func(want int, method, path string, body any) {
 		t.Helper()
 		if status, text := s.call(limited, method, path, body); status != want {
@@ -135,18 +138,18 @@ func TestALimitedTokenCannotNameOtherTables(t *testing.T) {
 	} {
 		expect(want, http.MethodGet, "/tables/inspect?table="+table, nil)
 		expect(want, http.MethodGet, "/tables/health?table="+table, nil)
-		expect(want, http.MethodPost, "/jobs", job.Submission{Table: table, Mutation: mutation.Compact, DryRun: true})
+		expect(want, http.MethodPost, "/jobs", intake.Submission{Table: table, Mutation: mutation.Compact, DryRun: true})
 	}
 	for from, want := range map[string]int{
 		filepath.Join(s.root, "lake/ours/copy.lance"): http.StatusOK, other: http.StatusForbidden, filepath.Dir(other): http.StatusForbidden,
 		filepath.Join(s.root, "lake/ours/link.lance"): http.StatusForbidden, filepath.Join(s.root, "none"): http.StatusForbidden,
 	} {
-		repair := job.Submission{Table: "lake/ours/items", Mutation: mutation.Repair, DryRun: true}
+		repair := intake.Submission{Table: "lake/ours/items", Mutation: mutation.Repair, DryRun: true}
 		repair.Integrity.Copy = from
 		expect(want, http.MethodPost, "/jobs", repair)
 	}
-	expect(http.StatusForbidden, http.MethodPost, "/jobs", job.Submission{Table: "lake/ours/link", Mutation: mutation.Drop, IndexName: "x", DatasetVersion: 1})
-	expect(http.StatusNotFound, http.MethodPost, "/jobs", job.Submission{Mutation: mutation.Undo, Undo: 1})
+	expect(http.StatusForbidden, http.MethodPost, "/jobs", intake.Submission{Table: "lake/ours/link", Mutation: mutation.Drop, IndexName: "x", DatasetVersion: 1})
+	expect(http.StatusNotFound, http.MethodPost, "/jobs", intake.Submission{Mutation: mutation.Undo, Undo: 1})
 	for _, path := range []string{"/jobs/1", "/jobs/1/history", "/jobs/1/explain", "/catalogs/rival", "/catalogs/rival/tables"} {
 		expect(http.StatusNotFound, http.MethodGet, path, nil)
 	}
@@ -182,29 +185,29 @@ func (s *shared) firstEvent(token string) (e job.Event) {
 func TestMaintainLosesNoRowsAndOverridesNoProtection(t *testing.T) {
 	const day, open, guarded, unruled = times.Duration(24 * time.Hour), "lake/ours/items", "lake/ours/copy", "rival/items"
 	s := newShared(t, rule.Rule{Tables: open, KeepVersions: 30 * day}, rule.Rule{Tables: guarded, Never: []string{"REPLACE", "COMPACT", "CLEANUP", "VERIFY"}})
-	maintain, submit := s.token(api.NewToken{Name: "ci", Role: job.RoleMaintain}), s.token(api.NewToken{Name: "old", Role: job.RoleSubmit})
+	maintain, submit := s.token(api.NewToken{Name: "ci", Role: authz.RoleMaintain}), s.token(api.NewToken{Name: "old", Role: authz.RoleSubmit})
 	for _, c := range []struct {
 		refused string // a part of the reason
-		job.Submission
+		intake.Submission
 	}{
-		{"", job.Submission{Table: open, Mutation: mutation.Replace, Column: "id"}},
-		{"", job.Submission{Table: open, Mutation: mutation.Drop, IndexName: "id_btree"}},
-		{"", job.Submission{Table: open, Mutation: mutation.Compact}},
-		{"", job.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{OlderThan: 31 * day}}},
-		{"", job.Submission{Table: guarded, Mutation: mutation.Optimize}},
-		{"", job.Submission{Table: guarded, Mutation: mutation.Verify}},
-		{"", job.Submission{Table: guarded, Mutation: mutation.Replace, Column: "id", IndexName: "new"}},
-		{"REPAIR can change", job.Submission{Table: open, Mutation: mutation.Repair}},
-		{"kept for 30 days", job.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{OlderThan: 29 * day}}},
-		{"kept for 7 days", job.Submission{Table: unruled, Mutation: mutation.Cleanup, Options: job.Options{OlderThan: day}}},
-		{"open handle", job.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{FreshHandles: true}}},
-		{"at once", job.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{Reclaim: true}}},
-		{"at once", job.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{OrphanAge: day}}},
-		{"--never cleanup", job.Submission{Table: guarded, Mutation: mutation.Cleanup}},
-		{"--never cleanup", job.Submission{Table: filepath.Join(s.root, guarded+".lance"), Name: "items", Mutation: mutation.Cleanup}},
-		{"--never compact", job.Submission{Table: guarded, Mutation: mutation.Compact}},
-		{"--never replace", job.Submission{Table: guarded, Mutation: mutation.Replace, Column: "vec"}},
-		{"--never replace", job.Submission{Table: guarded, Mutation: mutation.Drop, IndexName: "id_btree"}},
+		{"", intake.Submission{Table: open, Mutation: mutation.Replace, Column: "id"}},
+		{"", intake.Submission{Table: open, Mutation: mutation.Drop, IndexName: "id_btree"}},
+		{"", intake.Submission{Table: open, Mutation: mutation.Compact}},
+		{"", intake.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{OlderThan: 31 * day}}},
+		{"", intake.Submission{Table: guarded, Mutation: mutation.Optimize}},
+		{"", intake.Submission{Table: guarded, Mutation: mutation.Verify}},
+		{"", intake.Submission{Table: guarded, Mutation: mutation.Replace, Column: "id", IndexName: "new"}},
+		{"REPAIR can change", intake.Submission{Table: open, Mutation: mutation.Repair}},
+		{"kept for 30 days", intake.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{OlderThan: 29 * day}}},
+		{"kept for 7 days", intake.Submission{Table: unruled, Mutation: mutation.Cleanup, Options: job.Options{OlderThan: day}}},
+		{"open handle", intake.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{FreshHandles: true}}},
+		{"at once", intake.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{Reclaim: true}}},
+		{"at once", intake.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{OrphanAge: day}}},
+		{"--never cleanup", intake.Submission{Table: guarded, Mutation: mutation.Cleanup}},
+		{"--never cleanup", intake.Submission{Table: filepath.Join(s.root, guarded+".lance"), Name: "items", Mutation: mutation.Cleanup}},
+		{"--never compact", intake.Submission{Table: guarded, Mutation: mutation.Compact}},
+		{"--never replace", intake.Submission{Table: guarded, Mutation: mutation.Replace, Column: "vec"}},
+		{"--never replace", intake.Submission{Table: guarded, Mutation: mutation.Drop, IndexName: "id_btree"}},
 	} {
 		c.DryRun = true
 		if status, text := s.call(submit, http.MethodPost, "/jobs", c.Submission); status != http.StatusOK {
@@ -215,12 +218,12 @@ func TestMaintainLosesNoRowsAndOverridesNoProtection(t *testing.T) {
 			t.Errorf("maintain, %+v: %d %s", c.Submission, status, text)
 		}
 	}
-	if _, text := s.call(maintain, http.MethodPost, "/jobs", job.Submission{Table: open, Mutation: mutation.Cleanup}); !strings.Contains(text, `"older_than":"720h`) {
+	if _, text := s.call(maintain, http.MethodPost, "/jobs", intake.Submission{Table: open, Mutation: mutation.Cleanup}); !strings.Contains(text, `"older_than":"720h`) {
 		t.Errorf("a cleanup without an age does not keep what the rule keeps: %s", text)
 	}
-	s.call(submit, http.MethodPost, "/jobs", job.Submission{Table: guarded, Mutation: mutation.Cleanup})
+	s.call(submit, http.MethodPost, "/jobs", intake.Submission{Table: guarded, Mutation: mutation.Cleanup})
 	s.Must(t, job.Cancel{Header: head(s.Master, "old"), Job: 2})
-	for path, body := range map[string]any{"/jobs/2/retry": nil, "/jobs": job.Submission{Mutation: mutation.Undo, Undo: 2}} {
+	for path, body := range map[string]any{"/jobs/2/retry": nil, "/jobs": intake.Submission{Mutation: mutation.Undo, Undo: 2}} {
 		if status, text := s.call(maintain, http.MethodPost, path, body); status != http.StatusForbidden {
 			t.Errorf("%s: %d %s", path, status, text)
 		}
@@ -229,7 +232,7 @@ func TestMaintainLosesNoRowsAndOverridesNoProtection(t *testing.T) {
 
 func TestATokenExpires(t *testing.T) {
 	s := newShared(t)
-	token := s.token(api.NewToken{Name: "ci", Role: job.RoleRead, ExpiresIn: times.Duration(time.Hour)})
+	token := s.token(api.NewToken{Name: "ci", Role: authz.RoleRead, ExpiresIn: times.Duration(time.Hour)})
 	s.Pass(59 * time.Minute)
 	if status, text := s.call(token, http.MethodGet, "/caller", nil); status != http.StatusOK || !strings.Contains(text, `"expires_at":"2026-03-01T13:00`) {
 		t.Errorf("%d %s", status, text)
@@ -241,19 +244,19 @@ func TestATokenExpires(t *testing.T) {
 }
 
 func TestTokensThatCannotBeMade(t *testing.T) {
-	now, older := newShared(t).url, "http://"+apitest.NewAt(t, job.AccessLevel-1).Serve(t)
+	now, older := newShared(t).url, "http://"+apitest.NewAt(t, authz.AccessLevel-1).Serve(t)
 	for _, c := range []struct {
 		url, says string
 		api.NewToken
 	}{
-		{now, "whole cluster", api.NewToken{Role: job.RoleOperate, Tables: "lake/**"}},
-		{now, "whole cluster", api.NewToken{Role: job.RoleWorker, Tables: "lake/**"}},
-		{now, "whole cluster", api.NewToken{Role: job.RoleBackup, Tables: "lake/**"}},
-		{"http://" + apitest.NewAt(t, job.BackupLevel-1).Serve(t), "feature level", api.NewToken{Role: job.RoleBackup}},
-		{now, "CATALOG/NAME", api.NewToken{Role: job.RoleRead, Tables: "*"}},
-		{older, "feature level", api.NewToken{Role: job.RoleMaintain}},
-		{older, "feature level", api.NewToken{Role: job.RoleRead, Tables: "lake/**"}},
-		{older, "feature level", api.NewToken{Role: job.RoleRead, ExpiresIn: times.Duration(time.Hour)}},
+		{now, "whole cluster", api.NewToken{Role: authz.RoleOperate, Tables: "lake/**"}},
+		{now, "whole cluster", api.NewToken{Role: authz.RoleWorker, Tables: "lake/**"}},
+		{now, "whole cluster", api.NewToken{Role: authz.RoleBackup, Tables: "lake/**"}},
+		{"http://" + apitest.NewAt(t, authz.BackupLevel-1).Serve(t), "feature level", api.NewToken{Role: authz.RoleBackup}},
+		{now, "CATALOG/NAME", api.NewToken{Role: authz.RoleRead, Tables: "*"}},
+		{older, "feature level", api.NewToken{Role: authz.RoleMaintain}},
+		{older, "feature level", api.NewToken{Role: authz.RoleRead, Tables: "lake/**"}},
+		{older, "feature level", api.NewToken{Role: authz.RoleRead, ExpiresIn: times.Duration(time.Hour)}},
 	} {
 		c.Name = "ci"
 		status, text := call(t, http.MethodPost, c.url+api.Prefix+"/tokens", "", c.NewToken)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -19,20 +20,20 @@ type backendID struct {
 }
 
 func (s *Server) registerBackends() {
-	register(s, operation{id: "list-backends", method: http.MethodGet, path: "/backends", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "list-backends", method: http.MethodGet, path: "/backends", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "List workers and backends"}, s.listBackends)
-	register(s, operation{id: "add-backend", method: http.MethodPost, path: "/backends", role: job.RoleOperate, access: writes,
+	register(s, operation{id: "add-backend", method: http.MethodPost, path: "/backends", role: authz.RoleOperate, access: writes,
 		summary: "Register a backend", lost: lookAtBackends}, s.addBackend)
-	register(s, operation{id: registerWorkerID, method: http.MethodPost, path: "/workers", role: job.RoleWorker, access: writes,
+	register(s, operation{id: registerWorkerID, method: http.MethodPost, path: "/workers", role: authz.RoleWorker, access: writes,
 		summary: "Register a worker, which workers do themselves", lost: remedy.Do("register again")}, s.registerWorker)
-	register(s, operation{id: "worker-stopped", method: http.MethodPost, path: "/workers/stopped", role: job.RoleWorker, access: writes,
+	register(s, operation{id: "worker-stopped", method: http.MethodPost, path: "/workers/stopped", role: authz.RoleWorker, access: writes,
 		summary: "Note that a worker stops on purpose, which workers do themselves", lost: remedy.Do("send it again")}, s.workerStopped)
-	register(s, operation{id: "remove-backend", method: http.MethodDelete, path: "/backends/{id}", role: job.RoleOperate, access: writes,
+	register(s, operation{id: "remove-backend", method: http.MethodDelete, path: "/backends/{id}", role: authz.RoleOperate, access: writes,
 		summary: "Remove a worker, or a backend that runs no job", lost: lookAtBackends}, s.removeBackend)
 	for state, what := range map[job.BackendState][2]string{
 		job.BackendDraining: {"drain", "Send no new jobs to a worker or backend"}, job.BackendActive: {"undrain", "Send jobs to a worker or backend again"},
 	} {
-		register(s, operation{id: what[0] + "-backend", method: http.MethodPost, path: "/backends/{id}/" + what[0], role: job.RoleOperate,
+		register(s, operation{id: what[0] + "-backend", method: http.MethodPost, path: "/backends/{id}/" + what[0], role: authz.RoleOperate,
 			access: writes, summary: what[1], lost: lookAtBackends}, func(ctx context.Context, in *backendID) (Backend, error) {
 			return s.onBackend(ctx, job.SetBackendState{Header: s.header(ctx), Backend: in.ID, State: state})
 		})

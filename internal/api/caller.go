@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -17,13 +18,13 @@ import (
 // Caller is who makes a call, and what they may do.
 type Caller struct {
 	Name      string       `json:"name,omitzero" doc:"missing: the caller has no credentials"`
-	Role      job.Role     `json:"role"`
+	Role      authz.Role   `json:"role"`
 	Tables    rule.Scope   `json:"tables,omitzero" doc:"the pattern of the tables to which the token is limited"`
 	ExpiresAt times.Millis `json:"expires_at,omitzero"`
 }
 
 func (s *Server) registerCaller() {
-	register(s, operation{id: "get-caller", method: http.MethodGet, path: "/caller", role: job.RoleRead, access: local, scoped: true,
+	register(s, operation{id: "get-caller", method: http.MethodGet, path: "/caller", role: authz.RoleRead, access: local, scoped: true,
 		summary: "Say who calls, and what they may do"}, func(ctx context.Context, _ *struct{}) (Caller, error) {
 		who := principal(ctx)
 		return Caller{Name: who.Name, Role: who.Role, Tables: who.Tables, ExpiresAt: who.ExpiresAt}, nil
@@ -41,14 +42,14 @@ func principal(ctx context.Context) auth.Principal {
 func actor(ctx context.Context) string { return principal(ctx).Actor() }
 
 // may says whether the caller has a role that includes another.
-func may(ctx context.Context, role job.Role) bool { return principal(ctx).Role.Includes(role) }
+func may(ctx context.Context, role authz.Role) bool { return principal(ctx).Role.Includes(role) }
 
 // scope has the tables that the caller may see and name.
 func scope(ctx context.Context) rule.Scope { return principal(ctx).Tables }
 
 // accessOf is what binds the caller's submissions.
-func accessOf(ctx context.Context) job.Access {
-	return job.Access{Tables: scope(ctx), Maintains: !may(ctx, job.RoleSubmit)}
+func accessOf(ctx context.Context) authz.Access {
+	return authz.Access{Tables: scope(ctx), Maintains: !may(ctx, authz.RoleSubmit)}
 }
 
 // permits refuses a call that is beyond a caller's role or tables.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -17,19 +18,19 @@ import (
 var lookAtCatalogs = remedy.Run("look at the catalogs before asking again", remedy.Lancemaster("catalog", "list"))
 
 func (s *Server) registerCatalogs() {
-	register(s, operation{id: "list-catalogs", method: http.MethodGet, path: "/catalogs", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "list-catalogs", method: http.MethodGet, path: "/catalogs", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "List catalogs"}, s.listCatalogs)
-	register(s, operation{id: "get-catalog", method: http.MethodGet, path: "/catalogs/{name}", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "get-catalog", method: http.MethodGet, path: "/catalogs/{name}", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "Show a catalog"}, s.getCatalog)
-	register(s, operation{id: "put-catalog", method: http.MethodPut, path: "/catalogs/{name}", role: job.RoleOperate, access: writes,
+	register(s, operation{id: "put-catalog", method: http.MethodPut, path: "/catalogs/{name}", role: authz.RoleOperate, access: writes,
 		summary: "Create or change a catalog", lost: lookAtCatalogs}, s.putCatalog)
-	register(s, operation{id: "remove-catalog", method: http.MethodDelete, path: "/catalogs/{name}", role: job.RoleOperate, access: writes,
+	register(s, operation{id: "remove-catalog", method: http.MethodDelete, path: "/catalogs/{name}", role: authz.RoleOperate, access: writes,
 		summary: "Remove a catalog that no open job uses", lost: lookAtCatalogs}, s.removeCatalog)
-	register(s, operation{id: "check-catalog", method: http.MethodGet, path: "/catalogs/{name}/check", role: job.RoleRead, access: reads,
+	register(s, operation{id: "check-catalog", method: http.MethodGet, path: "/catalogs/{name}/check", role: authz.RoleRead, access: reads,
 		summary: "Try the access to a catalog's root, and check its options"}, s.checkCatalog)
-	register(s, operation{id: "list-catalog-tables", method: http.MethodGet, path: "/catalogs/{name}/tables", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "list-catalog-tables", method: http.MethodGet, path: "/catalogs/{name}/tables", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "List the tables in a catalog, or in a folder of it"}, s.catalogTables)
-	register(s, operation{id: "inspect-table", method: http.MethodGet, path: "/tables/inspect", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "inspect-table", method: http.MethodGet, path: "/tables/inspect", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "Show a table's columns and indexes"}, s.inspect)
 }
 

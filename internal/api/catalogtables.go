@@ -12,7 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
@@ -55,7 +55,7 @@ func (s *Server) catalogTables(ctx context.Context, in *tablesQuery) (TableNames
 	if below, err = uri.Normalize(below); err != nil {
 		return TableNames{}, err
 	}
-	out, effort := TableNames{Tables: []string{}}, lance.Thorough()
+	out, effort := TableNames{Tables: []string{}}, discover.Thorough()
 	effort.Namespaces = out.namespacesBelow(cat.Root, below)
 	found, err := s.cfg.List(ctx, job.Target{Catalog: in.Name, Locator: below}, effort)
 	if err != nil && len(found) == 0 {

@@ -11,24 +11,24 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 var lookAtCluster = remedy.Run("look at the cluster before asking again", remedy.Lancemaster("cluster", "status"))
 
 func (s *Server) registerCluster() {
-	register(s, operation{id: "get-node", method: http.MethodGet, path: "/node", role: job.RoleRead, access: local, scoped: true,
+	register(s, operation{id: "get-node", method: http.MethodGet, path: "/node", role: authz.RoleRead, access: local, scoped: true,
 		summary: "Show the master that answers"}, func(context.Context, *struct{}) (Node, error) { return s.cfg.Node(), nil })
-	register(s, operation{id: "get-cluster", method: http.MethodGet, path: "/cluster", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "get-cluster", method: http.MethodGet, path: "/cluster", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "Show the members and what is to be done"}, s.cluster)
-	register(s, operation{id: "add-member", method: http.MethodPost, path: "/cluster/members", role: job.RoleAdmin, access: writes,
+	register(s, operation{id: "add-member", method: http.MethodPost, path: "/cluster/members", role: authz.RoleAdmin, access: writes,
 		summary: "Add or replace a member", lost: lookAtCluster}, s.addMember)
-	register(s, operation{id: "remove-member", method: http.MethodDelete, path: "/cluster/members/{id}", role: job.RoleAdmin, access: writes,
+	register(s, operation{id: "remove-member", method: http.MethodDelete, path: "/cluster/members/{id}", role: authz.RoleAdmin, access: writes,
 		summary: "Remove a member", lost: lookAtCluster, handsOver: true}, s.removeMember)
-	register(s, operation{id: "transfer-leadership", method: http.MethodPost, path: "/cluster/transfer", role: job.RoleAdmin, access: writes,
+	register(s, operation{id: "transfer-leadership", method: http.MethodPost, path: "/cluster/transfer", role: authz.RoleAdmin, access: writes,
 		summary: "Hand the leadership over", lost: lookAtCluster, handsOver: true}, s.transfer)
-	register(s, operation{id: "reopen-cluster", method: http.MethodPost, path: "/cluster/reopen", role: job.RoleAdmin, access: writes,
+	register(s, operation{id: "reopen-cluster", method: http.MethodPost, path: "/cluster/reopen", role: authz.RoleAdmin, access: writes,
 		summary: "End the quarantine after a restore or a recovery", lost: lookAtCluster}, s.reopen)
 	s.registerSnapshot()
 }
@@ -65,7 +65,7 @@ func (s *Server) transfer(ctx context.Context, in *struct{ Body Transfer }) (Tra
 }
 
 func (s *Server) registerSnapshot() {
-	op := s.describe(operation{id: "download-snapshot", method: http.MethodGet, path: "/snapshot", role: job.RoleBackup, access: reads,
+	op := s.describe(operation{id: "download-snapshot", method: http.MethodGet, path: "/snapshot", role: authz.RoleBackup, access: reads,
 		summary: "Download a snapshot of the state"})
 	op.Responses["200"] = &huma.Response{Description: "a snapshot file, which checks itself when it is restored",
 		Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}}}}
@@ -80,7 +80,7 @@ func (s *Server) registerSnapshot() {
 			w.Header().Set("Content-Type", "application/octet-stream")
 			w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 			_, err := io.Copy(patient{w, http.NewResponseController(w)}, file) // a reader that got less sees it by the length
-			if err == nil && principal(ctx).Role == job.RoleBackup {           // an admin's snapshot is no sign of a schedule
+			if err == nil && principal(ctx).Role == authz.RoleBackup {         // an admin's snapshot is no sign of a schedule
 				s.backedUp.Store(s.cfg.Now().Unix())
 			}
 		}}, nil

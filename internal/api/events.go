@@ -12,6 +12,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -33,7 +34,7 @@ type watch struct {
 }
 
 func (s *Server) registerEvents() {
-	watching := operation{id: "watch-events", method: http.MethodGet, path: "/events", role: job.RoleRead, access: reads, scoped: true,
+	watching := operation{id: "watch-events", method: http.MethodGet, path: "/events", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "Watch what happens to jobs"}
 	op := s.describe(watching)
 	op.Responses["200"] = &huma.Response{

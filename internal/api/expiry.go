@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/alert"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/expiry"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -31,12 +32,12 @@ func (s *Server) warnOfTokens(ctx context.Context, warn warner) {
 	now := s.cfg.Now()
 	for _, t := range s.expiringTokens() {
 		c := alert.TokenExpiring
-		if t.Role == job.RoleWorker && auth.LifeOf(t).Urgent(now) {
+		if t.Role == authz.RoleWorker && auth.LifeOf(t).Urgent(now) {
 			c = alert.WorkerTokenExpired
 		}
 		subject := "a token with the role " + t.Role.String()
 		next := run("an admin finds it with", "token", "list")
-		if may(ctx, job.RoleAdmin) {
+		if may(ctx, authz.RoleAdmin) {
 			subject = "the token " + t.Name
 			next = run("give its holder a new one, then", "token", "revoke", t.Name)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/expiry"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
@@ -40,7 +41,7 @@ func newWatched(t *testing.T) *watched {
 }
 
 // holder makes a token, and returns a client that has it.
-func (w *watched) holder(name string, role job.Role, life time.Duration) *client.Client {
+func (w *watched) holder(name string, role authz.Role, life time.Duration) *client.Client {
 	w.t.Helper()
 	w.Pass(time.Second)
 	token, err := w.admin.CreateToken(w.t.Context(), api.NewToken{Name: name, Role: role, ExpiresIn: times.Duration(life)})
@@ -72,8 +73,8 @@ func (w *watched) expectToken(when, text string, urgent bool) {
 
 func TestAnExpiringTokenIsReportedWhileItIsNeeded(t *testing.T) {
 	w := newWatched(t)
-	ci := w.holder("ci", job.RoleMaintain, 90*day)
-	w.holder("brief", job.RoleRead, time.Hour)
+	ci := w.holder("ci", authz.RoleMaintain, 90*day)
+	w.holder("brief", authz.RoleRead, time.Hour)
 	w.expectToken("new", "", false)
 
 	w.Pass(80 * day)
@@ -82,7 +83,7 @@ func TestAnExpiringTokenIsReportedWhileItIsNeeded(t *testing.T) {
 		t.Errorf("who may not list tokens is told %+v", got)
 	}
 
-	w.holder("next", job.RoleMaintain, 0)
+	w.holder("next", authz.RoleMaintain, 0)
 	w.expectToken("replaced, and still used", "the token ci expires at", false)
 	w.Pass(2 * day)
 	w.expectToken("replaced", "", false)
@@ -100,11 +101,11 @@ func TestAnExpiringTokenIsReportedWhileItIsNeeded(t *testing.T) {
 
 func TestTheTokenOfAnOnlineWorkerBecomesCritical(t *testing.T) {
 	w := newWatched(t)
-	if _, err := w.holder("old", job.RoleWorker, 30*day).RegisterWorker(t.Context(), job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}); err != nil {
+	if _, err := w.holder("old", authz.RoleWorker, 30*day).RegisterWorker(t.Context(), job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}); err != nil {
 		t.Fatal(err)
 	}
 	w.Beats[1] = backends.Status{Alive: true}
-	w.holder("new", job.RoleWorker, 0)
+	w.holder("new", authz.RoleWorker, 0)
 
 	w.Pass(25 * day)
 	w.expectToken("five days before", "the token old", false)
@@ -130,7 +131,7 @@ func TestWorkersThatShareACertificateGetOneWarning(t *testing.T) {
 
 func TestOnlyTheRoleBackupCountsAsABackup(t *testing.T) {
 	w := newWatched(t)
-	for want, c := range []*client.Client{w.admin, w.holder("nightly", job.RoleBackup, 0)} {
+	for want, c := range []*client.Client{w.admin, w.holder("nightly", authz.RoleBackup, 0)} {
 		if _, err := c.Snapshot(t.Context(), io.Discard); err != nil {
 			t.Fatal(err)
 		}

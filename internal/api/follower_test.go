@@ -18,7 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
@@ -197,7 +197,7 @@ func TestStale(t *testing.T) {
 func TestCallersOfAFollower(t *testing.T) {
 	leader := populated(t)
 	f, _ := followerOf(t, leader)
-	f.Config.Auth = auth.New(auth.Config{Anonymous: job.RoleRead})
+	f.Config.Auth = auth.New(auth.Config{Anonymous: authz.RoleRead})
 	leader.Config.Auth = auth.New(auth.Config{}) // it lets in nobody without a token
 	url := "http://" + f.Serve(t) + api.Prefix
 	forged := []string{"Lancemaster-Caller", `{"name":"root","role":"admin"}`}

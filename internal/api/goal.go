@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -13,7 +13,7 @@ import (
 )
 
 // SetGoal puts a goal into a request for one build.
-func SetGoal(s *job.Submission, g rule.IndexGoal) {
+func SetGoal(s *intake.Submission, g rule.IndexGoal) {
 	var x rule.Index
 	g.Set(&x)
 	s.Recall, s.MaxSize = x.Recall, x.MaxSize

@@ -22,6 +22,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -44,7 +45,7 @@ type operation struct {
 	method  string
 	path    string // below Prefix
 	summary string // begins with a verb
-	role    job.Role
+	role    authz.Role
 	access  access
 	lost    remedy.Step // what to do when nobody knows whether a change was made
 	// handsOver says that the leader may give up its leadership for the call, and then goes on with it.
@@ -94,7 +95,7 @@ func (s *Server) describe(op operation) huma.Operation {
 		middlewares = huma.Middlewares{asPushed, s.guard(op)}
 	}
 	limit := ""
-	if !op.scoped && job.RoleSubmit.Includes(op.role) {
+	if !op.scoped && authz.RoleSubmit.Includes(op.role) {
 		limit = " for all tables"
 	}
 	return huma.Operation{

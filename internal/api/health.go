@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 )
 
 // registerHealth serves what probes, load balancers and Prometheus ask for. Everybody may know whether this master lives
@@ -38,7 +38,7 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 		tell(w, http.StatusOK, "ok")
 		return
 	}
-	if _, err := s.authenticate(r, operation{role: job.RoleRead, scoped: true}); err != nil {
+	if _, err := s.authenticate(r, operation{role: authz.RoleRead, scoped: true}); err != nil {
 		why = "the reason is shown to callers with the role read"
 	}
 	tell(w, http.StatusServiceUnavailable, "not ready: "+why)
@@ -58,7 +58,7 @@ func (s *Server) known(next http.HandlerFunc) http.HandlerFunc {
 // reader lets those pass who may read.
 func (s *Server) reader(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if _, err := s.authenticate(r, operation{role: job.RoleRead}); err != nil {
+		if _, err := s.authenticate(r, operation{role: authz.RoleRead}); err != nil {
 			writeProblem(w, s.problem(operation{id: r.URL.Path}, err))
 			return
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -30,7 +31,7 @@ func TestHealth(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := apitest.New(t)
 			registry := prometheus.NewRegistry()
-			token := tokenOf(t, m, job.RoleRead)
+			token := tokenOf(t, m, authz.RoleRead)
 			m.Config.Ready, m.Config.Standby = tt.ready, tt.standby
 			m.Config.Auth = auth.New(auth.Config{Registerer: registry, Registry: func() (all []*job.Token) {
 				m.Config.State.Read(func(l *job.Live) { all = l.Tokens() })

@@ -18,7 +18,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -58,13 +60,13 @@ func head(m *apitest.Master, actor string) job.Header {
 }
 
 // submission asks for an index of a real table.
-func submission(t *testing.T, index string) job.Submission {
+func submission(t *testing.T, index string) intake.Submission {
 	t.Helper()
 	table, err := filepath.Abs("../../testdata/lance/typed.lance")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return job.Submission{Catalog: "lake", Table: table, IndexName: index, Mutation: mutation.Create, IndexType: "btree", Column: "id"}
+	return intake.Submission{Catalog: "lake", Table: table, IndexName: index, Mutation: mutation.Create, IndexType: "btree", Column: "id"}
 }
 
 func submitted(t *testing.T, m *apitest.Master, index string) *job.Record {
@@ -104,7 +106,7 @@ func (willing) RemoveMember(context.Context, string, string) error { return nil 
 func (willing) TransferLeader(_ context.Context, _, id string) (string, error) { return id, nil }
 
 // tokenOf registers a token with a role, under the role's name.
-func tokenOf(t *testing.T, m *apitest.Master, role job.Role) string {
+func tokenOf(t *testing.T, m *apitest.Master, role authz.Role) string {
 	t.Helper()
 	text := auth.NewToken()
 	m.Must(t, job.PutToken{Header: head(m, "root"), Token: role.String(), Role: role, Hash: hashOf(t, text)})

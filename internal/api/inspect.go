@@ -5,9 +5,12 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -32,7 +35,7 @@ type Table struct {
 	Held           []Held       `json:"held" doc:"the indexes that jobs lock"`
 
 	Quality []planner.IndexQuality `json:"quality,omitzero" doc:"of the indexes that have a measurement or a target"`
-	Writes  *lance.Writes          `json:"writes,omitzero" doc:"if they were asked for"`
+	Writes  *inspect.Writes        `json:"writes,omitzero" doc:"if they were asked for"`
 }
 
 // Field is one column, or a part of one.
@@ -112,7 +115,7 @@ func (s *Server) inspect(ctx context.Context, in *Inspect) (Table, error) {
 func (in *Inspect) refusal(err error) error {
 	err = admission.DatasetRefusal(err)
 	if refusal, ok := refuse.As(err); ok {
-		refusal.Step = refusal.For(job.TableArgs(in.Table, in.Catalog)...)
+		refusal.Step = refusal.For(hint.TableArgs(in.Table, in.Catalog)...)
 	}
 	return err
 }
@@ -122,7 +125,7 @@ func (in *Inspect) refusal(err error) error {
 func unreadable(ctx context.Context, locator string, err error) error {
 	refusal, ok := refuse.As(err)
 	hidden := ok && (refusal.Code == refuse.CodeDatasetMissing || refusal.Code == refuse.CodeDatasetUnreadable)
-	if !hidden || may(ctx, job.RoleOperate) || !strings.HasPrefix(locator, "file:") {
+	if !hidden || may(ctx, authz.RoleOperate) || !strings.HasPrefix(locator, "file:") {
 		return err
 	}
 	return problem(refuse.CodeDatasetMissing, "no table can be read there on the leader's disk",

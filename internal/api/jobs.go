@@ -12,8 +12,11 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -39,23 +42,23 @@ type jobID struct {
 }
 
 func (s *Server) registerJobs() {
-	register(s, operation{id: "submit-job", method: http.MethodPost, path: "/jobs", role: job.RoleMaintain, access: writes, scoped: true,
+	register(s, operation{id: "submit-job", method: http.MethodPost, path: "/jobs", role: authz.RoleMaintain, access: writes, scoped: true,
 		summary: "Create, replace, drop or check an index, maintain, verify or repair a table, or undo a job", lost: repeatSubmit}, s.submit)
-	register(s, operation{id: "list-jobs", method: http.MethodGet, path: "/jobs", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "list-jobs", method: http.MethodGet, path: "/jobs", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "List jobs, the newest first"}, s.listJobs)
-	register(s, operation{id: "get-job", method: http.MethodGet, path: "/jobs/{id}", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "get-job", method: http.MethodGet, path: "/jobs/{id}", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "Show a job, or wait for its next change"}, s.getJob)
-	register(s, operation{id: "get-job-history", method: http.MethodGet, path: "/jobs/{id}/history", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "get-job-history", method: http.MethodGet, path: "/jobs/{id}/history", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "Show what happened to a job"}, s.history)
-	register(s, operation{id: "explain-job", method: http.MethodGet, path: "/jobs/{id}/explain", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "explain-job", method: http.MethodGet, path: "/jobs/{id}/explain", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "Say why a job is where it is"}, s.explain)
-	register(s, operation{id: "cancel-job", method: http.MethodPost, path: "/jobs/{id}/cancel", role: job.RoleMaintain, access: writes, scoped: true,
+	register(s, operation{id: "cancel-job", method: http.MethodPost, path: "/jobs/{id}/cancel", role: authz.RoleMaintain, access: writes, scoped: true,
 		summary: "Cancel a job", lost: lookAtJob}, s.cancel)
-	register(s, operation{id: "retry-job", method: http.MethodPost, path: "/jobs/{id}/retry", role: job.RoleMaintain, access: writes, scoped: true,
+	register(s, operation{id: "retry-job", method: http.MethodPost, path: "/jobs/{id}/retry", role: authz.RoleMaintain, access: writes, scoped: true,
 		summary: "Submit the request of a failed or cancelled job again, as a new job", lost: repeatSubmit}, s.retry)
-	register(s, operation{id: "force-release-job", method: http.MethodPost, path: "/jobs/{id}/force-release", role: job.RoleOperate, access: writes,
+	register(s, operation{id: "force-release-job", method: http.MethodPost, path: "/jobs/{id}/force-release", role: authz.RoleOperate, access: writes,
 		summary: "Release the lock and the slot of an UNKNOWN job", lost: remedy.Do("send it again: a job that is released already is answered with its record")}, s.forceRelease)
-	register(s, operation{id: "release-slot", method: http.MethodPost, path: "/jobs/{id}/release-slot", role: job.RoleOperate, access: writes,
+	register(s, operation{id: "release-slot", method: http.MethodPost, path: "/jobs/{id}/release-slot", role: authz.RoleOperate, access: writes,
 		summary: "Release the slot of a job that has ended", lost: lookAtJob}, s.releaseSlot)
 }
 
@@ -134,7 +137,7 @@ func (s *Server) targets(rec *job.Record) map[string]float64 {
 	return targets
 }
 
-func (s *Server) submit(ctx context.Context, in *struct{ Body job.Submission }) (Submitted, error) {
+func (s *Server) submit(ctx context.Context, in *struct{ Body intake.Submission }) (Submitted, error) {
 	in.Body.Actor = actor(ctx)
 	in.Body.Access = accessOf(ctx)
 	outcome, err := s.cfg.Submit(ctx, in.Body)
@@ -164,7 +167,7 @@ func (s *Server) retry(ctx context.Context, in *retryJob) (Submitted, error) {
 	return s.submitted(ctx, outcome), nil
 }
 
-func (s *Server) submitted(ctx context.Context, outcome job.SubmissionOutcome) Submitted {
+func (s *Server) submitted(ctx context.Context, outcome intake.SubmissionOutcome) Submitted {
 	out := Submitted{Outcome: outcome.Kind, Detail: outcome.Detail, Notices: outcome.Notices, Advice: outcome.Advice, Estimate: outcome.Estimate}
 	out.Warnings = outcome.Notices.AllLines()
 	if outcome.Job != nil {
@@ -173,7 +176,7 @@ func (s *Server) submitted(ctx context.Context, outcome job.SubmissionOutcome) S
 		if j.Spec.Mutation == mutation.Drop {
 			s.cfg.State.Read(func(l *job.Live) { out.Detail = comesBack(l, j.Target) })
 		}
-		if j.Spec.Mutation == mutation.Cleanup && outcome.Kind == job.SubmissionDryRun {
+		if j.Spec.Mutation == mutation.Cleanup && outcome.Kind == intake.SubmissionDryRun {
 			if err := s.forecast(ctx, outcome.Job, &out); err != nil {
 				out.Detail = err.Error()
 				if n := lance.NoveltyOf(err); n.Code != "" { // of an old version or a branch
@@ -273,7 +276,7 @@ func tristate(s string) *bool {
 }
 
 func (s *Server) listJobs(ctx context.Context, in *filter) (Jobs, error) {
-	q := job.Query{
+	q := joblist.Query{
 		States: in.States.named, Failed: in.States.failed, Search: strings.TrimSpace(in.Search),
 		RefreshStates: in.RefreshStates.V, Open: tristate(in.Open), Unresolved: tristate(in.Unresolved),
 		Catalog: in.Catalog, IndexKey: indextype.NormalizeName(in.Index), Backend: in.Backend, Since: in.Since.V, Until: in.Until.V,
@@ -416,7 +419,7 @@ func (s *Server) onJob(ctx context.Context, in *verb, command func(job.Header, j
 
 // cancel lets a submitter cancel their own jobs, and an operator any.
 func (s *Server) cancel(ctx context.Context, in *verb) (Job, error) {
-	if !may(ctx, job.RoleOperate) {
+	if !may(ctx, authz.RoleOperate) {
 		if err := s.barrier(ctx); err != nil {
 			return Job{}, err
 		}

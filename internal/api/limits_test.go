@@ -11,6 +11,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -65,7 +67,7 @@ func TestRepeatedSubmissions(t *testing.T) {
 	all.Wait()
 	admitted := 0
 	for _, o := range outcomes {
-		if o.Outcome == job.SubmissionAdmitted {
+		if o.Outcome == intake.SubmissionAdmitted {
 			admitted++
 		}
 		if o.Job == nil || o.Job.ID != outcomes[0].Job.ID {
@@ -104,7 +106,7 @@ func TestFlood(t *testing.T) {
 func TestNames(t *testing.T) {
 	c := apitest.Client(t, client.Config{Addresses: []string{apitest.New(t).Serve(t)}})
 	for _, name := range []string{"ada lovelace", "team/ci", "50%41", "a?b#c", "Zoë+1", "..x"} {
-		if _, err := c.CreateToken(t.Context(), api.NewToken{Name: name, Role: job.RoleRead}); err != nil {
+		if _, err := c.CreateToken(t.Context(), api.NewToken{Name: name, Role: authz.RoleRead}); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := c.RevokeToken(t.Context(), name); err != nil || got.Name != name {
@@ -117,7 +119,7 @@ func TestNames(t *testing.T) {
 func TestDots(t *testing.T) {
 	c := apitest.Client(t, client.Config{Addresses: []string{apitest.New(t).Serve(t)}})
 	for _, name := range []string{".", ".."} {
-		if _, err := c.CreateToken(t.Context(), api.NewToken{Name: name, Role: job.RoleRead}); codeOf(err) != refuse.CodeInvalid {
+		if _, err := c.CreateToken(t.Context(), api.NewToken{Name: name, Role: authz.RoleRead}); codeOf(err) != refuse.CodeInvalid {
 			t.Errorf("%q: %v", name, err)
 		}
 	}

@@ -3,7 +3,7 @@ package api
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -29,7 +29,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 // Collect reads their present values.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
 	c.calls.Collect(ch)
-	first := map[job.Role]times.Millis{}
+	first := map[authz.Role]times.Millis{}
 	for _, t := range c.expiringTokens() {
 		if first[t.Role] == 0 || t.ExpiresAt < first[t.Role] {
 			first[t.Role] = t.ExpiresAt

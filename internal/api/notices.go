@@ -11,6 +11,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/notice"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
@@ -18,7 +19,7 @@ import (
 )
 
 func (s *Server) registerNotices() {
-	register(s, operation{id: "tables-changed", method: http.MethodPost, path: "/tables/changed", role: job.RoleNotify, access: reads, scoped: true, pushed: true,
+	register(s, operation{id: "tables-changed", method: http.MethodPost, path: "/tables/changed", role: authz.RoleNotify, access: reads, scoped: true, pushed: true,
 		summary: "Say that tables were written, so that they are looked at now"}, s.tablesChanged)
 }
 

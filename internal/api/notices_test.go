@@ -13,7 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 )
 
 // push posts as SNS does. A password in the URL becomes basic authentication.
@@ -48,7 +48,7 @@ func TestNoticesOfSNS(t *testing.T) {
 	var log bytes.Buffer
 	leader := apitest.New(t)
 	leader.Config.Logger = slog.New(slog.NewTextHandler(&log, nil))
-	submit, read := tokenOf(t, leader, job.RoleSubmit), tokenOf(t, leader, job.RoleRead)
+	submit, read := tokenOf(t, leader, authz.RoleSubmit), tokenOf(t, leader, authz.RoleRead)
 	leader.Config.Auth = auth.New(auth.Config{Registry: leader.Config.Auth.Tokens}) // nobody is let in without one
 	follower, _ := followerOf(t, leader)
 	follower.Config.Auth = auth.New(auth.Config{})

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -23,7 +24,7 @@ import (
 // operation is one call as callers make it.
 type operation struct {
 	id     string
-	role   job.Role // the least that may
+	role   authz.Role // the least that may
 	method string
 	path   string
 	body   any
@@ -72,57 +73,57 @@ func operations(t *testing.T) []operation {
 	t.Helper()
 	note := api.Verb{Note: "why"}
 	return []operation{
-		{"submit-job", job.RoleMaintain, "POST", "/jobs", submission(t, "new"), `"outcome":"admitted"`, nil},
-		{"list-jobs", job.RoleRead, "GET", "/jobs?state=UNKNOWN&limit=1", nil, `"index_name":"unknown"`, nil},
-		{"get-job", job.RoleRead, "GET", "/jobs/1", nil, `"state":"PENDING"`, nil},
-		{"get-job-history", job.RoleRead, "GET", "/jobs/2/history", nil, `"kind":"MARK_RUNNING"`, nil},
-		{"explain-job", job.RoleRead, "GET", "/jobs/1/explain", nil, `"reasons":[{`, nil},
-		{"cancel-job", job.RoleMaintain, "POST", "/jobs/1/cancel", note, `"state":"NOT_COMMITTED"`, nil},
-		{"retry-job", job.RoleMaintain, "POST", "/jobs/1/retry", nil, `"reason":"a retry of job 1"`, cancelled},
-		{"force-release-job", job.RoleOperate, "POST", "/jobs/2/force-release", note, `"fence_held":false`, nil},
-		{"release-slot", job.RoleOperate, "POST", "/jobs/3/release-slot", note, `"slot_held":false`, nil},
-		{"watch-events", job.RoleRead, "GET", "/events?after=0", nil, "id: 0\n", nil},
-		{"list-catalogs", job.RoleRead, "GET", "/catalogs", nil, `"name":"unused"`, nil},
-		{"get-catalog", job.RoleRead, "GET", "/catalogs/lake", nil, `"open_jobs":3`, nil},
-		{"check-catalog", job.RoleRead, "GET", "/catalogs/unused/check", nil, `"warnings":[]`, nil},
-		{"put-catalog", job.RoleOperate, "PUT", "/catalogs/more", api.CatalogBody{Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}, `"revision":1`, nil},
-		{"remove-catalog", job.RoleOperate, "DELETE", "/catalogs/unused", nil, `"name":"unused"`, nil},
-		{"list-catalog-tables", job.RoleRead, "GET", "/catalogs/rooted/tables?limit=1", nil, `{"tables":["behind"],"next_page_token":"behind"}`, rooted},
-		{"inspect-table", job.RoleRead, "GET", "/tables/inspect?catalog=lake&column=id&table=" + submission(t, "").Table, nil, `"held":[{"index_key":"pending","job_id":1,"store":"file"}`, nil},
-		{"list-rules", job.RoleRead, "GET", "/rules", nil, `"rules":[`, nil},
-		{"change-rules", job.RoleOperate, "PATCH", "/rules", api.RulesBody{Rules: []rule.Rule{{Tables: "rooted/**"}}}, `"updated_by":"operate"`, rooted},
-		{"edit-rules", job.RoleOperate, "POST", "/rules/edit", `{"rules":[{"tables":"rooted/**","never":"cleanup","lag":null}]}`, `"updated_by":"operate"`, rooted},
-		{"dry-run-edit-rules", job.RoleRead, "POST", "/rules/edit/dry-run", `{"rules":[{"tables":"rooted/**","never":["cleanup"]}]}`, `"flags":"--never cleanup"`, rooted},
-		{"get-rules-history", job.RoleRead, "GET", "/rules/history?tables=rooted/a", nil, `"changes":[{"raft_index"`, rooted},
-		{"preview-deletions", job.RoleRead, "GET", "/rules/confirmation", nil, `{}`, nil},
-		{"confirm-rules", job.RoleOperate, "POST", "/rules/confirmation", api.Confirmation{Preview: "1-0"}, `"done":true`, nil},
-		{"plan-rules", job.RoleRead, "POST", "/rules/plan", `{"rules":[{"tables":"rooted/**","indexes":[{"column":"id"}]}]}`, `"text":"create index id_idx on id"`, rooted},
-		{"list-tables", job.RoleRead, "GET", "/tables?limit=5", nil, `"summary":`, nil},
-		{"get-status", job.RoleRead, "GET", "/status", nil, `"running_jobs":0,"waiting_jobs":1,`, nil},
-		{"catch-up", job.RoleOperate, "POST", "/tables/catch-up", `{"folder":"s3://nowhere/db"}`, `"tables_left":0`, nil},
-		{"show-table", job.RoleRead, "GET", "/tables/health?table=rooted/indexed", nil, `"table":"rooted/indexed"`, rooted},
-		{"tables-changed", job.RoleNotify, "POST", "/tables/changed", `{"tables":["rooted/indexed"],"EventName":"s3:ObjectCreated:Put","Records":[{"s3":{"bucket":{"name":"b"},"object":{"key":"db%2Fa.lance/_versions/1.manifest","size":7}}}]}`, `"tables":0`, rooted},
-		{"list-backends", job.RoleRead, "GET", "/backends", nil, `"slots_held":2`, nil},
-		{"add-backend", job.RoleOperate, "POST", "/backends", api.NewBackend{Address: job.Address{Host: "c", BePort: 9060, HeartbeatPort: 9050}}, `"host":"c"`, nil},
-		{"register-worker", job.RoleWorker, "POST", "/workers", job.Address{Host: "w", BePort: 9060, HeartbeatPort: 9050}, `"worker":true`, nil},
-		{"worker-stopped", job.RoleWorker, "POST", "/workers/stopped", job.Address{Host: "w", BePort: 9060, HeartbeatPort: 9050}, `"stopped":true`, anonymousWorker},
-		{"remove-backend", job.RoleOperate, "DELETE", "/backends/2", nil, `"be_port":9061`, anotherBackend},
-		{"drain-backend", job.RoleOperate, "POST", "/backends/1/drain", nil, `"state":"draining"`, nil},
-		{"undrain-backend", job.RoleOperate, "POST", "/backends/1/undrain", nil, `"state":"active"`, nil},
-		{"list-settings", job.RoleRead, "GET", "/settings", nil, `"changed_by":"ops"`, nil},
-		{"change-settings", job.RoleOperate, "PATCH", "/settings", `{"values":{"dispatch.paused":"true"}}`, `"changed_by":"operate"`, nil},
-		{"get-settings-history", job.RoleRead, "GET", "/settings/history?name=dispatch.max_inflight_per_backend", nil, `"new_value":"9"`, nil},
-		{"list-tokens", job.RoleAdmin, "GET", "/tokens", nil, `"name":"admin"`, nil},
-		{"create-token", job.RoleAdmin, "POST", "/tokens", api.NewToken{Name: "ci", Role: job.RoleSubmit}, `"token":"lm_`, nil},
-		{"revoke-token", job.RoleAdmin, "DELETE", "/tokens/admin", nil, `"name":"admin"`, nil},
-		{"get-caller", job.RoleRead, "GET", "/caller", nil, `{"name":"read","role":"read"}`, nil},
-		{"get-node", job.RoleRead, "GET", "/node", nil, `"node_id":"master-1"`, nil},
-		{"get-cluster", job.RoleRead, "GET", "/cluster", nil, `"warnings":`, nil},
-		{"add-member", job.RoleAdmin, "POST", "/cluster/members", api.NewMember{NodeID: "m2", Address: "h:1"}, `"address":"h:1"`, nil},
-		{"remove-member", job.RoleAdmin, "DELETE", "/cluster/members/m2", nil, `"done":true`, nil},
-		{"transfer-leadership", job.RoleAdmin, "POST", "/cluster/transfer", api.Transfer{NodeID: "m2"}, `"node_id":"m2"`, nil},
-		{"reopen-cluster", job.RoleAdmin, "POST", "/cluster/reopen", api.Reopening{Note: "n", MastersStopped: true, BackendsRestarted: true}, `"node_id":"master-1"`, quarantined},
-		{"download-snapshot", job.RoleBackup, "GET", "/snapshot", nil, "a snapshot", nil},
+		{"submit-job", authz.RoleMaintain, "POST", "/jobs", submission(t, "new"), `"outcome":"admitted"`, nil},
+		{"list-jobs", authz.RoleRead, "GET", "/jobs?state=UNKNOWN&limit=1", nil, `"index_name":"unknown"`, nil},
+		{"get-job", authz.RoleRead, "GET", "/jobs/1", nil, `"state":"PENDING"`, nil},
+		{"get-job-history", authz.RoleRead, "GET", "/jobs/2/history", nil, `"kind":"MARK_RUNNING"`, nil},
+		{"explain-job", authz.RoleRead, "GET", "/jobs/1/explain", nil, `"reasons":[{`, nil},
+		{"cancel-job", authz.RoleMaintain, "POST", "/jobs/1/cancel", note, `"state":"NOT_COMMITTED"`, nil},
+		{"retry-job", authz.RoleMaintain, "POST", "/jobs/1/retry", nil, `"reason":"a retry of job 1"`, cancelled},
+		{"force-release-job", authz.RoleOperate, "POST", "/jobs/2/force-release", note, `"fence_held":false`, nil},
+		{"release-slot", authz.RoleOperate, "POST", "/jobs/3/release-slot", note, `"slot_held":false`, nil},
+		{"watch-events", authz.RoleRead, "GET", "/events?after=0", nil, "id: 0\n", nil},
+		{"list-catalogs", authz.RoleRead, "GET", "/catalogs", nil, `"name":"unused"`, nil},
+		{"get-catalog", authz.RoleRead, "GET", "/catalogs/lake", nil, `"open_jobs":3`, nil},
+		{"check-catalog", authz.RoleRead, "GET", "/catalogs/unused/check", nil, `"warnings":[]`, nil},
+		{"put-catalog", authz.RoleOperate, "PUT", "/catalogs/more", api.CatalogBody{Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}, `"revision":1`, nil},
+		{"remove-catalog", authz.RoleOperate, "DELETE", "/catalogs/unused", nil, `"name":"unused"`, nil},
+		{"list-catalog-tables", authz.RoleRead, "GET", "/catalogs/rooted/tables?limit=1", nil, `{"tables":["behind"],"next_page_token":"behind"}`, rooted},
+		{"inspect-table", authz.RoleRead, "GET", "/tables/inspect?catalog=lake&column=id&table=" + submission(t, "").Table, nil, `"held":[{"index_key":"pending","job_id":1,"store":"file"}`, nil},
+		{"list-rules", authz.RoleRead, "GET", "/rules", nil, `"rules":[`, nil},
+		{"change-rules", authz.RoleOperate, "PATCH", "/rules", api.RulesBody{Rules: []rule.Rule{{Tables: "rooted/**"}}}, `"updated_by":"operate"`, rooted},
+		{"edit-rules", authz.RoleOperate, "POST", "/rules/edit", `{"rules":[{"tables":"rooted/**","never":"cleanup","lag":null}]}`, `"updated_by":"operate"`, rooted},
+		{"dry-run-edit-rules", authz.RoleRead, "POST", "/rules/edit/dry-run", `{"rules":[{"tables":"rooted/**","never":["cleanup"]}]}`, `"flags":"--never cleanup"`, rooted},
+		{"get-rules-history", authz.RoleRead, "GET", "/rules/history?tables=rooted/a", nil, `"changes":[{"raft_index"`, rooted},
+		{"preview-deletions", authz.RoleRead, "GET", "/rules/confirmation", nil, `{}`, nil},
+		{"confirm-rules", authz.RoleOperate, "POST", "/rules/confirmation", api.Confirmation{Preview: "1-0"}, `"done":true`, nil},
+		{"plan-rules", authz.RoleRead, "POST", "/rules/plan", `{"rules":[{"tables":"rooted/**","indexes":[{"column":"id"}]}]}`, `"text":"create index id_idx on id"`, rooted},
+		{"list-tables", authz.RoleRead, "GET", "/tables?limit=5", nil, `"summary":`, nil},
+		{"get-status", authz.RoleRead, "GET", "/status", nil, `"running_jobs":0,"waiting_jobs":1,`, nil},
+		{"catch-up", authz.RoleOperate, "POST", "/tables/catch-up", `{"folder":"s3://nowhere/db"}`, `"tables_left":0`, nil},
+		{"show-table", authz.RoleRead, "GET", "/tables/health?table=rooted/indexed", nil, `"table":"rooted/indexed"`, rooted},
+		{"tables-changed", authz.RoleNotify, "POST", "/tables/changed", `{"tables":["rooted/indexed"],"EventName":"s3:ObjectCreated:Put","Records":[{"s3":{"bucket":{"name":"b"},"object":{"key":"db%2Fa.lance/_versions/1.manifest","size":7}}}]}`, `"tables":0`, rooted},
+		{"list-backends", authz.RoleRead, "GET", "/backends", nil, `"slots_held":2`, nil},
+		{"add-backend", authz.RoleOperate, "POST", "/backends", api.NewBackend{Address: job.Address{Host: "c", BePort: 9060, HeartbeatPort: 9050}}, `"host":"c"`, nil},
+		{"register-worker", authz.RoleWorker, "POST", "/workers", job.Address{Host: "w", BePort: 9060, HeartbeatPort: 9050}, `"worker":true`, nil},
+		{"worker-stopped", authz.RoleWorker, "POST", "/workers/stopped", job.Address{Host: "w", BePort: 9060, HeartbeatPort: 9050}, `"stopped":true`, anonymousWorker},
+		{"remove-backend", authz.RoleOperate, "DELETE", "/backends/2", nil, `"be_port":9061`, anotherBackend},
+		{"drain-backend", authz.RoleOperate, "POST", "/backends/1/drain", nil, `"state":"draining"`, nil},
+		{"undrain-backend", authz.RoleOperate, "POST", "/backends/1/undrain", nil, `"state":"active"`, nil},
+		{"list-settings", authz.RoleRead, "GET", "/settings", nil, `"changed_by":"ops"`, nil},
+		{"change-settings", authz.RoleOperate, "PATCH", "/settings", `{"values":{"dispatch.paused":"true"}}`, `"changed_by":"operate"`, nil},
+		{"get-settings-history", authz.RoleRead, "GET", "/settings/history?name=dispatch.max_inflight_per_backend", nil, `"new_value":"9"`, nil},
+		{"list-tokens", authz.RoleAdmin, "GET", "/tokens", nil, `"name":"admin"`, nil},
+		{"create-token", authz.RoleAdmin, "POST", "/tokens", api.NewToken{Name: "ci", Role: authz.RoleSubmit}, `"token":"lm_`, nil},
+		{"revoke-token", authz.RoleAdmin, "DELETE", "/tokens/admin", nil, `"name":"admin"`, nil},
+		{"get-caller", authz.RoleRead, "GET", "/caller", nil, `{"name":"read","role":"read"}`, nil},
+		{"get-node", authz.RoleRead, "GET", "/node", nil, `"node_id":"master-1"`, nil},
+		{"get-cluster", authz.RoleRead, "GET", "/cluster", nil, `"warnings":`, nil},
+		{"add-member", authz.RoleAdmin, "POST", "/cluster/members", api.NewMember{NodeID: "m2", Address: "h:1"}, `"address":"h:1"`, nil},
+		{"remove-member", authz.RoleAdmin, "DELETE", "/cluster/members/m2", nil, `"done":true`, nil},
+		{"transfer-leadership", authz.RoleAdmin, "POST", "/cluster/transfer", api.Transfer{NodeID: "m2"}, `"node_id":"m2"`, nil},
+		{"reopen-cluster", authz.RoleAdmin, "POST", "/cluster/reopen", api.Reopening{Note: "n", MastersStopped: true, BackendsRestarted: true}, `"node_id":"master-1"`, quarantined},
+		{"download-snapshot", authz.RoleBackup, "GET", "/snapshot", nil, "a snapshot", nil},
 	}
 }
 
@@ -183,11 +184,11 @@ func documented(t *testing.T) map[string]bool {
 // TestRoles: a caller with a lower role, or an unknown one, is refused and changes nothing.
 func TestRoles(t *testing.T) {
 	leader := populated(t)
-	tokens := map[job.Role]string{}
-	for _, role := range []job.Role{job.RoleRead, job.RoleNotify, job.RoleMaintain, job.RoleSubmit, job.RoleOperate, job.RoleAdmin, job.RoleWorker, job.RoleBackup} {
+	tokens := map[authz.Role]string{}
+	for _, role := range []authz.Role{authz.RoleRead, authz.RoleNotify, authz.RoleMaintain, authz.RoleSubmit, authz.RoleOperate, authz.RoleAdmin, authz.RoleWorker, authz.RoleBackup} {
 		tokens[role] = tokenOf(t, leader, role)
 	}
-	revoked := tokens[job.RoleAdmin]
+	revoked := tokens[authz.RoleAdmin]
 	leader.Must(t, job.RemoveToken{Header: head(leader, "root"), Token: "admin"})
 	follower, _ := followerOf(t, leader)
 	before, err := leader.Config.State.Hash()
@@ -206,7 +207,7 @@ func TestRoles(t *testing.T) {
 			refused("revoked", revoked, http.StatusUnauthorized, refuse.CodeUnauthenticated)
 			refused("from elsewhere", "", http.StatusUnauthorized, refuse.CodeUnauthenticated, "Host", "lancemaster.example")
 			for role, token := range tokens {
-				if role == job.RoleAdmin || role.Includes(op.role) { // the admin's is the revoked one
+				if role == authz.RoleAdmin || role.Includes(op.role) { // the admin's is the revoked one
 					continue
 				}
 				if !op.local() || through == "the leader" {
@@ -223,7 +224,7 @@ func TestRoles(t *testing.T) {
 // TestTheRoleBackupOnlySavesSnapshots states the role's powers itself, whereas TestRoles derives them from Includes.
 func TestTheRoleBackupOnlySavesSnapshots(t *testing.T) {
 	m := populated(t)
-	token := tokenOf(t, m, job.RoleBackup)
+	token := tokenOf(t, m, authz.RoleBackup)
 	url := "http://" + m.Serve(t)
 	var served []string
 	try := func(method, path string, body any) {
@@ -245,9 +246,9 @@ func TestTheRoleBackupOnlySavesSnapshots(t *testing.T) {
 // TestCancelOthers: who may submit cancels only their own jobs.
 func TestCancelOthers(t *testing.T) {
 	m := populated(t)
-	text := tokenOf(t, m, job.RoleSubmit)
+	text := tokenOf(t, m, authz.RoleSubmit)
 	m.Must(t, job.RemoveToken{Header: head(m, "root"), Token: "submit"})
-	m.Must(t, job.PutToken{Header: head(m, "root"), Token: "another", Role: job.RoleSubmit, Hash: hashOf(t, text)})
+	m.Must(t, job.PutToken{Header: head(m, "root"), Token: "another", Role: authz.RoleSubmit, Hash: hashOf(t, text)})
 	status, answer := call(t, http.MethodPost, "http://"+m.Serve(t)+api.Prefix+"/jobs/1/cancel", text, api.Verb{})
 	if p := problemIn(t, answer); status != http.StatusForbidden || p.Code != refuse.CodePermission {
 		t.Errorf("%d %s", status, answer)
@@ -263,7 +264,7 @@ func TestFilesOfTheLeader(t *testing.T) {
 	if err := os.WriteFile(file, []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	told := map[job.Role]map[string]bool{job.RoleRead: {}, job.RoleOperate: {}}
+	told := map[authz.Role]map[string]bool{authz.RoleRead: {}, authz.RoleOperate: {}}
 	for role, answers := range told {
 		token := tokenOf(t, m, role)
 		for _, path := range []string{dir, file, filepath.Join(dir, "nothing"), filepath.Join(file, "below")} {
@@ -271,7 +272,7 @@ func TestFilesOfTheLeader(t *testing.T) {
 			answers[strings.ReplaceAll(text, path, "PATH")] = true
 		}
 	}
-	if len(told[job.RoleRead]) != 1 || len(told[job.RoleOperate]) < 2 {
+	if len(told[authz.RoleRead]) != 1 || len(told[authz.RoleOperate]) < 2 {
 		t.Errorf("%v", told)
 	}
 }

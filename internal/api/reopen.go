@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -58,7 +59,7 @@ func (s *Server) wereRestarted(ctx context.Context) error {
 // still live there, and the newest page of all jobs.
 func (s *Server) sentTo(backend job.BackendID, epoch int64) (*job.Record, error) {
 	open := true
-	for _, q := range []job.Query{{Backend: backend, Open: &open, Limit: job.MaxPageLimit}, {Backend: backend, Limit: job.MaxPageLimit}} {
+	for _, q := range []joblist.Query{{Backend: backend, Open: &open, Limit: joblist.MaxPageLimit}, {Backend: backend, Limit: joblist.MaxPageLimit}} {
 		for {
 			page, err := s.cfg.State.List(q)
 			if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -59,12 +60,12 @@ func TestReopen(t *testing.T) {
 func TestReopenKnowsEveryOpenJob(t *testing.T) {
 	t.Parallel()
 	m := populated(t)
-	many := fmt.Sprint(2 * job.MaxPageLimit)
+	many := fmt.Sprint(2 * joblist.MaxPageLimit)
 	m.Must(t, job.ChangeSettings{Header: head(m, "ops"), Values: []settings.Value{
 		{Name: "admission.max_unresolved_global", Value: many}, {Name: "admission.max_unresolved_per_catalog", Value: many},
 		{Name: "admission.max_unresolved_per_table", Value: many},
 	}})
-	for n := range job.MaxPageLimit {
+	for n := range joblist.MaxPageLimit {
 		submitted(t, m, fmt.Sprint("newer", n))
 	}
 	m.Must(t, job.MarkRunning{Header: head(m, job.ActorSystem), Job: pendingJob, Backend: 1, ProcessEpoch: epoch + 1, InvocationID: "last", SecretHash: job.Hash{1},

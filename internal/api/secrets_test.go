@@ -18,7 +18,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
@@ -52,9 +54,9 @@ func TestSecrets(t *testing.T) {
 	const canary = "canary-7Yq2"
 	m := populated(t)
 	log, registry := logged(m), prometheus.NewRegistry()
-	m.Config.Auth = auth.New(auth.Config{Anonymous: job.RoleAdmin, Registerer: registry})
+	m.Config.Auth = auth.New(auth.Config{Anonymous: authz.RoleAdmin, Registerer: registry})
 	submit := m.Config.Submit
-	m.Config.Submit = func(ctx context.Context, s job.Submission) (job.SubmissionOutcome, error) {
+	m.Config.Submit = func(ctx context.Context, s intake.Submission) (intake.SubmissionOutcome, error) {
 		if s.IndexName == "panic" {
 			panic(canary)
 		}
@@ -91,7 +93,7 @@ func TestSecrets(t *testing.T) {
 		}
 		told.WriteString(text)
 	}
-	made, err := apitest.Client(t, client.Config{Addresses: []string{m.Serve(t)}}).CreateToken(t.Context(), api.NewToken{Name: "ci", Role: job.RoleRead})
+	made, err := apitest.Client(t, client.Config{Addresses: []string{m.Serve(t)}}).CreateToken(t.Context(), api.NewToken{Name: "ci", Role: authz.RoleRead})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,10 +24,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/lenient"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
@@ -73,14 +77,14 @@ type Config struct {
 	Cluster    Membership
 	Auth       *auth.Authenticator
 
-	Submit       func(ctx context.Context, s job.Submission) (job.SubmissionOutcome, error)
-	Retry        func(ctx context.Context, actor string, access job.Access, requestID string, old *job.Record) (job.SubmissionOutcome, error)
+	Submit       func(ctx context.Context, s intake.Submission) (intake.SubmissionOutcome, error)
+	Retry        func(ctx context.Context, actor string, access authz.Access, requestID string, old *job.Record) (intake.SubmissionOutcome, error)
 	ForceRelease func(ctx context.Context, actor string, id job.ID, expected *job.Revision, note string) (*job.Record, error)
 	Explain      func(rec *job.Record) []explain.Reason
 	Open         tables.Opener
-	Writes       func(context.Context, job.Target, *lance.Dataset) (lance.Writes, error)
+	Writes       func(context.Context, job.Target, *lance.Dataset) (inspect.Writes, error)
 	Find         tables.Finder
-	List         func(ctx context.Context, below job.Target, effort lance.Effort) ([]tables.Found, error)
+	List         func(ctx context.Context, below job.Target, effort discover.Effort) ([]tables.Found, error)
 	TryCatalog   func(context.Context, *catalog.Catalog) (remark string, err error) // nil: no store is asked
 	FindRoot     func(context.Context, *catalog.Catalog) (root string, err error)   // of a REST catalog
 	Upkeep       *upkeep.Service
@@ -157,7 +161,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if strings.HasPrefix(r.URL.Path, Prefix+"/openapi") {
-		if _, err := s.authenticate(r, operation{role: job.RoleRead, scoped: true}); err != nil {
+		if _, err := s.authenticate(r, operation{role: authz.RoleRead, scoped: true}); err != nil {
 			writeProblem(w, s.problem(operation{id: "openapi"}, err))
 			return
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -16,11 +17,11 @@ import (
 var lookAtSettings = remedy.Run("look at the settings before asking again", remedy.Lancemaster("settings", "list"))
 
 func (s *Server) registerSettings() {
-	register(s, operation{id: "list-settings", method: http.MethodGet, path: "/settings", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "list-settings", method: http.MethodGet, path: "/settings", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "List settings"}, func(context.Context, *struct{}) (Settings, error) { return s.settings() })
-	register(s, operation{id: "change-settings", method: http.MethodPatch, path: "/settings", role: job.RoleOperate, access: writes,
+	register(s, operation{id: "change-settings", method: http.MethodPatch, path: "/settings", role: authz.RoleOperate, access: writes,
 		summary: "Change settings: all of them or none", lost: lookAtSettings}, s.changeSettings)
-	register(s, operation{id: "get-settings-history", method: http.MethodGet, path: "/settings/history", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "get-settings-history", method: http.MethodGet, path: "/settings/history", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "Show who changed which setting"}, s.settingsHistory)
 }
 

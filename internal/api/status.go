@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -123,8 +124,8 @@ func (s *Server) addWork(out *Status, sees func(job.Target) bool) {
 
 // addFailed looks through the newest jobs that have ended, for failures and losses.
 func (s *Server) addFailed(out *Status, sees func(job.Target) bool) error {
-	page, err := s.cfg.State.List(job.Query{
-		States: []job.State{job.StateCommitted, job.StateNotCommitted, job.StateUnknown}, Limit: job.MaxPageLimit, Visible: sees,
+	page, err := s.cfg.State.List(joblist.Query{
+		States: []job.State{job.StateCommitted, job.StateNotCommitted, job.StateUnknown}, Limit: joblist.MaxPageLimit, Visible: sees,
 	})
 	since := times.MillisOf(s.cfg.Now().Add(-FailedWithin))
 	for _, r := range lossyRepairs(page.Jobs) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -17,11 +18,11 @@ import (
 var lookAtTokens = remedy.Run("look at the tokens before asking again, and revoke one whose text was lost", remedy.Lancemaster("token", "list"))
 
 func (s *Server) registerTokens() {
-	register(s, operation{id: "list-tokens", method: http.MethodGet, path: "/tokens", role: job.RoleAdmin, access: reads,
+	register(s, operation{id: "list-tokens", method: http.MethodGet, path: "/tokens", role: authz.RoleAdmin, access: reads,
 		summary: "List access tokens"}, s.listTokens)
-	register(s, operation{id: "create-token", method: http.MethodPost, path: "/tokens", role: job.RoleAdmin, access: writes,
+	register(s, operation{id: "create-token", method: http.MethodPost, path: "/tokens", role: authz.RoleAdmin, access: writes,
 		summary: "Create an access token", lost: lookAtTokens}, s.createToken)
-	register(s, operation{id: "revoke-token", method: http.MethodDelete, path: "/tokens/{name}", role: job.RoleAdmin, access: writes,
+	register(s, operation{id: "revoke-token", method: http.MethodDelete, path: "/tokens/{name}", role: authz.RoleAdmin, access: writes,
 		summary: "Revoke an access token", lost: lookAtTokens}, s.revokeToken)
 }
 
@@ -37,7 +38,7 @@ func (s *Server) listTokens(context.Context, *struct{}) (Tokens, error) {
 
 // createToken makes a token. Its text is in the answer and nowhere else; the journal gets its hash.
 func (s *Server) createToken(ctx context.Context, in *struct{ Body NewToken }) (CreatedToken, error) {
-	if err := job.CheckCaller(in.Body.Name); err != nil {
+	if err := auth.CheckCaller(in.Body.Name); err != nil {
 		return CreatedToken{}, problem(refuse.CodeInvalid, "a token cannot have this name: "+err.Error(), "choose another name")
 	}
 	put := job.PutToken{Header: s.header(ctx), Token: in.Body.Name, Role: in.Body.Role}

@@ -5,12 +5,14 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/estimate"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
 )
 
@@ -49,15 +51,15 @@ type Jobs struct {
 
 // Submitted is the answer to a submission.
 type Submitted struct {
-	Outcome  job.SubmissionKind `json:"outcome" doc:"admitted, existing (the request id is known), noop (nothing to do) or dry_run"`
-	Detail   string             `json:"detail,omitzero" doc:"why there is nothing to do, or what else will follow"`
-	Warnings []string           `json:"warnings,omitzero" doc:"what applications will notice of the job, such as another metric in queries that name none"`
-	Notices  reason.Notices     `json:"notices,omitzero" doc:"the warnings with their codes, and notes"`
-	Job      *Job               `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
-	Advice   []job.Advice       `json:"advice,omitempty" doc:"what would refuse the submission now, if it were no dry run"`
-	Removes  *lance.Expiry      `json:"removes,omitempty" doc:"of a dry run of CLEANUP: what it would remove; if that is not known, detail says why"`
-	Space    *lance.Space       `json:"space,omitempty" doc:"in place of removes, with reclaim: also what would stay, and why"`
-	Estimate *estimate.Estimate `json:"estimate,omitempty" doc:"of a dry run of a build: what it will roughly take; missing if the master cannot read the table"`
+	Outcome  intake.SubmissionKind `json:"outcome" doc:"admitted, existing (the request id is known), noop (nothing to do) or dry_run"`
+	Detail   string                `json:"detail,omitzero" doc:"why there is nothing to do, or what else will follow"`
+	Warnings []string              `json:"warnings,omitzero" doc:"what applications will notice of the job, such as another metric in queries that name none"`
+	Notices  reason.Notices        `json:"notices,omitzero" doc:"the warnings with their codes, and notes"`
+	Job      *Job                  `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
+	Advice   []intake.Advice       `json:"advice,omitempty" doc:"what would refuse the submission now, if it were no dry run"`
+	Removes  *liveness.Expiry      `json:"removes,omitempty" doc:"of a dry run of CLEANUP: what it would remove; if that is not known, detail says why"`
+	Space    *liveness.Space       `json:"space,omitempty" doc:"in place of removes, with reclaim: also what would stay, and why"`
+	Estimate *estimate.Estimate    `json:"estimate,omitempty" doc:"of a dry run of a build: what it will roughly take; missing if the master cannot read the table"`
 }
 
 // History is what happened to a job, oldest first.
@@ -155,8 +157,8 @@ type Tokens struct {
 
 // NewToken is a token to create.
 type NewToken struct {
-	Name string   `json:"name" doc:"who will use it; the history names them so"`
-	Role job.Role `json:"role" doc:"read, maintain, submit, operate or admin: each may do what the ones before it may; notify: may only send change notices; worker: may only register itself; backup: may only download a snapshot"`
+	Name string     `json:"name" doc:"who will use it; the history names them so"`
+	Role authz.Role `json:"role" doc:"read, maintain, submit, operate or admin: each may do what the ones before it may; notify: may only send change notices; worker: may only register itself; backup: may only download a snapshot"`
 
 	Tables    string         `json:"tables,omitzero" doc:"limit it to the tables that fit this pattern, as a rule has one; not for operate, admin, worker and backup"`
 	ExpiresIn times.Duration `json:"expires_in,omitzero" doc:"how long it is valid; default: until it is revoked"`

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -18,29 +19,29 @@ import (
 var lookAtRules = remedy.Run("look at the rules before asking again", remedy.Lancemaster("rule", "list"))
 
 func (s *Server) registerUpkeep() {
-	register(s, operation{id: "list-rules", method: http.MethodGet, path: "/rules", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "list-rules", method: http.MethodGet, path: "/rules", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "List the rules of maintenance"}, s.listRules)
-	register(s, operation{id: "change-rules", method: http.MethodPatch, path: "/rules", role: job.RoleOperate, access: writes,
+	register(s, operation{id: "change-rules", method: http.MethodPatch, path: "/rules", role: authz.RoleOperate, access: writes,
 		summary: "Add, change and remove rules: all of them or none", lost: lookAtRules}, s.changeRules)
-	register(s, operation{id: "edit-rules", method: http.MethodPost, path: EditPath(false), role: job.RoleOperate, access: writes,
+	register(s, operation{id: "edit-rules", method: http.MethodPost, path: EditPath(false), role: authz.RoleOperate, access: writes,
 		summary: "Merge partial rules into the stored ones, and say what follows", lost: lookAtRules}, s.editRules(false))
-	register(s, operation{id: "dry-run-edit-rules", method: http.MethodPost, path: EditPath(true), role: job.RoleRead, access: reads,
+	register(s, operation{id: "dry-run-edit-rules", method: http.MethodPost, path: EditPath(true), role: authz.RoleRead, access: reads,
 		summary: "Say what an edit of rules would lead to, and change nothing"}, s.editRules(true))
-	register(s, operation{id: "get-rules-history", method: http.MethodGet, path: "/rules/history", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "get-rules-history", method: http.MethodGet, path: "/rules/history", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "Show who changed which rule"}, s.rulesHistory)
-	register(s, operation{id: "plan-rules", method: http.MethodPost, path: "/rules/plan", role: job.RoleRead, access: reads,
+	register(s, operation{id: "plan-rules", method: http.MethodPost, path: "/rules/plan", role: authz.RoleRead, access: reads,
 		summary: "Say what rules would change, and which jobs would follow"}, s.planRules)
-	register(s, operation{id: "preview-deletions", method: http.MethodGet, path: "/rules/confirmation", role: job.RoleRead, access: reads,
+	register(s, operation{id: "preview-deletions", method: http.MethodGet, path: "/rules/confirmation", role: authz.RoleRead, access: reads,
 		summary: "Say what the rules of a restored journal would delete"}, s.previewDeletions)
-	register(s, operation{id: "confirm-rules", method: http.MethodPost, path: "/rules/confirmation", role: job.RoleOperate, access: writes,
+	register(s, operation{id: "confirm-rules", method: http.MethodPost, path: "/rules/confirmation", role: authz.RoleOperate, access: writes,
 		summary: "Confirm the rules of a restored journal, so that deletions resume", lost: lookAtCluster}, s.confirmRules)
-	register(s, operation{id: "list-tables", method: http.MethodGet, path: "/tables", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "list-tables", method: http.MethodGet, path: "/tables", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "List tables: by default those under a rule, the worst first"}, s.listTables)
-	register(s, operation{id: "show-table", method: http.MethodGet, path: "/tables/health", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "show-table", method: http.MethodGet, path: "/tables/health", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "Say how healthy a table is, and what will be done for it"}, s.showTable)
-	register(s, operation{id: "get-status", method: http.MethodGet, path: "/status", role: job.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "get-status", method: http.MethodGet, path: "/status", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "Say what needs attention, what runs, and what was gained"}, s.status)
-	register(s, operation{id: "catch-up", method: http.MethodPost, path: "/tables/catch-up", role: job.RoleOperate, access: reads,
+	register(s, operation{id: "catch-up", method: http.MethodPost, path: "/tables/catch-up", role: authz.RoleOperate, access: reads,
 		summary: "Do now what the rules have pending in a folder, and say how far that is"}, s.catchUp)
 }
 

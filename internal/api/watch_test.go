@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -124,7 +125,7 @@ func TestEventsAfterRevocation(t *testing.T) {
 		m.Config.State.Read(func(l *job.Live) { all = l.Tokens() })
 		return all
 	}})
-	token := tokenOf(t, m, job.RoleRead)
+	token := tokenOf(t, m, authz.RoleRead)
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+m.Serve(t)+api.Prefix+"/events", http.NoBody)
 	if err != nil {
 		t.Fatal(err)
@@ -135,7 +136,7 @@ func TestEventsAfterRevocation(t *testing.T) {
 		t.Fatal(answer, err)
 	}
 	defer answer.Body.Close()
-	m.Must(t, job.RemoveToken{Header: head(m, "root"), Token: job.RoleRead.String()})
+	m.Must(t, job.RemoveToken{Header: head(m, "root"), Token: authz.RoleRead.String()})
 	submitted(t, m, "secret")
 	if text, err := io.ReadAll(answer.Body); err != nil || strings.Contains(string(text), "data:") {
 		t.Errorf("after its end the token was told %q, %v", text, err)

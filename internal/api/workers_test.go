@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
@@ -24,7 +25,7 @@ func TestAWorkersEntryBelongsToItsToken(t *testing.T) {
 			ctx, addresses := t.Context(), []string{m.Serve(t)}
 			admin := apitest.Client(t, client.Config{Addresses: addresses})
 			holder := func(name string) *client.Client {
-				token, err := admin.CreateToken(ctx, api.NewToken{Name: name, Role: job.RoleWorker})
+				token, err := admin.CreateToken(ctx, api.NewToken{Name: name, Role: authz.RoleWorker})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -69,7 +70,7 @@ func TestOnlyItsOwnerStopsAWorkerAndARestartKeepsItsDrain(t *testing.T) {
 	ctx := t.Context()
 	addresses := []string{m.Serve(t)}
 	admin := apitest.Client(t, client.Config{Addresses: addresses})
-	token, err := admin.CreateToken(ctx, api.NewToken{Name: "w", Role: job.RoleWorker})
+	token, err := admin.CreateToken(ctx, api.NewToken{Name: "w", Role: authz.RoleWorker})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,8 +95,8 @@ func TestANewTokenTakesTheAddressOfAStoppedWorkerUnlessItIsDrained(t *testing.T)
 	m := apitest.New(t)
 	ctx := t.Context()
 	addresses := []string{m.Serve(t)}
-	old := apitest.Client(t, client.Config{Addresses: addresses, Token: tokenOf(t, m, job.RoleAdmin)})
-	next := apitest.Client(t, client.Config{Addresses: addresses, Token: tokenOf(t, m, job.RoleWorker)})
+	old := apitest.Client(t, client.Config{Addresses: addresses, Token: tokenOf(t, m, authz.RoleAdmin)})
+	next := apitest.Client(t, client.Config{Addresses: addresses, Token: tokenOf(t, m, authz.RoleWorker)})
 	at := job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}
 	if _, err := old.RegisterWorker(ctx, at); err != nil {
 		t.Fatal(err)

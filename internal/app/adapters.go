@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
@@ -179,7 +180,7 @@ func describe(rec *job.Record) (sentence string, details any) {
 	j := api.JobOf(rec)
 	sentence = text.Change(j) + ": " + text.Ended(j)
 	if j.Damaged {
-		sentence += ". Repair it with: " + job.RepairCommand(text.TableName(j.Target)).String()
+		sentence += ". Repair it with: " + hint.RepairCommand(text.TableName(j.Target)).String()
 	}
 	return sentence, j
 }

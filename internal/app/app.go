@@ -26,6 +26,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
@@ -275,7 +276,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		}
 		return 0
 	}
-	a.admission.Repeats = func(sub job.Submission) (*job.Record, error) { return compat.RepeatedRequest(a.machine, sub) }
+	a.admission.Repeats = func(sub intake.Submission) (*job.Record, error) { return compat.RepeatedRequest(a.machine, sub) }
 	a.registry.MustRegister(a.admission.Collector())
 	a.upkeep, err = upkeep.New(upkeep.Config{
 		State: a.machine, Tables: a.tables, Submit: a.admission.Submit, Heartbeats: a.monitor.Status, Now: a.now,

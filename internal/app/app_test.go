@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
@@ -50,13 +51,13 @@ func dial(t *testing.T, d *app.Single) *client.Client {
 	return apitest.Client(t, client.Config{Addresses: []string{d.Addrs().HTTP}})
 }
 
-func demo(t *testing.T) job.Submission {
+func demo(t *testing.T) intake.Submission {
 	t.Helper()
 	dataset, err := filepath.Abs(filepath.Join("..", "..", "testdata", "lance", "typed.lance"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return job.Submission{
+	return intake.Submission{
 		Catalog: "local", Table: dataset, IndexName: "demo_vec", Mutation: mutation.Create,
 		IndexType: "ivf_pq", Column: "vec",
 		Properties: map[string]string{"num_partitions": "2", "num_sub_vectors": "4"},

@@ -26,6 +26,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
@@ -156,7 +157,7 @@ func newRing(t *testing.T) *ring {
 		Journal: r.journal, State: m, Leadership: alwaysCurrent{}, Latches: alwaysCurrent{}, Now: time.Now, Metrics: metrics,
 	})
 	r.api = api.New(api.Config{
-		Journal: r.journal, State: m, Leadership: alwaysCurrent{}, Auth: auth.New(auth.Config{Anonymous: job.RoleAdmin}),
+		Journal: r.journal, State: m, Leadership: alwaysCurrent{}, Auth: auth.New(auth.Config{Anonymous: authz.RoleAdmin}),
 		Metrics: http.NotFoundHandler(), Now: time.Now, Logger: slog.New(slog.DiscardHandler),
 		Heartbeats: func(job.BackendID) (backends.Status, bool) { return backends.Status{}, false },
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 )
@@ -215,7 +216,7 @@ func (a *App) openAuth() error {
 		return tokens
 	}}
 	if a.cfg.Anonymous() {
-		c.Anonymous = job.RoleAdmin
+		c.Anonymous = authz.RoleAdmin
 	}
 	if a.cfg.TokensFile != "" {
 		metrics, err := auth.NewFileMetrics(a.registry)

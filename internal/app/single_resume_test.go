@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -44,7 +45,7 @@ func TestRulesAndJobsFollowTheFolder(t *testing.T) {
 		check(c.PutCatalog(ctx, catalog.Catalog{Name: "sub", Root: from + "/sub"}))
 		check(c.ChangeRules(ctx, api.RulesBody{Rules: []rule.Rule{{Tables: "local/**"}, {Tables: "sub/b"}}}))
 		check(c.Submit(ctx, build))
-		check(c.Submit(ctx, job.Submission{Table: "sub/b", Mutation: mutation.Compact}))
+		check(c.Submit(ctx, intake.Submission{Table: "sub/b", Mutation: mutation.Compact}))
 	})
 	// Only the journal knows now that Lance 8 wrote the table: this manifest is that of a compaction by Lance 15.
 	check(nil, os.RemoveAll(from+"/sub/b.lance"))

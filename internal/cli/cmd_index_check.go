@@ -11,13 +11,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/vectorfile"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 func (a *cli) indexCheckCmd() *cobra.Command {
-	s, file := submission{Submission: job.Submission{Mutation: mutation.Check}}, ""
+	s, file := submission{Submission: intake.Submission{Mutation: mutation.Check}}, ""
 	cmd := a.leaf(&cobra.Command{
 		Use:        "check TABLE [INDEX]",
 		SuggestFor: []string{"test", "recall"},

@@ -12,7 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cli/view"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -68,7 +68,7 @@ tag stay, and so do those that a branch, a clone in any catalog, or a job needs.
 
 // upkeepCmd submits a job that keeps a table healthy.
 func (a *cli) upkeepCmd(do mutation.Kind, cmd *cobra.Command) *cobra.Command {
-	s, olderThan := submission{Submission: job.Submission{Mutation: do}}, ""
+	s, olderThan := submission{Submission: intake.Submission{Mutation: do}}, ""
 	cmd.Long += "\n\n" + manyHelp + "\n\n" + waitHelp + "\n\n" + exitWait
 	cmd = a.leaf(cmd, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		if len(args) > 1 {

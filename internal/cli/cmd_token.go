@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cli/view"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 )
 
 func (a *cli) tokenCmd() *cobra.Command {
@@ -47,7 +48,7 @@ the output to a file that only its holder can read.`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		t := api.NewToken{Name: args[0], Tables: tables}
 		if err := t.Role.UnmarshalText([]byte(role)); err != nil {
-			return exit.Usagef("--role %q is not %s", role, job.RoleNames)
+			return exit.Usagef("--role %q is not %s", role, authz.RoleNames)
 		}
 		if err := readSpan("--expires", expires, &t.ExpiresIn); err != nil {
 			return err
@@ -55,12 +56,12 @@ the output to a file that only its holder can read.`,
 		err := show(a, func(c *client.Client) (api.CreatedToken, error) { return c.CreateToken(ctx, t) }, func(out *output.Page, t api.CreatedToken) {
 			out.Line(t.Text)
 		})
-		if err == nil && t.Role == job.RoleSubmit {
+		if err == nil && t.Role == authz.RoleSubmit {
 			a.Note("warning: %s\nnext: %s", flow.SubmitRisk, flow.SubmitCure)
 		}
 		return err
 	})
-	cmd.Flags().StringVar(&role, "role", "", job.RoleNames+" (required)")
+	cmd.Flags().StringVar(&role, "role", "", authz.RoleNames+" (required)")
 	cmd.Flags().StringVar(&tables, "tables", "", "limit it to the tables that fit a pattern, such as 'lake/shop/**'; not for operate, admin, worker and backup")
 	cmd.Flags().StringVar(&expires, "expires", "", "how long it is valid, such as 90d; default: until it is revoked")
 	a.complete(cmd, "role", "read", "notify", "maintain", "submit", "operate", "admin", "worker", "backup")
@@ -91,7 +92,7 @@ Workers that registered with the token are removed, and their jobs go to other w
 		if err != nil {
 			return err
 		}
-		admin := slices.ContainsFunc(list.Tokens, func(t job.Token) bool { return t.Name == args[0] && t.Role == job.RoleAdmin })
+		admin := slices.ContainsFunc(list.Tokens, func(t job.Token) bool { return t.Name == args[0] && t.Role == authz.RoleAdmin })
 		if err := a.Confirm(ctx, yes || !admin, fmt.Sprintf("The token %s has the role admin; if you call with it, this is the last thing that is done with it", args[0])); err != nil {
 			return err
 		}

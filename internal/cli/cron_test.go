@@ -9,7 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 )
 
 // says runs a command whose home folder is the one above the tables, and returns both of its streams.
@@ -25,7 +25,7 @@ func (l tableFolder) says(want int, args ...string) string {
 func TestLookingBackNeedsNoMasterAndStartsNoJob(t *testing.T) {
 	t.Parallel()
 	l := newTableFolder(t)
-	if said := l.says(exit.Failed, "status", l.dir); !strings.Contains(said, "has no journal") || local.IsFolder(l.at(lance.JournalName)) {
+	if said := l.says(exit.Failed, "status", l.dir); !strings.Contains(said, "has no journal") || local.IsFolder(l.at(discover.JournalName)) {
 		t.Errorf("before the first run: %s", said)
 	}
 	if said := l.says(exit.OK, "run", l.dir, "--quiet"); said != "" {

@@ -21,7 +21,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
@@ -40,8 +40,8 @@ func copyWhole(t testing.TB, fixture, to string) {
 	t.Helper()
 	err := os.CopyFS(to, os.DirFS("../../testdata/lance/"+fixture))
 	for err == nil {
-		var loss lance.Loss
-		if loss, err = new(lance.Reader).Missing(t.Context(), "file://"+to, nil); err == nil && loss.Example == "" {
+		var loss inspect.Loss
+		if loss, err = new(inspect.Reader).Missing(t.Context(), "file://"+to, nil); err == nil && loss.Example == "" {
 			return
 		}
 		file := filepath.Join(to, loss.Example)

@@ -15,7 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cli/view"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -42,7 +42,7 @@ func (s *submission) aim(g rule.IndexGoal) error {
 
 // submission is what the commands that start a job ask for.
 type submission struct {
-	job.Submission
+	intake.Submission
 	deadline, timeout time.Duration
 	wait              bool
 }
@@ -111,7 +111,7 @@ func (a *cli) submit(ctx context.Context, s *submission, table string) (err erro
 		if answer.Detail != "" {
 			a.Note("%s", answer.Detail)
 		}
-		if answer.Outcome == job.SubmissionExisting {
+		if answer.Outcome == intake.SubmissionExisting {
 			a.Note("no new job was started: this request id made job %d before, at %s", answer.Job.ID, output.Moment(answer.Job.CreatedAt))
 		}
 		return a.wait(ctx, c, *answer.Job, s.timeout)

@@ -26,6 +26,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/test/await"
@@ -222,10 +223,10 @@ func adminAtFollower(t *testing.T, leader http.Handler) adminUnderTest {
 }
 
 func TestAdminRolesAreThoseOfTheFirstRelease(t *testing.T) {
-	read, submit, operate, admin := job.RoleRead, job.RoleSubmit, job.RoleOperate, job.RoleAdmin
+	read, submit, operate, admin := authz.RoleRead, authz.RoleSubmit, authz.RoleOperate, authz.RoleAdmin
 	none, name, id := byID{}, byID{2: "none"}, byID{2: 99}
 	calls := map[string]struct {
-		role    job.Role
+		role    authz.Role
 		request byID
 	}{
 		"status": {read, none}, "submit": {submit, adminSubmit("x")}, "getJob": {read, id}, "listJobs": {read, none}, "jobHistory": {read, id},
@@ -246,9 +247,9 @@ func TestAdminRolesAreThoseOfTheFirstRelease(t *testing.T) {
 		t.Fatalf("the contract has other methods than %v", names)
 	}
 	m := apitest.New(t)
-	open, tokens := adminWithCatalog(t, m), map[job.Role]string{}
+	open, tokens := adminWithCatalog(t, m), map[authz.Role]string{}
 	open.must("submit", adminSubmit("anothers"))
-	for _, role := range []job.Role{job.RoleWorker, job.RoleBackup, read, submit, operate, admin} {
+	for _, role := range []authz.Role{authz.RoleWorker, authz.RoleBackup, read, submit, operate, admin} {
 		tokens[role] = adminText(open.must("createToken", byID{2: role.String(), 3: role.String()})[1])
 	}
 	m.Config.Auth = auth.New(auth.Config{Registry: m.Config.Auth.Tokens})

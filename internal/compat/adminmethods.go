@@ -11,6 +11,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -98,7 +100,7 @@ var adminAnswers = map[string]func(adminDoc){
 	},
 	"TJobDispatch": func(d adminDoc) { adminDefault(d, "proof", job.ProofNone.String()) },
 	"TSubmitResponse": func(d adminDoc) {
-		if d["outcome"] == string(job.SubmissionDryRun) {
+		if d["outcome"] == string(intake.SubmissionDryRun) {
 			d["would_admit"], d["job"], d["advice"] = d["job"], nil, adminList(d["advice"])
 		}
 	},
@@ -215,7 +217,7 @@ func (c *adminCall) listJobs(route string) (adminDoc, error) {
 		if err := c.stream(c, route, c.request, &page); err != nil {
 			return nil, err
 		}
-		limit := cmp.Or(adminNumber(c.request["limit"]), job.DefaultPageLimit)
+		limit := cmp.Or(adminNumber(c.request["limit"]), joblist.DefaultPageLimit)
 		if page.Len() <= adminMaxPage || limit == 1 {
 			return adminParse(page.Bytes())
 		}

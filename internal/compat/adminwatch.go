@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 )
 
 func adminWait(request adminDoc) error {
@@ -20,9 +20,9 @@ func adminWait(request adminDoc) error {
 }
 
 func adminWatch(request adminDoc) error {
-	adminDefault(request, "limit", int64(job.DefaultPageLimit))
-	if limit := adminNumber(request["limit"]); limit < 1 || limit > job.MaxPageLimit {
-		return adminInvalid("limit must be between 1 and %d", job.MaxPageLimit)
+	adminDefault(request, "limit", int64(joblist.DefaultPageLimit))
+	if limit := adminNumber(request["limit"]); limit < 1 || limit > joblist.MaxPageLimit {
+		return adminInvalid("limit must be between 1 and %d", joblist.MaxPageLimit)
 	}
 	if adminNumber(request["after"]) < 0 {
 		return adminInvalid("after_index must not be negative")

@@ -14,8 +14,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -130,7 +130,7 @@ func runOldSubmit(ctx context.Context, l *Line, today func([]string) error) erro
 			return err
 		}
 		answer := oldSubmitted{Submitted: submitted, OldOutcome: strings.ToUpper(string(submitted.Outcome)), RequestID: s.RequestID}
-		if answer.Outcome == job.SubmissionDryRun {
+		if answer.Outcome == intake.SubmissionDryRun {
 			answer.Job, answer.WouldAdmit = nil, answer.Job
 		}
 		if answer.Job == nil || !l.on("wait") {
@@ -159,8 +159,8 @@ func (l *Line) checkSubmitFlags() error {
 	return cmp.Or(l.filled("request-id"), l.checkGoal("for"))
 }
 
-func (l *Line) submission() (s job.Submission, err error) {
-	s = job.Submission{
+func (l *Line) submission() (s intake.Submission, err error) {
+	s = intake.Submission{
 		Mutation: mutation.Create, IndexName: l.args[0], Catalog: l.text("catalog"),
 		Column: l.text("column"), IndexType: l.text("type"), IfNotExists: l.on("if-not-exists"), IfExists: l.on("if-exists"),
 		RequestID: l.text("request-id"), DryRun: l.on("dry-run"), ExecuteDeadline: times.Duration(l.duration("execute-deadline")),
@@ -225,7 +225,7 @@ func lackedVectorDefaults[V any](properties map[string]V) map[string]string {
 }
 
 func (s oldSubmitted) admitted() string {
-	if s.Outcome == job.SubmissionExisting {
+	if s.Outcome == intake.SubmissionExisting {
 		return fmt.Sprintf("%d was admitted by this very request before", s.Job.ID)
 	}
 	return fmt.Sprintf("%d is admitted", s.Job.ID)
@@ -240,7 +240,7 @@ func (s oldSubmitted) lines() []string {
 			fmt.Sprintf("  wait for it  lancemaster job wait %d", s.Job.ID),
 			fmt.Sprintf("  look at it   lancemaster job show %d", s.Job.ID),
 		}
-	case s.Outcome != job.SubmissionDryRun:
+	case s.Outcome != intake.SubmissionDryRun:
 		return []string{"Nothing to do: " + s.Detail}
 	case len(s.Advice) == 0:
 		return []string{"It would be admitted."}

@@ -8,9 +8,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/transition"
 )
@@ -30,7 +32,7 @@ type Requests interface {
 //
 // A caller without credentials has a name in the old forms and none in today's, and release 0.2.0 dropped the name. So
 // such a caller also finds its request without its name, and under any name if it gives none.
-func RepeatedRequest(state Requests, sub job.Submission) (*job.Record, error) {
+func RepeatedRequest(state Requests, sub intake.Submission) (*job.Record, error) {
 	ids, err := requestsOf(state, sub)
 	var conflict error
 	for _, id := range ids {
@@ -45,7 +47,7 @@ func RepeatedRequest(state Requests, sub job.Submission) (*job.Record, error) {
 		if !converted && r.Creator == sub.Actor { // its hash has decided
 			continue
 		}
-		if r.RequestHash == job.RequestHash(sub) || sameTable(state, sub, r.Target) && sameWork(sub, r) && sameSnapshot(sub, r) {
+		if r.RequestHash == intake.RequestHash(sub) || sameTable(state, sub, r.Target) && sameWork(sub, r) && sameSnapshot(sub, r) {
 			return r, nil
 		}
 		if converted {
@@ -56,10 +58,10 @@ func RepeatedRequest(state Requests, sub job.Submission) (*job.Record, error) {
 }
 
 func withoutCredentials(actor string) bool {
-	return actor == job.ActorAnonymous || strings.HasPrefix(actor, job.Unverified)
+	return actor == job.ActorAnonymous || strings.HasPrefix(actor, auth.Unverified)
 }
 
-func requestsOf(state Requests, sub job.Submission) (ids []job.ID, err error) {
+func requestsOf(state Requests, sub intake.Submission) (ids []job.ID, err error) {
 	if sub.Actor == job.ActorAnonymous {
 		return state.Requests(sub.RequestID)
 	}
@@ -82,7 +84,7 @@ func requestsOf(state Requests, sub job.Submission) (ids []job.ID, err error) {
 // unsaidOr reports whether a request leaves a value out, or gives the job's.
 func unsaidOr[T comparable](given, stored T) bool { return cmp.Or(given, stored) == stored }
 
-func sameTable(state Requests, sub job.Submission, t job.Target) (same bool) {
+func sameTable(state Requests, sub intake.Submission, t job.Target) (same bool) {
 	state.Read(func(l *job.Live) {
 		given, refusal := catalog.Locate(l, sub.Table)
 		same = refusal == nil && given == catalog.Respell(l.Catalogs(), t.Locator)
@@ -90,7 +92,7 @@ func sameTable(state Requests, sub job.Submission, t job.Target) (same bool) {
 	return same && unsaidOr(sub.Catalog, t.Catalog) && unsaidOr(sub.Database, t.Database) && unsaidOr(sub.Name, t.Table)
 }
 
-func sameWork(sub job.Submission, r *job.Record) bool {
+func sameWork(sub intake.Submission, r *job.Record) bool {
 	s := r.Spec
 	onlyOldOptions := sub.Recall == 0 && sub.MaxSize == 0 && sub.Filters == nil && len(sub.Queries) == 0 && sub.Engine == "" &&
 		reflect.DeepEqual(sub.Options, job.Options{OldestReader: s.OldestReader})
@@ -101,7 +103,7 @@ func sameWork(sub job.Submission, r *job.Record) bool {
 		unsaidOr(sub.ExecuteDeadline, s.ExecuteDeadline) && sameProperties(sub.Properties, s)
 }
 
-func sameSnapshot(sub job.Submission, r *job.Record) bool {
+func sameSnapshot(sub intake.Submission, r *job.Record) bool {
 	if sub.DatasetVersion == 0 {
 		return r.Snapshot.Source != job.SnapshotCaller
 	}

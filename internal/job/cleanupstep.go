@@ -23,6 +23,7 @@ const (
 	StepFiles    CleanupStep = "files"
 )
 
+// GoesWith reports whether a kind of job can have the step.
 func (s CleanupStep) GoesWith(m mutation.Kind) bool {
 	return s == "" || m == mutation.Cleanup && (s == StepVersions || s == StepFiles)
 }

@@ -1,6 +1,9 @@
 package job
 
 import (
+	"errors"
+
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -29,6 +32,11 @@ type Command interface {
 	// Name is the command's name in logs, metrics and the journal's listing.
 	Name() string
 }
+
+// ErrNotAppended wraps a failure to propose a command that certainly never
+// reached the journal. Any error that is neither a Refusal nor this is
+// ambiguous: the command may be applied, now or later.
+var ErrNotAppended = errors.New("the command was not appended to the journal")
 
 // ActorSystem is the actor of what the master does of its own accord.
 const ActorSystem = "system"
@@ -292,9 +300,9 @@ type RemoveMember struct {
 // PutToken keeps a new access token.
 type PutToken struct {
 	Header
-	Token string `cbor:"3,keyasint"` // its name
-	Role  Role   `cbor:"4,keyasint"`
-	Hash  Hash   `cbor:"5,keyasint"` // of the token's text, which is never journaled
+	Token string     `cbor:"3,keyasint"` // its name
+	Role  authz.Role `cbor:"4,keyasint"`
+	Hash  Hash       `cbor:"5,keyasint"` // of the token's text, which is never journaled
 
 	Tables    rule.Scope   `cbor:"6,keyasint,omitzero" level:"4"`
 	ExpiresAt times.Millis `cbor:"7,keyasint,omitzero" level:"4"`

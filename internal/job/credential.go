@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -55,7 +56,7 @@ func (b *Backend) Owner() Credential {
 // RegisteredWith reports whether b is a worker that registered with a token.
 func (b *Backend) RegisteredWith(t *Token) bool {
 	switch owner := b.Owner(); {
-	case !b.Worker || owner.Kind != CredentialToken || !t.Role.Includes(RoleWorker):
+	case !b.Worker || owner.Kind != CredentialToken || !t.Role.Includes(authz.RoleWorker):
 		return false
 	case owner.Hash == Hash{}:
 		return t.Name == owner.Name && t.CreatedAt <= b.CreatedAt

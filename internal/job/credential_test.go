@@ -1,9 +1,13 @@
 package job
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/job/authz"
+)
 
 func TestUnauthorizedWorkers(t *testing.T) {
-	tokens := []*Token{{Name: "w", Role: RoleWorker, Hash: Hash{1}, CreatedAt: 5}, {Name: "r", Role: RoleRead, Hash: Hash{2}}}
+	tokens := []*Token{{Name: "w", Role: authz.RoleWorker, Hash: Hash{1}, CreatedAt: 5}, {Name: "r", Role: authz.RoleRead, Hash: Hash{2}}}
 	for name, tc := range map[string]struct {
 		entry Backend
 		valid bool

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
@@ -136,48 +137,12 @@ func TestBoundsOnLists(t *testing.T) {
 	}
 }
 
-// TestRoles: a role may do what those before it may, and no more. A worker may do one thing, which only an admin may do
-// too. A number that is no role may do nothing, and nobody may do what it asks for.
-func TestRoles(t *testing.T) {
-	names := []string{"read", "maintain", "submit", "operate", "admin"}
-	for i, name := range names {
-		r, ok := job.ParseRole(name)
-		if !ok || r.String() != name || !r.Valid() {
-			t.Fatalf("%s is read as %s, %v", name, r, ok)
-		}
-		for j, other := range names {
-			if o, _ := job.ParseRole(other); r.Includes(o) != (i >= j) {
-				t.Errorf("%s includes %s: %v", name, other, r.Includes(o))
-			}
-		}
-		if w := job.RoleWorker; !w.Valid() || w.Includes(r) || r.Includes(w) != (r == job.RoleAdmin) {
-			t.Errorf("worker and %s include each other", r)
-		}
-		if n := job.RoleNotify; n.Includes(r) || r.Includes(n) != (r != job.RoleRead) {
-			t.Errorf("notify and %s include each other", r)
-		}
-		if b := job.RoleBackup; !b.Valid() || b.Includes(r) || r.Includes(b) != (r == job.RoleAdmin) {
-			t.Errorf("backup and %s include each other", r)
-		}
-		for _, none := range []job.Role{0, 9, 255} {
-			if r.Includes(none) || none.Includes(r) || none.Includes(none) || none.Valid() {
-				t.Errorf("%s and %s include each other", r, none)
-			}
-		}
-	}
-	for _, name := range []string{"", "Read", "owner", "unknown(9)"} {
-		if r, ok := job.ParseRole(name); ok {
-			t.Errorf("%q is %s", name, r)
-		}
-	}
-}
-
 // TestTokensAreBounded: there are at most so many, and one that is removed makes room.
 func TestTokensAreBounded(t *testing.T) {
 	s := jobtest.Formed()
 	put := func(n int) *refuse.Refusal {
 		_, refusal := s.Apply(job.PutToken{
-			Header: job.Header{At: 1, Actor: "ann"}, Token: fmt.Sprint("t", n), Role: job.RoleRead,
+			Header: job.Header{At: 1, Actor: "ann"}, Token: fmt.Sprint("t", n), Role: authz.RoleRead,
 			Hash: job.Hash{byte(n >> 8), byte(n), 1},
 		})
 		return refusal

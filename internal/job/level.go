@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -51,7 +52,7 @@ func levelOf(v reflect.Value) int32 {
 		return need
 	}
 	switch v.Type() { // their level depends on their value
-	case reflect.TypeFor[indextype.Type](), reflect.TypeFor[rule.Index](), reflect.TypeFor[Role]():
+	case reflect.TypeFor[indextype.Type](), reflect.TypeFor[rule.Index](), reflect.TypeFor[authz.Role]():
 		own, _ := reflect.TypeAssert[interface{ FeatureLevel() int32 }](v)
 		need = own.FeatureLevel()
 	case reflect.TypeFor[rule.Rule]():

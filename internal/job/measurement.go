@@ -3,6 +3,7 @@ package job
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
@@ -192,4 +193,9 @@ func boundName(s string) string {
 		return s
 	}
 	return safetext.Cut(safetext.WithoutControls(safetext.Cut(s, safetext.MaxName)), safetext.MaxName)
+}
+
+// FormatRecall writes a measured recall. It rounds down, so that one below its target never looks equal to it.
+func FormatRecall(recall float64) string {
+	return fmt.Sprintf("%.3f", math.Floor(recall*1000+1e-6)/1000)
 }

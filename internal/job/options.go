@@ -10,7 +10,7 @@ import (
 const EngineRay = "ray"
 
 // Options say how a job is to be done. They pass as a whole from a task or a request to the job, and on to its retry.
-// Their CBOR numbers are among those of [Spec], and their order is part of [RequestHash].
+// Their CBOR numbers are among those of [Spec], and their order is part of intake.RequestHash.
 type Options struct {
 	OlderThan    times.Duration       `cbor:"11,keyasint,omitzero" json:"older_than,omitzero" doc:"CLEANUP: remove versions older than this; default: 168h"`
 	FreshHandles bool                 `cbor:"19,keyasint,omitzero" json:"fresh_handles,omitzero" level:"3" doc:"CLEANUP: no application has an old version open, so the last one that it wrote may go, too; default: what the table's rule says"`

@@ -1,8 +1,6 @@
 package job
 
-import (
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
-)
+import "github.com/lancemaster/lancemaster/internal/job/mutation"
 
 // A worker asks the leader for a permit before each commit or delete of a job that has a mandate. The first one is
 // journaled, so that any later leader knows whether a changed rule has come in time.

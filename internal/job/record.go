@@ -1,18 +1,25 @@
 package job
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // ID identifies a job. It comes from a replicated counter, starts at 1 and is
 // never reused.
 type ID int64
+
+// Command is a subcommand of "lancemaster job" for this job.
+func (id ID) Command(verb string, flags ...string) remedy.Command {
+	return remedy.Lancemaster("job", verb, fmt.Sprint(id)).With(flags...)
+}
 
 // Revision counts a job's transitions: 0 at admission, one more with each.
 type Revision int64

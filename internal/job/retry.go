@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
@@ -31,7 +32,7 @@ func (r *Record) CheckRetry() *refuse.Refusal {
 	case r.WentWell():
 		return no("it found nothing to do", remedy.Do("to do the same again, submit a new job"))
 	case slices.ContainsFunc(r.LateResults, func(l LateResult) bool { return l.Code == CodeNativeOK }):
-		return no("its backend reported later that it had succeeded", SeeIndexes(r.Target.DisplayName()))
+		return no("its backend reported later that it had succeeded", hint.SeeIndexes(r.Target.DisplayName()))
 	case r.State == StateUnknown && r.HoldsFence():
 		return no("its outcome is unknown, and it may still change the table", remedy.Run("see", r.ID.Command("explain")))
 	case r.Snapshot.Source == SnapshotCaller:

@@ -29,6 +29,7 @@ func RulebookAt(l *Live, now time.Time) Rulebook {
 	return Rulebook{Rules: rules, Catalogs: l.Catalogs(), ClosedHours: ClosedHours(rules, now)}
 }
 
+// ClosedHours returns the hours of rules that do not include a time, each once.
 func ClosedHours(rules []*rule.Rule, now time.Time) (closed []string) {
 	seen := map[string]bool{"": true}
 	for _, r := range rules {

@@ -53,12 +53,6 @@ func (s BackendState) MarshalText() ([]byte, error) { return []byte(s.String()),
 // UnmarshalText reads a name.
 func (s *BackendState) UnmarshalText(text []byte) error { return enum.Unmarshal(s, backendNames, text) }
 
-// MarshalText writes the name.
-func (r Role) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
-
-// UnmarshalText reads a name.
-func (r *Role) UnmarshalText(text []byte) error { return enum.Unmarshal(r, roleNames, text) }
-
 // MarshalText writes the sum in hexadecimal digits.
 func (h Hash) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, h[:]), nil }
 

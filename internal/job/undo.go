@@ -3,6 +3,7 @@ package job
 import (
 	"fmt"
 
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -40,7 +41,7 @@ func (r *Record) Undoable() (Undone, *refuse.Refusal) {
 	case r.State != StateCommitted:
 		return no("it has not changed the table", remedy.Run("see how it ended", r.ID.Command("show")))
 	case r.Result == nil || r.Result.Commit.Version <= 0:
-		return no("its backend did not report which version it committed", SeeIndexes(r.Target.DisplayName()))
+		return no("its backend did not report which version it committed", hint.SeeIndexes(r.Target.DisplayName()))
 	}
 	undone.Index = r.Target.IndexName
 	undone.Version = r.Result.Commit.Version

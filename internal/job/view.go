@@ -1,6 +1,7 @@
 package job
 
 import (
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -198,7 +199,7 @@ const MaxTokens = 256
 // Token is an access token. Its text is known to its holder alone.
 type Token struct {
 	Name      string       `cbor:"1,keyasint" json:"name"`
-	Role      Role         `cbor:"2,keyasint" json:"role"`
+	Role      authz.Role   `cbor:"2,keyasint" json:"role"`
 	Hash      Hash         `cbor:"3,keyasint" json:"-"` // SHA-256 of the token's text
 	CreatedAt times.Millis `cbor:"4,keyasint" json:"created_at"`
 	CreatedBy string       `cbor:"5,keyasint" json:"created_by"`

@@ -9,8 +9,8 @@ import (
 
 var errNoArrow = errors.New("no valid Arrow stream")
 
-// streamRows counts the rows of an Arrow IPC stream from the headers of its messages.
-func streamRows(ctx context.Context, o Object) (rows int64, _ error) {
+// StreamRows counts the rows of an Arrow IPC stream from the headers of its messages.
+func StreamRows(ctx context.Context, o Object) (rows int64, _ error) {
 	const (
 		headerType, header, bodyLength = 1, 2, 3 // fields of a message
 		recordBatch                    = 3       // a type of header, whose first field counts the rows
@@ -21,7 +21,7 @@ func streamRows(ctx context.Context, o Object) (rows int64, _ error) {
 			return 0, err
 		}
 		size := int64(binary.LittleEndian.Uint32(prefix[4:]))
-		if binary.LittleEndian.Uint32(prefix[:]) != math.MaxUint32 || size > maxMessage {
+		if binary.LittleEndian.Uint32(prefix[:]) != math.MaxUint32 || size > MaxMessage {
 			return 0, errNoArrow
 		}
 		if size == 0 {

@@ -2,20 +2,21 @@ package lance
 
 import (
 	"maps"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// conflicts are the writers that fail, retry or adapt at a commit, if they have read an earlier version. The engine's
+// Conflicts are the writers that fail, retry or adapt at a commit, if they have read an earlier version. The engine's
 // lancelib/conflicts.py reads transactions in the same way, and explains the fields.
-type conflicts struct {
+type Conflicts struct {
 	rows, columns, keys   bool
 	fragments, updated    set[uint64]
 	allWrites, someWrites bool
 
 	cells                 set[cell]
 	rewritten, blocked    set[uint64]
-	allBuilds, someBuilds bool
+	allBuilds, SomeBuilds bool
 }
 
 // cell is a column of a fragment whose values an operation has replaced in place.
@@ -44,10 +45,10 @@ func (s set[T]) hasAll(other set[T]) bool {
 	return true
 }
 
-func unknownConflicts() conflicts { return conflicts{someWrites: true, someBuilds: true} }
+func unknownConflicts() Conflicts { return Conflicts{someWrites: true, SomeBuilds: true} }
 
-// add takes in the conflicts that another commit is known to have.
-func (c *conflicts) add(other conflicts) {
+// Add takes in the conflicts that another commit is known to have.
+func (c *Conflicts) Add(other Conflicts) {
 	c.rows = c.rows || other.rows
 	c.columns = c.columns || other.columns
 	c.keys = c.keys || other.keys
@@ -60,11 +61,12 @@ func (c *conflicts) add(other conflicts) {
 	c.blocked = c.blocked.with(other.blocked)
 }
 
-func (c *conflicts) covers(other conflicts) bool {
+// Covers reports whether each writer that conflicts with another commit also meets these conflicts.
+func (c *Conflicts) Covers(other Conflicts) bool {
 	return c.coversWrites(other) && c.coversBuilds(other)
 }
 
-func (c *conflicts) coversWrites(other conflicts) bool {
+func (c *Conflicts) coversWrites(other Conflicts) bool {
 	if c.allWrites || other.allWrites || other.someWrites {
 		return c.allWrites
 	}
@@ -72,8 +74,8 @@ func (c *conflicts) coversWrites(other conflicts) bool {
 	return kinds && c.fragments.hasAll(other.fragments) && c.updated.hasAll(other.updated)
 }
 
-func (c *conflicts) coversBuilds(other conflicts) bool {
-	if c.allBuilds || other.someBuilds {
+func (c *Conflicts) coversBuilds(other Conflicts) bool {
+	if c.allBuilds || other.SomeBuilds {
 		return c.allBuilds
 	}
 	for replaced := range other.cells {
@@ -86,40 +88,40 @@ func (c *conflicts) coversBuilds(other conflicts) bool {
 
 // conflictsOf reads an operation. keyed says that the table has a primary key. The numbers are those of the fields in
 // Lance's transaction.proto.
-func conflictsOf(operation int32, message value, keyed bool) conflicts {
+func conflictsOf(operation int32, message value, keyed bool) Conflicts {
 	var o outliner
-	c := conflicts{rows: true}
+	c := Conflicts{rows: true}
 	switch f := o.fields(message); operation {
-	case opCreateIndex, opReserveFragments, opClone, opUpdateBases:
+	case OpCreateIndex, OpReserveFragments, OpClone, OpUpdateBases:
 		c.rows = false
-	case opAppend:
+	case OpAppend:
 		c.keys = keyed
-	case opDelete:
+	case OpDelete:
 		c.updated = listedIDs(f.last(2))
 		c.fragments = o.fragmentIDs(f[1]).with(c.updated)
-	case opUpdate:
+	case OpUpdate:
 		c = o.conflictsOfUpdate(f, keyed)
-	case opRewrite:
+	case OpRewrite:
 		c.fragments = o.fragmentIDs(f[1])
 		for _, group := range f[3] {
 			c.fragments = c.fragments.with(o.fragmentIDs(o.fields(group)[1]))
 		}
 		c.updated = c.fragments
 		c.rewritten = c.fragments
-	case opDataReplacement:
+	case OpDataReplacement:
 		c.fragments = o.fragmentIDs(f[1])
 		for _, group := range f[1] {
 			file := o.fields(o.fields(group).last(2))
 			c.cells = c.cells.with(cellsOf(operation, o.fragmentIDs([]value{group}), listedIDs(file.last(2))))
 		}
-	case opProject:
+	case OpProject:
 		c.columns = true
-	case opUpdateConfig:
+	case OpUpdateConfig:
 		c.rows = len(f[3])+len(f[4])+len(f[8])+len(f[9]) > 0
-	case opMerge, opOverwrite, opRestore:
-		c = conflicts{allWrites: true, allBuilds: operation != opMerge, someBuilds: operation == opRestore}
-	case opUpdateMemWAL, opDataOverlay:
-		c = conflicts{someWrites: true}
+	case OpMerge, OpOverwrite, OpRestore:
+		c = Conflicts{allWrites: true, allBuilds: operation != OpMerge, SomeBuilds: operation == OpRestore}
+	case OpUpdateMemWAL, OpDataOverlay:
+		c = Conflicts{someWrites: true}
 	default:
 		c = unknownConflicts()
 	}
@@ -129,7 +131,7 @@ func conflictsOf(operation int32, message value, keyed bool) conflicts {
 	return c
 }
 
-func (o *outliner) conflictsOfUpdate(f fields, keyed bool) conflicts {
+func (o *outliner) conflictsOfUpdate(f fields, keyed bool) Conflicts {
 	const removedIDs, updatedFragments, newFragments, fieldsModified, compactedSSTables, lastKnown = 1, 2, 3, 4, 5, 10
 	for field := range f {
 		if field > lastKnown {
@@ -137,11 +139,11 @@ func (o *outliner) conflictsOfUpdate(f fields, keyed bool) conflicts {
 		}
 	}
 	changed := o.fragmentIDs(f[updatedFragments])
-	c := conflicts{
+	c := Conflicts{
 		rows:       true,
 		updated:    listedIDs(f.last(removedIDs)),
 		someWrites: keyed || len(f[compactedSSTables]) > 0,
-		cells:      cellsOf(opUpdate, changed, listedIDs(f.last(fieldsModified))),
+		cells:      cellsOf(OpUpdate, changed, listedIDs(f.last(fieldsModified))),
 	}
 	c.fragments = changed.with(c.updated)
 	if len(f[newFragments]) > 0 {
@@ -162,7 +164,7 @@ func cellsOf(operation int32, fragments, fieldIDs set[uint64]) set[cell] {
 
 // mayRequireValues reports whether a change of columns conflicts with appends from Lance 11 on.
 func mayRequireValues(operation int32, message value) bool {
-	preservesNullability, changesColumns := map[int32]int32{opMerge: 4, opProject: 2}[operation]
+	preservesNullability, changesColumns := map[int32]int32{OpMerge: 4, OpProject: 2}[operation]
 	return changesColumns && new(outliner).fields(message).number(preservesNullability) == 0
 }
 
@@ -183,5 +185,36 @@ func listedIDs(list value) set[uint64] {
 		}
 		ids[id] = true
 		packed = packed[n:]
+	}
+}
+
+// Commit is a version with its transaction.
+type Commit struct {
+	*Outline
+	Conflicts
+	RequiresValues bool
+}
+
+// InferConflicts reports whether the operation alone tells the conflicts. If not, they are unknown until the transaction is
+// decoded. keyed says that the table has a primary key.
+func (c *Commit) InferConflicts(keyed bool) bool {
+	if slices.Contains([]int32{OpAppend, OpOverwrite, OpRestore, OpCreateIndex, OpReserveFragments}, c.Operation) {
+		c.Conflicts = conflictsOf(c.Operation, value{}, keyed)
+		return true
+	}
+	c.Conflicts = unknownConflicts()
+	return false
+}
+
+// DecodeTransaction takes in the content of the transaction's file.
+func (c *Commit) DecodeTransaction(content []byte, keyed bool) {
+	_ = walkMessage(content, func(field int32, v value) error { // a damaged one stays unknown
+		if field >= OpFirst {
+			c.Operation, c.Conflicts, c.RequiresValues = field, conflictsOf(field, v, keyed), mayRequireValues(field, v)
+		}
+		return nil
+	})
+	if c.Guarded() { // such a rewrite is a barrier
+		c.blocked = c.rewritten
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // ContractVersion is the one version of schema contracts.
@@ -59,10 +60,10 @@ func SchemaContract(c Column) (Contract, error) {
 	switch {
 	case t.Kind == StructKind && !c.Geometry:
 		return Contract{}, &Error{Code: ColumnUnsupported, Reason: fmt.Sprintf(
-			"column %s is a struct; name one of its fields, as in %s", quote(c.Path), quote(c.Path+".name"))}
+			"column %s is a struct; name one of its fields, as in %s", safetext.ShortQuote(c.Path), safetext.ShortQuote(c.Path+".name"))}
 	case c.spelling() == "", !utf8.ValidString(c.Path), !utf8.ValidString(c.LogicalType):
 		return Contract{}, &Error{Code: ColumnUnsupported, Reason: fmt.Sprintf(
-			"column %s has type %s, on which no index can be built here; name a column of another type", quote(c.Path), quote(c.LogicalType))}
+			"column %s has type %s, on which no index can be built here; name a column of another type", safetext.ShortQuote(c.Path), safetext.ShortQuote(c.LogicalType))}
 	}
 	field := ContractField{ID: new(c.ID), Name: newLower()(c.Path), Type: c.spelling(), Nullable: new(c.Nullable)}
 	if field.Type == Multivector {

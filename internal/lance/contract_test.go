@@ -1,8 +1,11 @@
-package lance
+package lance_test
 
 import (
 	"encoding/json"
 	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/lancetest"
 )
 
 // The contract is compared byte by byte on the other side.
@@ -27,7 +30,7 @@ func TestSchemaContract(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := SchemaContract(f); err != nil || got.JSON() != want {
+		if got, err := lance.SchemaContract(f); err != nil || got.JSON() != want {
 			t.Errorf("%s: got %s, %v\nwant %s", name, got.JSON(), err, want)
 		}
 	}
@@ -39,15 +42,15 @@ func TestSchemaContractOfLists(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := SchemaContract(tags); err != nil || got.Fields[0].Type != "list<utf8>" {
+	if got, err := lance.SchemaContract(tags); err != nil || got.Fields[0].Type != "list<utf8>" {
 		t.Errorf("got %s, %v", got.JSON(), err)
 	}
 	structs, err := d.Column("items")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = SchemaContract(structs)
-	wantCode(t, err, ColumnUnsupported, "name a column")
+	_, err = lance.SchemaContract(structs)
+	lancetest.WantCode(t, err, lance.ColumnUnsupported, "name a column")
 }
 
 func TestSchemaContractEscapes(t *testing.T) {
@@ -61,12 +64,12 @@ func TestSchemaContractEscapes(t *testing.T) {
 		{"t", `timestamp:us:Weird/"Zone\`, "t", `timestamp<us,tz="Weird/"Zone\">`},
 		{"t", "timestamp:us:+05:30", "t", `timestamp<us,tz="+05:30">`},
 	} {
-		got, err := SchemaContract(Column{Field: top(7, c.name, c.logicalType), Path: c.name})
+		got, err := lance.SchemaContract(lance.Column{Field: lancetest.Top(7, c.name, c.logicalType), Path: c.name})
 		if err != nil {
 			t.Errorf("%q: %v", c.name, err)
 			continue
 		}
-		var back Contract
+		var back lance.Contract
 		if err := json.Unmarshal([]byte(got.JSON()), &back); err != nil {
 			t.Errorf("%q: %s: %v", c.name, got.JSON(), err)
 			continue
@@ -75,24 +78,24 @@ func TestSchemaContractEscapes(t *testing.T) {
 			t.Errorf("%q: reads back as %+v, want %q, %q", c.name, f, c.nn, c.nt)
 		}
 	}
-	if got, _ := SchemaContract(Column{Field: top(1, "a", "date64:ms"), Path: "a<b>&c"}); got.JSON() != `{"scv":1,"flds":[{"fid":1,"nn":"a<b>&c","nt":"date<ms>","nul":false}]}` {
+	if got, _ := lance.SchemaContract(lance.Column{Field: lancetest.Top(1, "a", "date64:ms"), Path: "a<b>&c"}); got.JSON() != `{"scv":1,"flds":[{"fid":1,"nn":"a<b>&c","nt":"date<ms>","nul":false}]}` {
 		t.Errorf("marks of HTML were escaped: %s", got.JSON())
 	}
 }
 
 func TestSchemaContractRefuses(t *testing.T) {
 	for _, c := range []struct {
-		field Field
+		field lance.Field
 		says  string
 	}{
-		{top(1, "meta", "struct"), "name one of its fields"},
-		{top(1, "pairs", "map"), "name a column"},
-		{top(1, "tags", "list"), "name a column"}, // of something unknown
-		{top(1, "a\xff", "int8"), "name a column"},
-		{top(1, "ts", "timestamp:us:\xff"), "name a column"},
+		{lancetest.Top(1, "meta", "struct"), "name one of its fields"},
+		{lancetest.Top(1, "pairs", "map"), "name a column"},
+		{lancetest.Top(1, "tags", "list"), "name a column"}, // of something unknown
+		{lancetest.Top(1, "a\xff", "int8"), "name a column"},
+		{lancetest.Top(1, "ts", "timestamp:us:\xff"), "name a column"},
 	} {
-		got, err := SchemaContract(Column{Field: c.field, Path: c.field.Name})
-		wantCode(t, err, ColumnUnsupported, c.says)
+		got, err := lance.SchemaContract(lance.Column{Field: c.field, Path: c.field.Name})
+		lancetest.WantCode(t, err, lance.ColumnUnsupported, c.says)
 		if len(got.Fields) != 0 {
 			t.Errorf("%+v: an error and %s", c.field, got.JSON())
 		}

@@ -3,7 +3,6 @@ package lance
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"golang.org/x/text/language"
 
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // Dataset is what one manifest says: the latest version when it was read.
@@ -28,13 +28,13 @@ type Dataset struct {
 	ManifestPath string // relative to the dataset, with forward slashes
 	Transaction  string // id of the transaction that made this version; empty when the manifest does not say
 
-	// Only a Reader that is Whole keeps these.
+	// Only a manifest that is read whole has these.
 	Fragments   []Fragment            // in stored order
 	Definitions map[string]Definition // of the indexes, by name, as far as any of their segments tells
-	Stored      time.Time             // when the store wrote the manifest; see [Reader.Written]
+	Stored      time.Time             // when the store wrote the manifest; see Reader.Written in inspect
 
-	blobFolders   map[string]int // where blob files may be, and the place of their fragment; until their sizes are added
-	deadColumns   bool           // some data file has a column that was dropped or rewritten
+	BlobFolders   map[string]int // where blob files may be, and the place of their fragment; until their sizes are added
+	DeadColumns   bool           // some data file has a column that was dropped or rewritten
 	newDataFormat string         // a version of the file format that it uses, and the workers' Lance lacks
 	memWAL        []byte         // the details of that index; nil without one
 	reuse         []byte         // those of the ReuseIndex, until they are applied
@@ -139,7 +139,7 @@ func (d *Dataset) Column(path string) (Column, error) {
 	plain := PlainPath(path)
 	if strings.Contains(plain, "`") {
 		return Column{}, &Error{Code: ColumnUnsupported, Reason: fmt.Sprintf(
-			"column %s: a name with a dot or a backtick is not supported; build this index with Lance itself", quote(path))}
+			"column %s: a name with a dot or a backtick is not supported; build this index with Lance itself", safetext.ShortQuote(path))}
 	}
 	column := Column{Field: Field{ID: TopLevel, LogicalType: "struct"}}
 	for part := range strings.SplitSeq(plain, ".") {
@@ -199,14 +199,14 @@ func (d *Dataset) child(parent Column, name, path string) (Field, error) {
 	}
 	if len(found) > 1 {
 		return Field{}, &Error{Code: ColumnAmbiguous, Reason: fmt.Sprintf(
-			"column %s could be any of %s; give the exact spelling of one", quote(path), listNames(found))}
+			"column %s could be any of %s; give the exact spelling of one", safetext.ShortQuote(path), listNames(found))}
 	}
 	where := "its columns"
 	if parent.Path != "" {
-		where = "the fields of " + quote(parent.Path)
+		where = "the fields of " + safetext.ShortQuote(parent.Path)
 	}
 	return Field{}, &Error{Code: ColumnMissing, Reason: fmt.Sprintf(
-		"the table has no column %s at version %d; %s are %s", quote(path), d.Version, where, listNames(all))}
+		"the table has no column %s at version %d; %s are %s", safetext.ShortQuote(path), d.Version, where, listNames(all))}
 }
 
 // FindIndex finds the index whose stored name has this normalized form; found is
@@ -224,7 +224,7 @@ func (d *Dataset) FindIndex(normalized string) (index Index, found bool, err err
 			index, found = x, true
 		case x.Name != index.Name:
 			return Index{}, false, &Error{Code: IndexAmbiguous, Reason: fmt.Sprintf(
-				"the table has the indexes %s and %s, whose names differ only in case", quote(index.Name), quote(x.Name))}
+				"the table has the indexes %s and %s, whose names differ only in case", safetext.ShortQuote(index.Name), safetext.ShortQuote(x.Name))}
 		case !x.sameDefinition(index):
 			index.Type = OtherIndex
 		}
@@ -266,28 +266,11 @@ func listNames(fields []Field) string {
 	}
 	var names []string
 	for _, f := range fields[:min(len(fields), most)] {
-		names = append(names, quote(f.Name))
+		names = append(names, safetext.ShortQuote(f.Name))
 	}
 	list := strings.Join(names, ", ")
 	if more := len(fields) - most; more > 0 {
 		list += fmt.Sprintf(" and %d more", more)
 	}
 	return list
-}
-
-// quote makes a text from outside safe and short enough for a message.
-func quote(s string) string { return strconv.Quote(clipRaw(s)) }
-
-// clip is quote without the quotation marks.
-func clip(s string) string {
-	q := quote(s)
-	return q[1 : len(q)-1]
-}
-
-func clipRaw(s string) string {
-	const most = 128
-	if len(s) <= most {
-		return s
-	}
-	return strings.ToValidUTF8(s[:most], "") + "…"
 }

@@ -7,11 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // Definition is what a build needs to make an index again. The partitions are left out, since they follow from the rows.
@@ -31,8 +31,8 @@ func (d *Dataset) Define(index string, def Definition) {
 	d.Definitions[index] = def
 }
 
-// parameters reads those of a Definition from an index's details. Details that cannot be decoded say nothing.
-func parameters(x Index, details []byte) (set []string) {
+// Parameters reads those of a Definition from an index's details. Details that cannot be decoded say nothing.
+func Parameters(x Index, details []byte) (set []string) {
 	var o outliner
 	f := o.fields(value{bytes: details})
 	number := func(name string, n uint64) {
@@ -50,20 +50,20 @@ func parameters(x Index, details []byte) (set []string) {
 		number("num_sub_vectors", uint64(x.NumSubVectors))
 	case x.Type == indextype.Inverted && f.text(1) != "":
 		const unlimited = 65536
-		set = append(set, "base_tokenizer="+clip(f.text(1)), "language="+clip(strings.Trim(f.text(2), `"`)))
+		set = append(set, "base_tokenizer="+safetext.ShortEscape(f.text(1)), "language="+safetext.ShortEscape(strings.Trim(f.text(2), `"`)))
 		number("max_token_length", cmp.Or(f.number(4), unlimited))
 		for field, name := range map[int32]string{3: "with_position", 5: "lower_case", 6: "stem", 7: "remove_stop_words", 8: "ascii_folding"} {
 			set = append(set, fmt.Sprintf("%s=%t", name, f.number(field) != 0))
 		}
 		set = append(set, tokenizerOptions(&o, f)...)
 	case x.Type == indextype.JSON && f.text(1) != "":
-		set = append(set, "path="+clip(f.text(1)))
+		set = append(set, "path="+safetext.ShortEscape(f.text(1)))
 	case x.Type == indextype.MinHash:
 		number("num_hashes", f.number(1))
 		number("num_bands", f.number(2))
 		number("shingle_size", f.number(3))
 		if name := o.fields(f.last(4)).text(1); name != "" {
-			set = append(set, "base_tokenizer="+clip(name))
+			set = append(set, "base_tokenizer="+safetext.ShortEscape(name))
 		}
 	}
 	if o.err != nil {
@@ -88,47 +88,8 @@ func tokenizerOptions(o *outliner, f fields) (set []string) {
 	return set
 }
 
-// VectorDefinition reads that of a vector index from a segment's files, since old writers left it out of the manifest. It
-// is empty if they do not tell the metric.
-func (r *Reader) VectorDefinition(ctx context.Context, locator string, options map[string]string, uuid string) (Definition, error) {
-	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) (def Definition, _ error) {
-		var index struct {
-			Type   string `json:"type"`
-			Metric Metric `json:"distance_type"`
-		}
-		var storage []string // each is JSON again
-		files, err := listFiles(ctx, in, indicesDir+uuid+"/")
-		for _, f := range files {
-			switch path.Base(f.path) {
-			case "index.idx":
-				err = cmp.Or(err, readMetadata(ctx, in, f, "lance:index", &index))
-			case "auxiliary.idx":
-				err = cmp.Or(err, readMetadata(ctx, in, f, "storage_metadata", &storage))
-			}
-		}
-		if err != nil || !slices.Contains(metrics[:], index.Metric) {
-			return def, err
-		}
-		var codes struct {
-			Bits       uint32 `json:"nbits"`
-			SubVectors uint32 `json:"num_sub_vectors"`
-		}
-		if len(storage) > 0 {
-			_ = json.Unmarshal([]byte(storage[0]), &codes) // only product quantization has these
-		}
-		def.Type, _ = indextype.Parse(index.Type)
-		def.Set = parameters(Index{Metric: index.Metric, NumBits: codes.Bits, NumSubVectors: codes.SubVectors}, nil)
-		return def, nil
-	})
-}
-
-// readMetadata decodes a JSON value of a Lance file's metadata, if there is one.
-func readMetadata(ctx context.Context, in folder, f entry, key string, into any) error {
-	file, err := in.openFile(ctx, f)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
+// DecodeMetadata decodes a JSON value of a Lance file's metadata, if there is one.
+func DecodeMetadata(ctx context.Context, file Object, key string, into any) error {
 	text, err := fileMetadata(ctx, file, key)
 	_ = json.Unmarshal(text, into) // then the file tells nothing
 	if errors.Is(err, errOtherFormat) {
@@ -150,7 +111,7 @@ func fileMetadata(ctx context.Context, file Object, key string) ([]byte, error) 
 		return b, file.ReadRange(ctx, b, signed(at))
 	}
 	b, err := read(uint64(max(file.Size()-footer, 0)), footer)
-	if err == nil && string(b[footer-len(magic):]) != magic {
+	if err == nil && string(b[footer-len(Magic):]) != Magic {
 		err = errOtherFormat
 	}
 	if err == nil {

@@ -1,11 +1,14 @@
 package lance
 
 import (
+	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // Code says which kind of refusal an [*Error] is; [CodeOf] finds it in any error.
@@ -24,7 +27,7 @@ const (
 	// Unreadable says that permission or input/output stood in the way; whether there is
 	// a dataset is not known.
 	Unreadable Code = "DATASET_UNREADABLE"
-	// NotLocal says that the locator is in no storage that this package reads.
+	// NotLocal says that the locator is in no storage that masters read.
 	NotLocal Code = "DATASET_NOT_LOCAL"
 	// ColumnMissing says that no field has this path.
 	ColumnMissing Code = "COLUMN_MISSING"
@@ -36,7 +39,7 @@ const (
 	IndexAmbiguous Code = "INDEX_AMBIGUOUS"
 )
 
-// Error is every refusal of this package other than the end of the caller's
+// Error is every refusal of this package and of those in its folder, other than the end of the caller's
 // context, which is returned as such.
 type Error struct {
 	Code    Code
@@ -52,13 +55,14 @@ type Error struct {
 	Denied bool
 	// NoBucket says that not just the dataset is missing.
 	NoBucket bool
-	timedOut bool
+	// TimedOut says that the reading was given up.
+	TimedOut bool
 }
 
 func (e *Error) Error() string {
 	var b strings.Builder
 	if e.Dataset != "" {
-		b.WriteString("table " + quote(e.Dataset) + ": ")
+		b.WriteString("table " + safetext.ShortQuote(e.Dataset) + ": ")
 	}
 	if e.File != "" {
 		b.WriteString(e.File + ": ")
@@ -110,11 +114,43 @@ func AccessDenied(err error) bool {
 // TimedOut reports whether a reading was given up. Unlike with [StoreDown], the cause may be the size of the table.
 func TimedOut(err error) bool {
 	e, ok := errors.AsType[*Error](err)
-	return ok && (e.timedOut || TimedOut(e.Err))
+	return ok && (e.TimedOut || TimedOut(e.Err))
 }
 
 // Deleted reports whether a table or folder is missing from a store that is there. A missing bucket is more likely an outage.
 func Deleted(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && e.Code == DatasetMissing && !e.NoBucket && (CodeOf(e.Err) == "" || Deleted(e.Err))
+}
+
+// ReadError gives an error met while opening or reading a manifest its code and
+// the file's name. What is not already typed is a failure to read.
+func ReadError(ctx context.Context, err error, name string) error {
+	if EndedBy(ctx, err) {
+		return err
+	}
+	if e, ok := errors.AsType[*Error](err); ok {
+		if e.File == "" {
+			e.File = ManifestPath(name)
+		}
+		return err
+	}
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return &Error{Code: ManifestDamaged, File: ManifestPath(name), Reason: "the file became shorter while it was read"}
+	}
+	return &Error{Code: Unreadable, File: ManifestPath(name), Reason: "cannot read the manifest", Err: WithoutPath(err)}
+}
+
+// EndedBy separates the end of the caller's context from a time limit inside a source. The latter is a failure to read.
+func EndedBy(ctx context.Context, err error) bool {
+	return ctx.Err() != nil && errors.Is(err, ctx.Err())
+}
+
+// WithoutPath drops the path from an operating system error: the message already
+// says which dataset and file it is about.
+func WithoutPath(err error) error {
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		return e.Err
+	}
+	return err
 }

@@ -18,7 +18,7 @@ func TestParametersOfTokenizersAndPlugins(t *testing.T) {
 		{indextype.JSON, "\n\x01a\x12 \n\x1e/lance.table.BTreeIndexDetails\x18\x02 \x00", "path=a"},
 		{indextype.MinHash, "\x08@\x10\x08\x18\x02\"\x05\n\x03icu", "base_tokenizer=icu num_bands=8 num_hashes=64 shingle_size=2"},
 	} {
-		if got := strings.Join(parameters(Index{Type: tt.kind}, []byte(tt.details)), " "); !strings.Contains(got, tt.want) {
+		if got := strings.Join(Parameters(Index{Type: tt.kind}, []byte(tt.details)), " "); !strings.Contains(got, tt.want) {
 			t.Errorf("%s has %s, want %s", tt.kind, got, tt.want)
 		}
 	}

@@ -3,6 +3,7 @@ package lance
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,6 +32,9 @@ const (
 
 var metrics = [...]Metric{L2, Cosine, Dot, Hamming}
 
+// Known reports whether it is one of these.
+func (m Metric) Known() bool { return slices.Contains(metrics[:], m) }
+
 // Index is one entry of the manifest's index list. An index that was extended
 // after it was built has several entries under one name, its segments.
 type Index struct {
@@ -51,7 +55,7 @@ type Index struct {
 
 	CreatedAt time.Time // zero when the manifest does not say
 
-	// Only a Reader that is Whole keeps these.
+	// Only a manifest that is read whole has these.
 	Covers *roaring.Bitmap // ids of the fragments that it indexes; nil when the manifest does not say
 	Bytes  int64           // of its files, or BytesUnknown
 }
@@ -63,11 +67,11 @@ func (d *decoder) indexSection(s *section) error {
 			return nil
 		}
 		if len(d.dataset.Indexes) >= maxIndexes {
-			return tooMuch("more than %d indexes", maxIndexes)
+			return TooMuch("more than %d indexes", maxIndexes)
 		}
 		index, err := d.indexMetadata(v)
 		if err != nil {
-			return inPart(fmt.Sprintf("index %d", len(d.dataset.Indexes)+1), err)
+			return InPart(fmt.Sprintf("index %d", len(d.dataset.Indexes)+1), err)
 		}
 		d.dataset.Indexes = append(d.dataset.Indexes, index)
 		return nil
@@ -88,30 +92,30 @@ func (d *decoder) indexMetadata(v value) (Index, error) {
 		switch field {
 		case 1:
 			index.UUID, err = uuid(v, index.UUID)
-			return inPart("uuid", err)
+			return InPart("uuid", err)
 		case 2:
 			index.FieldIDs, err = v.int32s(index.FieldIDs, maxIndexFields)
-			return inPart("field ids", err)
+			return InPart("field ids", err)
 		case 3:
-			return inPart("name", d.text(&index.Name, v))
+			return InPart("name", d.text(&index.Name, v))
 		case 4:
 			index.DatasetVersion, err = v.natural()
-			return inPart("dataset version", err)
+			return InPart("dataset version", err)
 		case 6:
-			return inPart("details", d.indexDetails(&index, &details, v))
+			return InPart("details", d.indexDetails(&index, &details, v))
 		case 7:
 			index.FormatVersion, err = v.int32()
-			return inPart("format version", err)
+			return InPart("format version", err)
 		case 8:
 			index.CreatedAt, err = millis(v)
-			return inPart("creation time", err)
+			return InPart("creation time", err)
 		case 5, 9, 10:
 			if d.whole {
 				return extent(&index, field, v)
 			}
 		case 11:
 			carried, err = v.int32s(carried, maxIndexFields)
-			return inPart("covering fields", err)
+			return InPart("covering fields", err)
 		}
 		return nil
 	})
@@ -130,9 +134,9 @@ func (d *decoder) indexMetadata(v value) (Index, error) {
 		d.complete(&index, details)
 	}
 	if err = classify(&index, details); err == nil && d.whole {
-		d.dataset.Define(index.Name, Definition{index.Type, parameters(index, details)})
+		d.dataset.Define(index.Name, Definition{index.Type, Parameters(index, details)})
 	}
-	return index, inPart("details", err)
+	return index, InPart("details", err)
 }
 
 // complete keeps the details of Lance's own indexes, which list no files, and notes if the size of another is unknown.
@@ -154,14 +158,14 @@ func extent(x *Index, field int32, v value) error {
 		x.Bytes = BytesUnknown
 		return nil
 	case 10:
-		return inPart("files", addFile(&x.Bytes, v, 2))
+		return InPart("files", addFile(&x.Bytes, v, 2))
 	}
 	b, err := v.message()
 	if err != nil || len(b) == 0 {
-		return inPart("fragment bitmap", err)
+		return InPart("fragment bitmap", err)
 	}
 	x.Covers, err = readBitmap(b)
-	return inPart("fragment bitmap", err)
+	return InPart("fragment bitmap", err)
 }
 
 func readBitmap(b []byte) (*roaring.Bitmap, error) {
@@ -256,12 +260,12 @@ func vectorDetails(x *Index, b []byte) error {
 		switch field {
 		case 1:
 			metric, err = v.uint64()
-			return inPart("metric", err)
+			return InPart("metric", err)
 		case 3:
 			graph = "HNSW_"
 		case 4, 5, 6, 8:
 			compression = compressions[field]
-			return inPart("compression", codes(&read, compression, v))
+			return InPart("compression", codes(&read, compression, v))
 		}
 		return nil
 	})

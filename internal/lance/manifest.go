@@ -14,7 +14,7 @@ import (
 
 const (
 	footerLen    = 16
-	magic        = "LANC"
+	Magic        = "LANC"
 	majorVersion = 0
 	minorVersion = 2
 	// oldMinorVersion is what Lance wrote before 1.0, with the same layout.
@@ -35,30 +35,30 @@ const (
 // rows and indexes that are read here, or are taken into account.
 const (
 	mixedFileFormats    = 8
-	fragmentTree        = 12
+	FragmentTree        = 12
 	independentCovering = 13
 	managedBlobs        = 14
 
 	// From 15 on: field ids that are not reused, zone seeds, object metadata, row address indexes, inline deletions, and at
 	// 21 deletion files with paths.
-	understood = (1<<20-1)&^(1<<fragmentTree) | 1<<21
+	understood = (1<<20-1)&^(1<<FragmentTree) | 1<<21
 )
 
-// readManifest decodes one manifest file into a Dataset.
-func readManifest(ctx context.Context, object Object, name manifestName, whole bool) (*Dataset, error) {
-	d := &decoder{whole: whole, dataset: &Dataset{ManifestPath: manifestPath(name.name), NamingScheme: name.scheme}}
-	err := d.file(ctx, object, name.version)
+// ReadManifest decodes one manifest file into a Dataset.
+func ReadManifest(ctx context.Context, object Object, name ManifestName, whole bool) (*Dataset, error) {
+	d := &decoder{whole: whole, dataset: &Dataset{ManifestPath: ManifestPath(name.Name), NamingScheme: name.Scheme}}
+	err := d.file(ctx, object, name.Version)
 	if err == nil {
 		return d.dataset, nil
 	}
-	if endedBy(ctx, err) {
+	if EndedBy(ctx, err) {
 		return nil, err
 	}
-	if failed, ok := errors.AsType[*ioError](err); ok {
-		return nil, readError(ctx, failed.err, name.name)
+	if failed, ok := errors.AsType[*IOError](err); ok {
+		return nil, ReadError(ctx, failed.Err, name.Name)
 	}
 	if refusal, ok := errors.AsType[*Error](err); ok {
-		return nil, readError(ctx, refusal, name.name)
+		return nil, ReadError(ctx, refusal, name.Name)
 	}
 	return nil, unlessNewer(ctx, object, &Error{Code: ManifestDamaged, File: d.dataset.ManifestPath, Reason: err.Error()})
 }
@@ -77,7 +77,7 @@ type decoder struct {
 	texts      int    // bytes of text kept so far
 	hasBlobs   bool   // a field has; Lance writes the fields before the fragments
 	lastFields string // of a data file, as packed varints
-	schema     schema
+	schema     Schema
 	uncounted  bool          // a fragment does not say how many rows it has
 	miscount   error         // a fragment has more deleted rows than rows
 	hasWriter  bool          // the manifest names its writer
@@ -90,13 +90,13 @@ func openManifest(ctx context.Context, object Object) (*tail, *section, error) {
 	size := object.Size()
 	switch {
 	case size > maxManifest:
-		return nil, nil, tooMuch("the file is %d bytes long; the limit is %d", size, maxManifest)
+		return nil, nil, TooMuch("the file is %d bytes long; the limit is %d", size, maxManifest)
 	case size < footerLen:
 		return nil, nil, fmt.Errorf("the file is %d bytes long and so cannot hold the %d bytes a manifest ends in", size, footerLen)
 	}
 	file, err := readTail(ctx, object)
 	if err != nil {
-		return nil, nil, &ioError{err}
+		return nil, nil, &IOError{err}
 	}
 	limit := size - footerLen
 	position, err := parseFooter(file.data[len(file.data)-footerLen:])
@@ -105,7 +105,7 @@ func openManifest(ctx context.Context, object Object) (*tail, *section, error) {
 	}
 	message, err := openSection(ctx, file, position, limit)
 	if err != nil {
-		return nil, nil, inPart("the manifest", err)
+		return nil, nil, InPart("the manifest", err)
 	}
 	if message.end != limit {
 		return nil, nil, fmt.Errorf("the manifest at position %d ends at byte %d and not at the footer, byte %d", position, message.end, limit)
@@ -119,14 +119,14 @@ func (d *decoder) file(ctx context.Context, object Object, version int64) error 
 		return err
 	}
 	if err := d.manifest(message); err != nil {
-		return inPart("the manifest", err)
+		return InPart("the manifest", err)
 	}
 	if err := d.checkManifest(version); err != nil {
 		return err
 	}
 	if d.dataset.ReaderFlags&(1<<mixedFileFormats) != 0 {
 		if err := d.dataset.noteFileFormats(ctx, object); err != nil {
-			return inPart("the manifest", err)
+			return InPart("the manifest", err)
 		}
 	}
 	if !d.hasIndex {
@@ -134,15 +134,15 @@ func (d *decoder) file(ctx context.Context, object Object, version int64) error 
 	}
 	section, err := openSection(ctx, file, d.index, message.end)
 	if err != nil {
-		return inPart("the index section", err)
+		return InPart("the index section", err)
 	}
-	return inPart("the index section", d.indexSection(section))
+	return InPart("the index section", d.indexSection(section))
 }
 
-// inPart says in which part of the file an error was met, unless the bytes could
+// InPart says in which part of the file an error was met, unless the bytes could
 // not be read at all. A refusal keeps its code.
-func inPart(part string, err error) error {
-	if err == nil || isIOError(err) {
+func InPart(part string, err error) error {
+	if err == nil || IsIOError(err) {
 		return err
 	}
 	if refusal, ok := errors.AsType[*Error](err); ok {
@@ -152,8 +152,8 @@ func inPart(part string, err error) error {
 }
 
 func parseFooter(b []byte) (position int64, err error) {
-	if got := b[12:16]; string(got) != magic {
-		return 0, fmt.Errorf("the file ends in %q where a Lance manifest ends in %q", got, magic)
+	if got := b[12:16]; string(got) != Magic {
+		return 0, fmt.Errorf("the file ends in %q where a Lance manifest ends in %q", got, Magic)
 	}
 	major, minor := binary.LittleEndian.Uint16(b[8:]), binary.LittleEndian.Uint16(b[10:])
 	if major > majorVersion || minor > minorVersion {
@@ -178,31 +178,31 @@ func (d *decoder) manifest(s *section) error {
 		switch field {
 		case 1:
 			if err := d.field(v); err != nil {
-				return inPart(fmt.Sprintf("field description %d", len(d.dataset.Fields)+1), err)
+				return InPart(fmt.Sprintf("field description %d", len(d.dataset.Fields)+1), err)
 			}
 		case 2:
-			return inPart("fragment", d.fragment(v))
+			return InPart("fragment", d.fragment(v))
 		case 3:
 			d.version, err = v.natural()
-			return inPart("version", err)
+			return InPart("version", err)
 		case 6:
 			d.hasIndex = true
 			d.index, err = v.natural()
-			return inPart("index section offset", err)
+			return InPart("index section offset", err)
 		case 7:
 			d.hasTime = true
-			return inPart("timestamp", d.timestamp(v))
+			return InPart("timestamp", d.timestamp(v))
 		case 9:
 			d.dataset.ReaderFlags, err = v.uint64()
-			return inPart("reader flags", err)
+			return InPart("reader flags", err)
 		case 10:
 			d.dataset.WriterFlags, err = v.uint64()
-			return inPart("writer flags", err)
+			return InPart("writer flags", err)
 		case 12:
 			var file string
 			err = d.text(&file, v)
 			d.dataset.Transaction = transactionID(file)
-			return inPart("transaction file", err)
+			return InPart("transaction file", err)
 		case 13:
 			d.hasWriter = true
 			d.dataset.Writer = writerOf(v)
@@ -241,7 +241,7 @@ func (d *decoder) checkManifest(named int64) error {
 	if d.hasTime {
 		at, err := wallTime(d.seconds, int64(d.nanos))
 		if err != nil {
-			return inPart("timestamp", err)
+			return InPart("timestamp", err)
 		}
 		d.dataset.Timestamp = at
 	}
@@ -263,20 +263,20 @@ func (d *decoder) fragment(v value) error {
 		switch field {
 		case 1:
 			f.ID, err = v.uint32()
-			return inPart("id", err)
+			return InPart("id", err)
 		case 2:
 			if d.hasBlobs {
 				d.dataset.noteBlobFolder(v)
 			}
 			d.noteFields(v)
-			return inPart("data file", addFile(&f.Bytes, v, 6))
+			return InPart("data file", addFile(&f.Bytes, v, 6))
 		case 3:
 			hasDeletions = true
 			f.Deleted, err = deletedRows(v)
-			return inPart("deletion file", err)
+			return InPart("deletion file", err)
 		case 4:
 			f.Rows, err = v.natural()
-			return inPart("rows", err)
+			return InPart("rows", err)
 		}
 		return nil
 	})
@@ -285,7 +285,7 @@ func (d *decoder) fragment(v value) error {
 	}
 	if d.whole {
 		if len(d.dataset.Fragments) >= maxKept {
-			return tooMuch("more than %d fragments", maxKept)
+			return TooMuch("more than %d fragments", maxKept)
 		}
 		kept := f
 		kept.Deleted = min(f.Deleted, f.Rows)
@@ -377,7 +377,7 @@ func (d *decoder) text(to *string, v value) error {
 		return err
 	}
 	if d.texts += len(s); d.texts > maxTexts {
-		return tooMuch("more than %d bytes of names and types", maxTexts)
+		return TooMuch("more than %d bytes of names and types", maxTexts)
 	}
 	*to = s
 	return nil
@@ -389,24 +389,24 @@ func (d *decoder) field(v value) error {
 		return err
 	}
 	if len(d.dataset.Fields) >= maxFields {
-		return tooMuch("more than %d fields", maxFields)
+		return TooMuch("more than %d fields", maxFields)
 	}
 	var f Field
 	err = walkMessage(b, func(field int32, v value) (err error) {
 		switch field {
 		case 2:
-			return inPart("name", d.text(&f.Name, v))
+			return InPart("name", d.text(&f.Name, v))
 		case 3:
 			f.ID, err = v.int32()
-			return inPart("id", err)
+			return InPart("id", err)
 		case 4:
 			f.ParentID, err = v.int32()
-			return inPart("parent id", err)
+			return InPart("parent id", err)
 		case 5:
-			return inPart("logical type", d.text(&f.LogicalType, v))
+			return InPart("logical type", d.text(&f.LogicalType, v))
 		case 6:
 			f.Nullable, err = v.bool()
-			return inPart("nullable", err)
+			return InPart("nullable", err)
 		case 10:
 			extension := extensionName(v)
 			f.Geometry = f.Geometry || strings.HasPrefix(extension, "geoarrow.")
@@ -440,7 +440,7 @@ func (d *decoder) place(f Field) error {
 			return fmt.Errorf("parent id %d is not that of an earlier field", f.ParentID)
 		}
 		if depth = d.depth[parent] + 1; depth > maxDepth {
-			return tooMuch("fields nest more than %d deep", maxDepth)
+			return TooMuch("fields nest more than %d deep", maxDepth)
 		}
 	}
 	d.byID[f.ID] = len(d.dataset.Fields)

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // Novelty is what a table has that the workers' pylance lacks. The zero value says that there is nothing.
@@ -33,11 +34,11 @@ func (d *Dataset) Novelty() Novelty {
 		return Novelty{Reason: reason.LanceTooNew.With(lacks(flagNames(unknown), d.Writer))}
 	}
 	if d.newDataFormat != "" {
-		return Novelty{Reason: reason.LanceTooNew.With(lacks("the file format "+clip(d.newDataFormat), d.Writer))}
+		return Novelty{Reason: reason.LanceTooNew.With(lacks("the file format "+safetext.ShortEscape(d.newDataFormat), d.Writer))}
 	}
 	for _, x := range d.Indexes {
 		if what := x.novelty(); what != "" {
-			why := reason.LanceTooNew.With(lacks(fmt.Sprintf("index %s in %s", clip(x.Name), what), d.Writer) + "; only cleanups go on")
+			why := reason.LanceTooNew.With(lacks(fmt.Sprintf("index %s in %s", safetext.ShortEscape(x.Name), what), d.Writer) + "; only cleanups go on")
 			return Novelty{Reason: why.Then(remedy.Do(why.Next + ", or drop that index with the application")), OnlyIndex: true}
 		}
 	}
@@ -52,7 +53,7 @@ func (x Index) novelty() string {
 	newest, known := readers.NewestIndex(x.details())
 	switch {
 	case !known:
-		return "the format " + clip(x.details())
+		return "the format " + safetext.ShortEscape(x.details())
 	case x.FormatVersion > newest:
 		return fmt.Sprintf("version %d of its format", x.FormatVersion)
 	case slices.ContainsFunc(x.FieldIDs, func(id int32) bool { return id < 0 }):
@@ -85,12 +86,12 @@ func tooNew(what string, writer readers.LanceVersion) error {
 	return &Error{Code: TooNew, Reason: lacks(what, writer)}
 }
 
-// novelty returns an error if it is not known which files a version needs.
-func (o *outline) novelty() error {
+// Novelty returns an error if it is not known which files a version needs.
+func (o *Outline) Novelty() error {
 	if o.unknownFlags == 0 {
 		return nil
 	}
-	return tooNew(flagNames(o.unknownFlags)+" in "+clip(o.path), o.writer)
+	return tooNew(flagNames(o.unknownFlags)+" in "+safetext.ShortEscape(o.Path), o.Writer)
 }
 
 // NoveltyOf returns the verdict on a table that did not open, or the zero value if the error has another cause.

@@ -13,35 +13,31 @@ import (
 // maxColumnMetadata bounds what is read at once of a data file, in bytes.
 const maxColumnMetadata = 16 << 20
 
-// dataFile reads the metadata of one in a format from 2.0 on.
-type dataFile struct {
+// DataFile reads the metadata of one in a format from 2.0 on.
+type DataFile struct {
 	Object
 	columns int64 // the offset of the table that says where each column lists its pages
 }
 
-// dataPage is a run of values of one column.
-type dataPage struct {
-	rows           uint64
+// DataPage is a run of values of one column.
+type DataPage struct {
+	Rows           uint64
 	offsets, sizes []uint64 // of its buffers
 }
 
-// openDataFile returns a file that the caller closes.
-func openDataFile(ctx context.Context, in folder, at entry) (*dataFile, error) {
+// NewDataFile decodes the footer of a data file.
+func NewDataFile(ctx context.Context, object Object) (*DataFile, error) {
 	const footer = 40
-	object, err := in.openFile(ctx, at)
-	if err != nil {
-		return nil, err
-	}
-	f := &dataFile{Object: object}
+	f := &DataFile{Object: object}
 	end, err := f.read(ctx, object.Size()-footer, footer)
 	if err != nil {
-		return nil, errors.Join(err, object.Close())
+		return nil, err
 	}
 	f.columns = signed(binary.LittleEndian.Uint64(end[8:]))
 	return f, nil
 }
 
-func (f *dataFile) read(ctx context.Context, at, length int64) ([]byte, error) {
+func (f *DataFile) read(ctx context.Context, at, length int64) ([]byte, error) {
 	if at < 0 || length < 0 || length > min(maxColumnMetadata, f.Size()-at) {
 		return nil, errors.New("the file's footer is damaged")
 	}
@@ -49,8 +45,8 @@ func (f *dataFile) read(ctx context.Context, at, length int64) ([]byte, error) {
 	return b, f.ReadRange(ctx, b, at)
 }
 
-// pages lists those of the column that has some place in the file.
-func (f *dataFile) pages(ctx context.Context, place int32) (list []dataPage, _ error) {
+// Pages lists those of the column that has some place in the file.
+func (f *DataFile) Pages(ctx context.Context, place int32) (list []DataPage, _ error) {
 	const pages, bufferOffsets, bufferSizes, length = 2, 1, 2, 3
 	where, err := f.read(ctx, f.columns+16*int64(place), 16)
 	if err != nil {
@@ -63,31 +59,32 @@ func (f *dataFile) pages(ctx context.Context, place int32) (list []dataPage, _ e
 	var o outliner
 	for _, v := range o.fields(value{bytes: metadata})[pages] {
 		page := o.fields(v)
-		list = append(list, dataPage{page.number(length), varints(page.last(bufferOffsets).bytes), varints(page.last(bufferSizes).bytes)})
+		list = append(list, DataPage{page.number(length), varints(page.last(bufferOffsets).bytes), varints(page.last(bufferSizes).bytes)})
 	}
 	return list, o.err
 }
 
-func (p dataPage) bytes() (sum uint64) {
+// Bytes adds up the sizes of its buffers.
+func (p DataPage) Bytes() (sum uint64) {
 	for _, size := range p.sizes {
 		sum += size
 	}
 	return sum
 }
 
-// bytesOf returns the size of some rows in a page that begins with another row. It is exact for long values of any length.
-func (f *dataFile) bytesOf(ctx context.Context, rows *roaring.Bitmap, p dataPage, first uint64) (sum uint64) {
-	if p.rows == 0 || first+p.rows > math.MaxUint32 {
+// BytesOf returns the size of some rows in a page that begins with another row. It is exact for long values of any length.
+func (f *DataFile) BytesOf(ctx context.Context, rows *roaring.Bitmap, p DataPage, first uint64) (sum uint64) {
+	if p.Rows == 0 || first+p.Rows > math.MaxUint32 {
 		return 0
 	}
 	within := roaring.New()
-	within.AddRange(first, first+p.rows)
+	within.AddRange(first, first+p.Rows)
 	if within.And(rows); within.IsEmpty() {
 		return 0
 	}
 	bounds := f.bounds(ctx, p)
 	if bounds == nil {
-		return uint64(float64(p.bytes()) * float64(within.GetCardinality()) / float64(p.rows))
+		return uint64(float64(p.Bytes()) * float64(within.GetCardinality()) / float64(p.Rows))
 	}
 	for _, row := range within.ToArray() {
 		at := uint64(row) - first
@@ -98,14 +95,14 @@ func (f *dataFile) bytesOf(ctx context.Context, rows *roaring.Bitmap, p dataPage
 
 // bounds returns where each value of a page begins and the last one ends, if the page has a buffer for that. It follows the
 // values from format 2.1 on. In 2.0 it comes first, has no leading zero, and adds the size of all values and one for a null.
-func (f *dataFile) bounds(ctx context.Context, p dataPage) []uint64 {
+func (f *DataFile) bounds(ctx context.Context, p DataPage) []uint64 {
 	if len(p.sizes) != 2 || len(p.offsets) != 2 {
 		return nil
 	}
 	var bounds []uint64
-	index, values, count := 1, p.sizes[0], p.rows+1
-	if p.sizes[0] == 8*p.rows {
-		index, values, count = 0, p.sizes[1], p.rows
+	index, values, count := 1, p.sizes[0], p.Rows+1
+	if p.sizes[0] == 8*p.Rows {
+		index, values, count = 0, p.sizes[1], p.Rows
 		bounds = []uint64{0}
 	}
 	width := p.sizes[index] / count

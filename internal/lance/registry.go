@@ -2,27 +2,88 @@ package lance
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance/datafile"
 )
 
-// registry reads the rows of a small table of strings.
-type registry struct {
-	in  folder
-	o   *outliner
-	ids map[string]int32 // of the columns
+const (
+	registryFlags = "lance.namespace.manifest.reader_feature_flags"
+	escapedIDs    = 1 // the only flag so far: % and $ in a name are percent-encoded
+)
+
+// Registry is a version of the small table of strings in which a directory namespace registers its tables.
+type Registry struct {
+	manifest fields
+	o        outliner
+	ids      map[string]int32 // of the columns
+}
+
+// DecodeRegistry decodes the manifest of one. With an error, it has what was decoded until then.
+func DecodeRegistry(ctx context.Context, object Object) (*Registry, error) {
+	t := &Registry{manifest: fields{}, ids: map[string]int32{}}
+	_, message, err := openManifest(ctx, object)
+	if err != nil {
+		return t, err
+	}
+	return t, message.walk(func(field int32) bool { return field <= 19 }, func(field int32, v value) error {
+		v.bytes = slices.Clone(v.bytes)
+		t.manifest[field] = append(t.manifest[field], v)
+		return nil
+	})
+}
+
+// Stamp tells apart versions of the same number, by the time of their commits.
+func (t *Registry) Stamp() string { return t.manifest.text(7) }
+
+// Each visits the tables and namespaces that are registered.
+func (t *Registry) Each(read ReadFile, visit func(name, kind, location string)) error {
+	flags := 0
+	for _, pair := range t.manifest[19] {
+		if f := t.o.fields(pair); f.text(1) == registryFlags {
+			var err error
+			if flags, err = strconv.Atoi(f.text(2)); err != nil || flags&^escapedIDs != 0 {
+				return fmt.Errorf("it needs the features %s of a newer Lance", safetext.ShortQuote(f.text(2)))
+			}
+		}
+	}
+	if t.manifest.number(9)&(1<<FragmentTree) != 0 {
+		return errors.New("it uses fragment trees")
+	}
+	for _, v := range t.manifest[1] {
+		if f := t.o.fields(v); signed(f.number(4)) < 0 {
+			t.ids[f.text(2)], _ = f.last(3).int32() // 0 if it is left out
+		}
+	}
+	for _, fragment := range t.manifest[2] {
+		rows, err := t.rows(read, t.o.fields(fragment), "object_id", "object_type", "location")
+		if err != nil {
+			return err
+		}
+		for _, row := range rows {
+			id := strings.ReplaceAll(row[0], "$", "/")
+			if flags&escapedIDs != 0 {
+				id = uri.UnescapePath(id)
+			}
+			visit(id, row[1], row[2])
+		}
+	}
+	return t.o.err
 }
 
 // rows returns some columns of a fragment's rows that are not deleted.
-func (t registry) rows(ctx context.Context, fragment fields, names ...string) ([][]string, error) {
+func (t *Registry) rows(read ReadFile, fragment fields, names ...string) ([][]string, error) {
 	columns := make([][]string, len(names))
 	for _, v := range fragment[2] {
 		file := t.o.fields(v)
-		data, err := t.file(ctx, entry{path: dataDir + file.text(1), size: signed(file.number(6))})
+		data, err := read(DataDir+file.text(1), signed(file.number(6)))
 		if err != nil {
 			return nil, err
 		}
@@ -32,7 +93,7 @@ func (t registry) rows(ctx context.Context, fragment fields, names ...string) ([
 			id, known := t.ids[name]
 			if at := slices.Index(ids, id); known && at >= 0 && at < len(positions) {
 				if columns[i], err = datafile.Strings(data, int(positions[at])); err != nil {
-					return nil, fmt.Errorf("column %s of %s: %w", name, quote(file.text(1)), err)
+					return nil, fmt.Errorf("column %s of %s: %w", name, safetext.ShortQuote(file.text(1)), err)
 				}
 			}
 		}
@@ -46,10 +107,10 @@ func (t registry) rows(ctx context.Context, fragment fields, names ...string) ([
 			rows[row] = append(rows[row], text)
 		}
 	}
-	return t.undeleted(ctx, fragment, rows)
+	return t.undeleted(read, fragment, rows)
 }
 
-func (t registry) undeleted(ctx context.Context, fragment fields, rows [][]string) ([][]string, error) {
+func (t *Registry) undeleted(read ReadFile, fragment fields, rows [][]string) ([][]string, error) {
 	if fragment[3] == nil {
 		return rows, nil
 	}
@@ -57,7 +118,7 @@ func (t registry) undeleted(ctx context.Context, fragment fields, rows [][]strin
 	name, data := deletionFile(fragment, deletion), deletion.last(inlineDeletions).bytes
 	if data == nil {
 		var err error
-		if data, err = t.file(ctx, entry{path: name}); err != nil {
+		if data, err = read(name, 0); err != nil {
 			return nil, err
 		}
 	}
@@ -72,34 +133,4 @@ func (t registry) undeleted(ctx context.Context, fragment fields, rows [][]strin
 		}
 	}
 	return left, nil
-}
-
-// file reads all of a file. If its size is not known, a listing tells it.
-func (t registry) file(ctx context.Context, f entry) ([]byte, error) {
-	if !fs.ValidPath(f.path) {
-		return nil, fmt.Errorf("it names the file %s, which is not in its folder", quote(f.path))
-	}
-	if b, remote := t.in.(*bucket); remote && f.size == 0 {
-		list, err := b.list(ctx, query{prefix: b.root + f.path, deep: true, most: 1})
-		if err != nil {
-			return nil, err
-		}
-		for _, o := range list.objects {
-			f.size = o.size
-		}
-	}
-	object, err := t.in.openFile(ctx, f)
-	var data []byte
-	if err == nil {
-		defer object.Close()
-		if object.Size() < 0 || object.Size() > datafile.MaxBytes {
-			return nil, tooMuch("%s is %d bytes long; the limit is %d", quote(f.path), object.Size(), datafile.MaxBytes)
-		}
-		data = make([]byte, object.Size())
-		err = object.ReadRange(ctx, data, 0)
-	}
-	if err != nil && !endedBy(ctx, err) && CodeOf(err) == "" {
-		err = &Error{Code: Unreadable, File: f.path, Reason: "cannot read the file", Err: cause(err)}
-	}
-	return data, err
 }

@@ -1,7 +1,6 @@
 package lance
 
 import (
-	"context"
 	"errors"
 	"io/fs"
 	"slices"
@@ -15,8 +14,8 @@ const ReuseIndex = "__lance_frag_reuse"
 
 var errUnknownReuse = errors.New("a fragment reuse index of an unknown form")
 
-// translateCovers makes the bitmaps of the indexes current. If that fails they become unknown, and the table stays readable.
-func (d *Dataset) translateCovers(ctx context.Context, src Source) {
+// TranslateCovers makes the bitmaps of the indexes current. If that fails they become unknown, and the table stays readable.
+func (d *Dataset) TranslateCovers(read ReadFile) {
 	at := slices.IndexFunc(d.Indexes, func(x Index) bool { return x.Name == ReuseIndex })
 	if at < 0 {
 		return
@@ -37,7 +36,7 @@ func (d *Dataset) translateCovers(ctx context.Context, src Source) {
 	if len(stale) == 0 {
 		return
 	}
-	content, err := reuseContent(ctx, src, d.Indexes[at].UUID, details)
+	content, err := reuseContent(read, d.Indexes[at].UUID, details)
 	if err == nil {
 		err = eachRewrite(content, func(before, after *roaring.Bitmap) {
 			for _, x := range stale {
@@ -56,7 +55,7 @@ func (d *Dataset) translateCovers(ctx context.Context, src Source) {
 }
 
 // reuseContent returns the records, which from 200 kB on are in a file of their own.
-func reuseContent(ctx context.Context, src Source, id string, details []byte) ([]byte, error) {
+func reuseContent(read ReadFile, id string, details []byte) ([]byte, error) {
 	const inline, external = 1, 2
 	forms, err := lastFields(details)
 	if content, found := forms[inline]; found || err != nil {
@@ -64,11 +63,10 @@ func reuseContent(ctx context.Context, src Source, id string, details []byte) ([
 	}
 	file, err := lastFields(forms[external].bytes)
 	name := string(file[1].bytes)
-	in, isFolder := src.(folder)
-	if err != nil || !isFolder || !fs.ValidPath(name) || file[2].number != 0 {
+	if err != nil || !fs.ValidPath(name) || file[2].number != 0 {
 		return nil, errUnknownReuse
 	}
-	return readSmall(ctx, in, entry{path: indicesDir + id + "/" + name, size: signed(file[3].number)})
+	return read(IndicesDir+id+"/"+name, signed(file[3].number))
 }
 
 // eachRewrite visits the groups of fragments that were rewritten, the oldest first.

@@ -26,7 +26,12 @@ func TestCoversFollowDeferredCompactions(t *testing.T) {
 			Indexes:   []Index{{Covers: roaring.BitmapOf(1, 2, 3)}, {Covers: roaring.BitmapOf(1, 2)}, {Name: ReuseIndex, UUID: "id"}},
 			reuse:     nest(2, nest(1, []byte("details")), protowire.AppendVarint([]byte{3 << 3}, uint64(len(content)))),
 		}
-		d.translateCovers(t.Context(), dir(root))
+		d.TranslateCovers(func(path string, size int64) ([]byte, error) {
+			if size != int64(len(content)) {
+				t.Errorf("%d bytes of %d are read", size, len(content))
+			}
+			return os.ReadFile(filepath.Join(root, path))
+		})
 		return d.Indexes
 	}
 	if got := translated()[0].Covers; got != nil {

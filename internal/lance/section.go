@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// windowSize is how much of a file is held at once while walking it. One
+	// WindowSize is how much of a file is held at once while walking it. One
 	// window covers most manifests whole.
-	windowSize = 64 << 10
-	// maxMessage bounds one field or index description, which is decoded in
+	WindowSize = 64 << 10
+	// MaxMessage bounds one field or index description, which is decoded in
 	// memory. Fragment bitmaps and per-field metadata make some of them large.
-	maxMessage = 16 << 20
+	MaxMessage = 16 << 20
 )
 
 // tail is an Object whose last bytes are already in memory, so that the footer
@@ -28,8 +28,13 @@ type tail struct {
 	data []byte
 }
 
+// WithTail returns a file whose last bytes have been read already.
+func WithTail(o Object, last []byte) Object {
+	return &tail{Object: o, from: o.Size() - int64(len(last)), data: last}
+}
+
 func readTail(ctx context.Context, o Object) (*tail, error) {
-	t := &tail{Object: o, data: make([]byte, min(o.Size(), windowSize))}
+	t := &tail{Object: o, data: make([]byte, min(o.Size(), WindowSize))}
 	t.from = o.Size() - int64(len(t.data))
 	return t, o.ReadRange(ctx, t.data, t.from)
 }
@@ -64,7 +69,7 @@ func openSection(ctx context.Context, file Object, at, limit int64) (*section, e
 	}
 	var head [frame]byte
 	if err := file.ReadRange(ctx, head[:], at); err != nil {
-		return nil, &ioError{err}
+		return nil, &IOError{err}
 	}
 	s := &section{ctx: ctx, file: file, at: at + frame}
 	s.end = s.at + int64(binary.LittleEndian.Uint32(head[:]))
@@ -81,13 +86,13 @@ func (s *section) peek(n int64) ([]byte, error) {
 	if int64(len(s.buf)) >= n {
 		return s.buf[:n], nil
 	}
-	want := min(max(n, windowSize), s.end-s.at)
+	want := min(max(n, WindowSize), s.end-s.at)
 	if int64(cap(s.mem)) < want {
 		s.mem = make([]byte, want)
 	}
 	s.buf = s.mem[:want]
 	if err := s.file.ReadRange(s.ctx, s.buf, s.at); err != nil {
-		return nil, &ioError{err}
+		return nil, &IOError{err}
 	}
 	return s.buf[:n], nil
 }
@@ -146,8 +151,8 @@ func (s *section) walkBytes(field int32, head int64, claimed uint64, wanted bool
 		s.skip(size)
 		return s.ctx.Err()
 	}
-	if size > maxMessage {
-		return tooMuch("field %d at byte %d is %d bytes long; the limit is %d", field, s.at, size, maxMessage)
+	if size > MaxMessage {
+		return TooMuch("field %d at byte %d is %d bytes long; the limit is %d", field, s.at, size, MaxMessage)
 	}
 	b, err := s.peek(size)
 	if err != nil {
@@ -164,17 +169,19 @@ func (s *section) wireError(n int) error {
 	return fmt.Errorf("at byte %d: %w", s.at, protowire.ParseError(n))
 }
 
-// ioError marks a failure to read, as against bytes that were read and are wrong.
-type ioError struct{ err error }
+// IOError marks a failure to read, as against bytes that were read and are wrong.
+type IOError struct{ Err error }
 
-func (e *ioError) Error() string { return e.err.Error() }
-func (e *ioError) Unwrap() error { return e.err }
+func (e *IOError) Error() string { return e.Err.Error() }
+func (e *IOError) Unwrap() error { return e.Err }
 
-func isIOError(err error) bool {
-	_, ok := errors.AsType[*ioError](err)
+// IsIOError reports whether an error is an [IOError].
+func IsIOError(err error) bool {
+	_, ok := errors.AsType[*IOError](err)
 	return ok
 }
 
-func tooMuch(format string, args ...any) error {
+// TooMuch is the error for a file that exceeds a limit.
+func TooMuch(format string, args ...any) error {
 	return &Error{Code: Unsupported, Reason: fmt.Sprintf(format, args...)}
 }

@@ -144,7 +144,7 @@ func (v value) text(limit int) (string, error) {
 	case err != nil:
 		return "", err
 	case len(b) > limit:
-		return "", tooMuch("a text of %d bytes; the limit is %d", len(b), limit)
+		return "", TooMuch("a text of %d bytes; the limit is %d", len(b), limit)
 	case !utf8.Valid(b):
 		return "", errors.New("a text that is not valid UTF-8")
 	}
@@ -156,7 +156,7 @@ func (v value) int32s(to []int32, limit int) ([]int32, error) {
 	if v.typ != protowire.BytesType {
 		n, err := v.int32()
 		if err == nil && len(to) >= limit {
-			err = tooMuch("more than %d numbers", limit)
+			err = TooMuch("more than %d numbers", limit)
 		}
 		if err != nil {
 			return to, err
@@ -171,7 +171,7 @@ func (v value) int32s(to []int32, limit int) ([]int32, error) {
 		b = b[n:]
 		i, err := toInt32(u)
 		if err == nil && len(to) >= limit {
-			err = tooMuch("more than %d numbers", limit)
+			err = TooMuch("more than %d numbers", limit)
 		}
 		if err != nil {
 			return to, err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
@@ -19,7 +19,7 @@ func act(v *visit) (_ string, _ any, err error) {
 	switch what := v.r.PathValue("what"); what {
 	case "create", "replace", "drop", "optimize", "compact", "cleanup", "check":
 		m, _ := mutation.Parse(strings.ToUpper(what))
-		s := job.Submission{
+		s := intake.Submission{
 			Table: v.form("table"), Column: v.exact("column"), IndexName: v.exact("index"), IndexType: v.form("type"), Mutation: m, RequestID: v.form("request_id"),
 		}
 		goal, err := postedGoal(v.form).changes(goalFields{})
@@ -53,8 +53,8 @@ func act(v *visit) (_ string, _ any, err error) {
 }
 
 // integrityJob returns the request to verify a table, to carry out the plan of a job, or to undo a job.
-func integrityJob(v *visit, what, ofJob string) (job.Submission, error) {
-	s := job.Submission{Mutation: mutation.Verify, Table: v.form("table"), RequestID: v.form("request_id")}
+func integrityJob(v *visit, what, ofJob string) (intake.Submission, error) {
+	s := intake.Submission{Mutation: mutation.Verify, Table: v.form("table"), RequestID: v.form("request_id")}
 	if what == "verify" {
 		if v.form("read_data") != "" {
 			s.Integrity.ReadShare = 1

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
@@ -22,7 +22,7 @@ func TestEachCountOfTablesLinksToAsMany(t *testing.T) {
 		copyTable(t, fixture, root+"/"+name+".lance")
 	}
 	write(t, root+"/broken.lance/_versions/18446744073709551614.manifest", []byte("this is no manifest of Lance"))
-	b := openAt(t, job.RoleAdmin, root)
+	b := openAt(t, authz.RoleAdmin, root)
 	b.see("/", 200, "Nothing is maintained yet", "lancemaster keep &#39;lake/**&#39;</code>")
 	b.put(rule.Rule{Tables: "lake/**"})
 	b.awaitRead("broken")
@@ -47,8 +47,8 @@ func copyTable(t *testing.T, fixture, to string) {
 	t.Helper()
 	err := os.CopyFS(to, os.DirFS("../../testdata/lance/"+fixture))
 	for err == nil {
-		var loss lance.Loss
-		if loss, err = new(lance.Reader).Missing(t.Context(), "file://"+to, nil); err == nil && loss.Example == "" {
+		var loss inspect.Loss
+		if loss, err = new(inspect.Reader).Missing(t.Context(), "file://"+to, nil); err == nil && loss.Example == "" {
 			return
 		}
 		file := filepath.Join(to, loss.Example)

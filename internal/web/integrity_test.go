@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 )
 
@@ -32,7 +33,7 @@ func TestButtonsVerifyRepairAndUndoATableThatDoesNotOpen(t *testing.T) {
 		Version: 3, Findings: []integrity.Finding{{File: "_versions/4.manifest", Kind: "manifest", Problem: "empty", Scope: integrity.Current}},
 		Plan: &integrity.Plan{ID: "plan", Loss: integrity.Loss{UnknownCommits: 1}, Steps: []integrity.Step{{Action: "set_aside", Text: "set it aside"}}},
 	}
-	b := openAt(t, job.RoleAdmin, root)
+	b := openAt(t, authz.RoleAdmin, root)
 	b.see("/tables/lake/items", 200, "lancemaster repair lake/items", "<dd>not known")
 	b.send("/do/verify", b.form("/do/verify", "table"), 200, "<h1>Job 1: verify")
 	b.attempt(job.Complete{Code: job.CodeNativeOK, Outcome: job.OutcomeDone, Message: "a manifest is empty", Integrity: &found})
@@ -71,7 +72,7 @@ func TestADamagedTableOffersOnlyAVerification(t *testing.T) {
 	if err := os.CopyFS(root+"/items.lance", os.DirFS("../../testdata/lance/indexed.lance")); err != nil {
 		t.Fatal(err)
 	}
-	b := openAt(t, job.RoleAdmin, root)
+	b := openAt(t, authz.RoleAdmin, root)
 	b.see("/tables/lake/items", 200, "/do/create", "/do/optimize", "/do/check")
 	b.send("/do/verify", b.form("/do/verify", "table"), 200, "<h1>Job 1: verify")
 	found := integrity.Report{Version: 4, Findings: []integrity.Finding{{File: "data/1.lance", Kind: "data", Problem: "missing", Scope: integrity.Current}}}
@@ -85,7 +86,7 @@ func TestRetryIsOfferedOnlyOnceTheTableIsWhole(t *testing.T) {
 	if err := os.CopyFS(root+"/items.lance", os.DirFS("../../testdata/lance/indexed.lance")); err != nil {
 		t.Fatal(err)
 	}
-	b := openAt(t, job.RoleAdmin, root)
+	b := openAt(t, authz.RoleAdmin, root)
 	b.see("/tables/lake/items", 200)
 	b.send("/do/optimize", b.form("/do/optimize", "table"), 200, "<h1>Job 1: optimize")
 	b.attempt(job.Complete{Code: job.OutcomeDamaged.Code(), Outcome: job.OutcomeDamaged, Message: "a data file is corrupt"})

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
@@ -78,7 +79,7 @@ func jobsPage(v *visit) (string, any, error) {
 			"open", strconv.FormatBool(open), "limit", strconv.Itoa(limit), "page_token", token))
 	}
 	if !query.Has("page_token") {
-		open, err := list(true, job.MaxPageLimit, "") // the quotas keep open jobs few
+		open, err := list(true, joblist.MaxPageLimit, "") // the quotas keep open jobs few
 		if err != nil {
 			return "", nil, err
 		}

@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 func TestFailures(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	failed := job.Complete{
 		Code: job.CodeResourceRejected, Outcome: job.OutcomeRefused,
 		Message: "file://" + b.root + "/typed.lance/data/01000011010011010101110055fc554fc1b0b261d7bfbaf42e.lance is <locked>",
@@ -39,7 +40,7 @@ func TestFailures(t *testing.T) {
 }
 
 func TestEqualAttemptsAreFolded(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	b.master.Must(t, job.ChangeSettings{Header: b.header(), Values: []settings.Value{{Name: "job.max_attempts", Value: "9"}}})
 	b.send("/do/create", url.Values{"table": {"lake/typed"}, "column": {"id"}}, 200)
 	for _, why := range []string{"out of memory", "out of memory", "out of memory", "the worker was stopped"} {
@@ -49,7 +50,7 @@ func TestEqualAttemptsAreFolded(t *testing.T) {
 }
 
 func TestOneCheckAtATime(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	b.send("/do/check", url.Values{"table": {"lake/indexed"}, "index": {"Vec_IvfPq"}, "back": {"/tables/lake/indexed"}}, 200, ">checking<", `"Check id_btree" disabled`)
 	b.send("/do/check", url.Values{"table": {"lake/indexed"}, "index": {"id_btree"}}, 409)
 	b.send("/do/cancel", url.Values{"job": {"1"}}, 200)

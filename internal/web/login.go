@@ -10,7 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/inside"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -52,13 +52,13 @@ func (s *site) whoCalls(r *http.Request) api.Caller {
 }
 
 // permissions are what the templates call to find out what they may offer.
-func permissions(role job.Role) template.FuncMap {
+func permissions(role authz.Role) template.FuncMap {
 	return template.FuncMap{
 		"may": func(name string) bool {
-			needed, _ := job.ParseRole(name)
+			needed, _ := authz.ParseRole(name)
 			return role.Includes(needed)
 		},
-		"maySubmit": func(kind mutation.Kind) bool { return role.Includes(job.RoleFor(kind)) },
+		"maySubmit": func(kind mutation.Kind) bool { return role.Includes(authz.RoleFor(kind)) },
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -21,7 +23,7 @@ func (p proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(r)
 }
 
-func (b *browser) behindProxy(name string, role job.Role, tables rule.Scope) {
+func (b *browser) behindProxy(name string, role authz.Role, tables rule.Scope) {
 	b.t.Helper()
 	text := auth.NewToken()
 	hash, err := auth.HashToken(text)
@@ -36,7 +38,7 @@ var pagesWithForms = []string{"/", "/tables", "/tables/lake/indexed", "/rules", 
 
 func (b *browser) submitAs(actor, table string) {
 	b.t.Helper()
-	if _, err := b.master.Config.Submit(b.t.Context(), job.Submission{Actor: actor, Table: table, Column: "id", IndexName: "new"}); err != nil {
+	if _, err := b.master.Config.Submit(b.t.Context(), intake.Submission{Actor: actor, Table: table, Column: "id", IndexName: "new"}); err != nil {
 		b.t.Fatal(err)
 	}
 }
@@ -45,10 +47,10 @@ func TestPagesOfferOnlyWhatTheRoleMayDo(t *testing.T) {
 	b := open(t, 0)
 	b.submitAs("somebody", "lake/indexed")
 	actions := regexp.MustCompile(`(?:action|href)="/(?:do|rules)/(\w+)`)
-	for role, want := range map[job.Role]string{
-		job.RoleRead:     "",
-		job.RoleMaintain: "check create drop optimize verify",
-		job.RoleOperate:  "cancel check create drain drop edit keep optimize verify",
+	for role, want := range map[authz.Role]string{
+		authz.RoleRead:     "",
+		authz.RoleMaintain: "check create drop optimize verify",
+		authz.RoleOperate:  "cancel check create drain drop edit keep optimize verify",
 	} {
 		b.behindProxy("ann-"+role.String(), role, "")
 		var offered []string
@@ -69,7 +71,7 @@ func TestPagesKeepToTheTablesOfAToken(t *testing.T) {
 	b := open(t, 0)
 	b.submitAs("ann", "lake/indexed")
 	b.submitAs("ann", "lake/typed")
-	b.behindProxy("ann", job.RoleMaintain, "lake/ind*")
+	b.behindProxy("ann", authz.RoleMaintain, "lake/ind*")
 	for _, path := range pagesWithForms {
 		if b.see(path, http.StatusOK, "maintain on lake/ind*"); strings.Contains(b.page, "typed") {
 			t.Errorf("%s names another table:\n%s", path, b.page)
@@ -83,14 +85,14 @@ func TestPagesKeepToTheTablesOfAToken(t *testing.T) {
 func TestTheRoleBackupSeesNoPage(t *testing.T) {
 	b := open(t, 0)
 	b.submitAs("somebody", "lake/indexed")
-	b.behindProxy("nightly", job.RoleBackup, "")
+	b.behindProxy("nightly", authz.RoleBackup, "")
 	for _, path := range pagesWithForms {
 		b.see(path, http.StatusForbidden, "needs the role read")
 	}
 }
 
 func TestABearerTokenOfTheProxyItselfIsIgnored(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	b.client.Transport = proxy("eyJhbGciOi")
 	b.see("/jobs", http.StatusOK)
 }

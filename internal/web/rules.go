@@ -21,7 +21,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -216,9 +216,9 @@ type preview struct {
 	Digest      string
 	Changed     bool // the form was changed after the last preview, and so was not saved
 	TimedOut    bool
-	Jobs, Stuck int          // that would follow, and that wait for a table or the rule to change
-	Deleted     lance.Expiry // by all cleanups
-	AtLeast     bool         // some were not counted
+	Jobs, Stuck int             // that would follow, and that wait for a table or the rule to change
+	Deleted     liveness.Expiry // by all cleanups
+	AtLeast     bool            // some were not counted
 }
 
 func (v *visit) preview(changes rule.Edit, digest string) (*preview, error) {

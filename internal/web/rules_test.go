@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -96,7 +97,7 @@ func TestTheFormHasEveryField(t *testing.T) {
 		}
 	}
 	for _, r := range []rule.Rule{fullRule(), withShare} {
-		b := open(t, job.RoleAdmin)
+		b := open(t, authz.RoleAdmin)
 		b.put(r)
 		b.see("/rules", 200, "lake/t*", "30 days", "Europe/Berlin", "never "+strings.ToLower(strings.Join(r.Never, ", ")), "recall 0.925", "filters on id and title", "named by &lt;vec&gt;")
 		b.see("/rules/edit?tables=lake/t*", 200)
@@ -109,7 +110,7 @@ func TestTheFormHasEveryField(t *testing.T) {
 }
 
 func TestEditingARule(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	want := fullRule()
 	want.Learned = []rule.Use{{Column: "id", Key: true}}
 	b.put(want)
@@ -145,7 +146,7 @@ func TestEditingARule(t *testing.T) {
 }
 
 func TestNewRulesKeepProtections(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	b.put(rule.Rule{Tables: "lake/**", Never: []string{"CLEANUP"}, Lag: day})
 	b.see("/rules/edit?tables=lake/typed.lance", 200, "New rule for lake/typed<", `value="CLEANUP" checked`)
 	b.lacks(`value="24h"`)
@@ -158,7 +159,7 @@ func TestNewRulesKeepProtections(t *testing.T) {
 // During a rolling upgrade the leader may be of a release that cannot merge rules.
 func TestThePreviewNamesUnprotectedRules(t *testing.T) {
 	for _, olderLeader := range []bool{false, true} {
-		b := open(t, job.RoleAdmin)
+		b := open(t, authz.RoleAdmin)
 		if olderLeader {
 			server := httptest.NewServer(web.New(apitest.WithoutEdits(api.New(b.master.Config)), b.master.Now))
 			t.Cleanup(server.Close)
@@ -175,7 +176,7 @@ func TestThePreviewNamesUnprotectedRules(t *testing.T) {
 }
 
 func TestTheShortFormAimsItsIndexes(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	b.send("/do/keep", url.Values{"tables": {"lake/**"}, "previewed": {""}, "recall": {"0.9"}}, 400, "asks for none")
 	b.send("/do/keep", url.Values{"tables": {"lake/**"}, "previewed": {""}, "indexes": {"vec, id:btree"}, "recall": {"0.9"}}, 200, "not saved yet")
 	b.press("save", 200, nil)
@@ -190,7 +191,7 @@ func TestWaysToNameTables(t *testing.T) {
 	if err := os.Rename(lake(t, 1), root+"/sub"); err != nil {
 		t.Fatal(err)
 	}
-	b := openAt(t, job.RoleAdmin, root)
+	b := openAt(t, authz.RoleAdmin, root)
 	for typed, want := range map[string]string{
 		"t1": "lake/t1", "lake/t1/": "lake/t1", "db/t1.lance": "lake/t1", "~/db/t1.lance": "lake/t1", root + "/t1.lance": "lake/t1",
 		"sub/t0": "lake/sub/t0", "soon": "lake/soon", "**": "lake/**", "t*": "lake/t*", "lake/sub/*.lance": "lake/sub/*",
@@ -204,7 +205,7 @@ func TestWaysToNameTables(t *testing.T) {
 }
 
 func TestThePreviewSaysWhatCleanupDeletes(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	b.master.Pass(time.Since(b.master.Now()) + 10*time.Duration(day)) // the files are as old as the checkout
 	b.see("/rules/edit?tables=lake/indexed", 200)
 	b.press("preview", 200, []string{"keep_versions", "2d"}, "Cleanup deletes 3 versions")
@@ -217,7 +218,7 @@ func TestSpacesArePartOfNames(t *testing.T) {
 	if err := os.Rename(root+"/t2.lance", root+"/t1 .lance"); err != nil {
 		t.Fatal(err)
 	}
-	b := openAt(t, job.RoleAdmin, root)
+	b := openAt(t, authz.RoleAdmin, root)
 	other := rule.Rule{Tables: "lake/t1", Never: []string{"CLEANUP"}}
 	b.put(other)
 	b.see("/rules/edit?tables=+lake/t1+", 200, "<h1>Rule for lake/t1<")
@@ -234,7 +235,7 @@ func TestSpacesArePartOfNames(t *testing.T) {
 }
 
 func TestRemovingAnIndexLeavesTheOthers(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	want := rule.Rule{Tables: "lake/t*", Indexes: []rule.Index{
 		{Column: "id"}, {Column: " title", Type: indextype.Inverted, Set: []string{"custom_stop_words=a,b=c"}},
 	}}

@@ -6,14 +6,16 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 func TestARemovedRuleNamesItsJobs(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	b.put(rule.Rule{Tables: "lake/**"})
-	s := job.Submission{Actor: job.ActorSystem, Table: "lake/behind", Mutation: mutation.Compact, Origin: job.Origin{Rule: "lake/**"}}
+	s := intake.Submission{Actor: job.ActorSystem, Table: "lake/behind", Mutation: mutation.Compact, Origin: job.Origin{Rule: "lake/**"}}
 	if _, err := b.master.Config.Submit(t.Context(), s); err != nil {
 		t.Fatal(err)
 	}

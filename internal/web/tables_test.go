@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -61,7 +62,7 @@ func TestFindingTables(t *testing.T) {
 	if err := os.Rename(root+"/t119.lance", root+"/other119.lance"); err != nil {
 		t.Fatal(err)
 	}
-	b := openAt(t, job.RoleAdmin, root)
+	b := openAt(t, authz.RoleAdmin, root)
 	b.see("/tables", 200, "No table has a rule", "lake/other119", "1 to 50 of 121")
 	b.put(rule.Rule{Tables: "lake/t*"})
 	b.awaitRead("t_broken")
@@ -101,7 +102,7 @@ func TestFindingTables(t *testing.T) {
 }
 
 func TestChartsOfATable(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	b.see("/tables/lake/indexed", 200, "No vector index was measured yet", `aria-label="Check Vec_IvfPq"`)
 	check := url.Values{"table": {"lake/indexed"}, "index": {"Vec_IvfPq"}, "back": {"/tables/lake/indexed"}}
 	for id, recall := range []float64{0.9, 0.7} {
@@ -146,7 +147,7 @@ func cpuTime() time.Duration {
 // BenchmarkPages times whole requests, while the leader goes on polling. The clock stands, so no answer is reused.
 func BenchmarkPages(t *testing.B) {
 	const tables = 100_000
-	b := openAt(t, job.RoleAdmin, lake(t, tables))
+	b := openAt(t, authz.RoleAdmin, lake(t, tables))
 	b.master.Must(t, job.ChangeSettings{Header: b.header(), Values: []settings.Value{{Name: "upkeep.requests_per_second", Value: "10000"}}})
 	b.put(rule.Rule{Tables: "lake/**"})
 	b.master.Config.Upkeep.Applied(job.Change{Rules: []job.RuleChange{{}}})

@@ -17,7 +17,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/inside"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
@@ -42,7 +42,7 @@ type site struct {
 	api   http.Handler
 	mux   *http.ServeMux
 	outer http.Handler // refuses what a page of another site has a browser send
-	pages map[job.Role]func() templates
+	pages map[authz.Role]func() templates
 	now   func() time.Time
 }
 
@@ -51,8 +51,8 @@ var own = []string{"", "assets", "catalogs", "cluster", "do", "jobs", "login", "
 
 // New puts the pages in front of our own API.
 func New(apiHandler http.Handler, now func() time.Time) http.Handler {
-	s := &site{api: apiHandler, mux: http.NewServeMux(), pages: map[job.Role]func() templates{}, now: now}
-	for _, role := range []job.Role{job.RoleRead, job.RoleMaintain, job.RoleSubmit, job.RoleOperate, job.RoleAdmin} {
+	s := &site{api: apiHandler, mux: http.NewServeMux(), pages: map[authz.Role]func() templates{}, now: now}
+	for _, role := range []authz.Role{authz.RoleRead, authz.RoleMaintain, authz.RoleSubmit, authz.RoleOperate, authz.RoleAdmin} {
 		s.pages[role] = sync.OnceValue(func() templates { return s.parse(role) })
 	}
 	s.mux.Handle("GET /assets/", cached(http.FileServerFS(files)))
@@ -86,7 +86,7 @@ func New(apiHandler http.Handler, now func() time.Time) http.Handler {
 type templates map[string]*template.Template
 
 // parse makes the pages for a role. They offer only what it may do.
-func (s *site) parse(role job.Role) templates {
+func (s *site) parse(role authz.Role) templates {
 	base := template.Must(template.New("base").Funcs(s.words()).Funcs(permissions(role)).ParseFS(files, "parts/*.html"))
 	names, _ := files.ReadDir("pages") // it is part of the program
 	pages := templates{}
@@ -258,7 +258,7 @@ func (s *site) render(w http.ResponseWriter, r *http.Request, status int, name s
 	_, err := r.Cookie(cookieOf(r))
 	p.LoggedIn = err == nil && proxied(r) == ""
 	p.Path = r.URL.RequestURI()
-	role := job.RoleRead
+	role := authz.RoleRead
 	if status != http.StatusUnauthorized {
 		p.Caller = s.whoCalls(r)
 	}

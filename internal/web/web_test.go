@@ -21,6 +21,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -39,7 +40,7 @@ type browser struct {
 	page    string // that was seen last
 }
 
-func open(t *testing.T, anonymous job.Role) *browser {
+func open(t *testing.T, anonymous authz.Role) *browser {
 	t.Helper()
 	root, err := filepath.Abs("../../testdata/lance")
 	if err != nil {
@@ -48,7 +49,7 @@ func open(t *testing.T, anonymous job.Role) *browser {
 	return openAt(t, anonymous, root)
 }
 
-func openAt(t testing.TB, anonymous job.Role, root string) *browser {
+func openAt(t testing.TB, anonymous authz.Role, root string) *browser {
 	t.Helper()
 	m := apitest.New(t)
 	m.Config.Auth = auth.New(auth.Config{Anonymous: anonymous, Registry: func() (all []*job.Token) {
@@ -168,7 +169,7 @@ func (b *browser) attempt(report job.Complete) {
 }
 
 func TestPages(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	b.see("/", 200, "Start maintenance", `href="/tables/lake/behind"`, "lancemaster keep &#39;lake/**&#39;")
 	b.send("/do/keep", url.Values{"tables": {"lake/**"}, "indexes": {"id"}, "back": {"/"}}, 200, "under a rule")
 	b.awaitRead("typed")
@@ -203,7 +204,7 @@ func TestPages(t *testing.T) {
 }
 
 func TestGoalsInForms(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	form := url.Values{"tables": {"lake/indexed"}, "recall": {"0.9"}, "max_size": {"2 GiB"}, "back": {"/tables/lake/indexed"}}
 	b.send("/do/keep", form, 200, "index Vec_IvfPq on vec (for vector columns: metric=l2, recall at least 0.9, size at most 2GiB)")
 	form = url.Values{"table": {"lake/typed"}, "column": {"vec"}, "recall": {"95"}, "metric": {"dot"}}
@@ -225,7 +226,7 @@ func TestGoalsInForms(t *testing.T) {
 // All open jobs are on the first page. Those that have ended come in pages.
 func TestManyJobs(t *testing.T) {
 	const jobs = 55
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	head := job.Header{At: times.Millis(b.master.Now().UnixMilli()), Actor: "ops"}
 	b.master.Must(t, job.ChangeSettings{Header: head, Values: []settings.Value{{Name: "admission.max_unresolved_per_table", Value: "60"}}})
 	for n := range jobs {
@@ -241,7 +242,7 @@ func TestManyJobs(t *testing.T) {
 
 // What the journal has done is not tried again, where that would fail.
 func TestDoneOnce(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	b.send("/do/keep", url.Values{"tables": {"lake/**"}, "back": {"/"}}, 200)
 	b.send("/do/keep", url.Values{"tables": {"lake/**"}, "indexes": {"id"}}, 409, "somebody has changed the rule")
 	b.master.Lose = func(job.Command) error { return context.DeadlineExceeded }
@@ -263,7 +264,7 @@ func TestLogin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.master.Must(t, job.PutToken{Header: job.Header{At: times.Millis(b.master.Now().UnixMilli()), Actor: "ops"}, Token: "ann", Role: job.RoleRead, Hash: hash})
+	b.master.Must(t, job.PutToken{Header: job.Header{At: times.Millis(b.master.Now().UnixMilli()), Actor: "ops"}, Token: "ann", Role: authz.RoleRead, Hash: hash})
 	b.client.CheckRedirect = func(r *http.Request, _ []*http.Request) error {
 		if set := r.Response.Header.Get("Set-Cookie"); strings.Contains(set, token) && (!strings.Contains(set, "HttpOnly") || !strings.Contains(set, "SameSite=Lax")) {
 			t.Errorf("the cookie is %s", strings.ReplaceAll(set, token, "TOKEN"))
@@ -278,7 +279,7 @@ func TestLogin(t *testing.T) {
 
 // A page of another site cannot have a browser change anything.
 func TestOtherSites(t *testing.T) {
-	b := open(t, job.RoleAdmin)
+	b := open(t, authz.RoleAdmin)
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, b.address+"/do/drain", strings.NewReader("backend=1"))
 	if err != nil {
 		t.Fatal(err)

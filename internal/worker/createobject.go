@@ -9,7 +9,7 @@ import (
 	"os"
 
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
 // createReply answers the event "create_object". The engine asks because pylance has no conditional put.
@@ -43,5 +43,5 @@ func (t *task) upload(ctx context.Context, temp string, e event) error {
 	if err != nil {
 		return err
 	}
-	return t.objects.Create(ctx, lance.NewObject{Table: table, File: file, Content: content}, t.access.options)
+	return t.objects.Create(ctx, objectstore.NewObject{Folder: table, File: file, Content: content}, t.access.options)
 }

@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
 // versionReply answers the events "object_version" and "noncurrent". The engine asks because pylance cannot read object versions.
@@ -31,12 +32,15 @@ func (t *task) objectVersion(c *child, e event) versionReply {
 	return versionReply{Found: found}
 }
 
+// removedFile matches the files of a table that can have values, and that are never overwritten.
+var removedFile = regexp.MustCompile(`^(tree/.+/)?((data|_indices|_blobs|_transactions)/|_versions/(\d+\.manifest|retired\.\d+)$|_lancemaster/repairs/)`)
+
 // noncurrent tells a child whether the bucket keeps deleted files of its table.
 func (t *task) noncurrent(c *child, e event) versionReply {
 	ctx, cancel := t.whileAlive(c)
 	defer cancel()
 	table, _, _ := strings.Cut(t.access.uri, "?") // the query names a DynamoDB table
-	found, err := t.objects.KeepsNoncurrent(ctx, table, t.access.options, time.UnixMilli(e.BeforeMs))
+	found, err := t.objects.KeepsNoncurrent(ctx, table, t.access.options, removedFile.MatchString, time.UnixMilli(e.BeforeMs))
 	if err != nil {
 		return versionReply{Error: safetext.SanitizeMessage(err.Error())}
 	}
@@ -76,7 +80,7 @@ func (t *task) download(ctx context.Context, temp string, e event) (bool, error)
 	if err != nil {
 		return false, fmt.Errorf("the target is no file in the job's temporary folder: %w", err)
 	}
-	found, err := t.objects.Download(ctx, lance.ObjectVersion{Table: table, File: file, Skip: e.Skip}, t.access.options, out)
+	found, err := t.objects.Download(ctx, objectstore.ObjectVersion{Folder: table, File: file, Skip: e.Skip}, t.access.options, out)
 	return found, errors.Join(err, out.Close())
 }
 

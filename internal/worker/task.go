@@ -16,7 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 )
 
@@ -42,7 +42,7 @@ type task struct {
 	large    semaphore
 	grown    bool // it holds large
 
-	objects lance.Reader // downloads object versions
+	objects objectstore.Client // downloads object versions
 
 	checkpointed bool // its build keeps a checkpoint in the table
 	abandons     bool // it only removes that

@@ -25,12 +25,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
@@ -104,7 +105,7 @@ func NewAt(t testing.TB, level int32) *Master {
 		t.Fatal(err)
 	}
 	m.Config = api.Config{
-		Upkeep: stored, Webhook: func() webhook.Fault { return webhook.Fault{} }, State: state, Journal: m, Leadership: m, Cluster: m, Auth: auth.New(auth.Config{Now: m.Now, Anonymous: job.RoleAdmin, Registry: func() (all []*job.Token) {
+		Upkeep: stored, Webhook: func() webhook.Fault { return webhook.Fault{} }, State: state, Journal: m, Leadership: m, Cluster: m, Auth: auth.New(auth.Config{Now: m.Now, Anonymous: authz.RoleAdmin, Registry: func() (all []*job.Token) {
 			state.Read(func(l *job.Live) { all = l.Tokens() })
 			return all
 		}}),
@@ -286,4 +287,6 @@ func Client(t testing.TB, cfg client.Config) *client.Client {
 type fixtures struct{ *tables.Reader }
 
 // Missing takes such a table for whole.
-func (fixtures) Missing(context.Context, job.Target) (lance.Loss, error) { return lance.Loss{}, nil }
+func (fixtures) Missing(context.Context, job.Target) (inspect.Loss, error) {
+	return inspect.Loss{}, nil
+}

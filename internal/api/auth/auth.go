@@ -14,6 +14,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -22,8 +23,8 @@ import (
 
 // Principal is who calls.
 type Principal struct {
-	Name string   `json:"name"` // empty where nothing vouches for it
-	Role job.Role `json:"role"`
+	Name string     `json:"name"` // empty where nothing vouches for it
+	Role authz.Role `json:"role"`
 	// TokenHash is never forwarded: the leader checks tokens itself.
 	TokenHash job.Hash     `json:"-"`
 	ExpiresAt times.Millis `json:"expires_at,omitzero"`
@@ -50,7 +51,7 @@ func (p Principal) Actor() string {
 	case p.Name != "":
 		return p.Name
 	case p.Alias != "":
-		return job.Unverified + p.Alias
+		return Unverified + p.Alias
 	}
 	return job.ActorAnonymous
 }
@@ -61,7 +62,7 @@ const AliasHeader = "Lancemaster-Alias"
 // alias reads that header. A name that a token could not have is ignored.
 func alias(r *http.Request) string {
 	name, err := url.QueryUnescape(r.Header.Get(AliasHeader))
-	if err != nil || job.CheckCaller(name) != nil {
+	if err != nil || CheckCaller(name) != nil {
 		return ""
 	}
 	return name
@@ -75,7 +76,7 @@ type Config struct {
 	File *TokenFile
 	// Anonymous is the role of a caller that shows neither token nor certificate; zero: it is refused. It is for
 	// listeners that only this machine can reach.
-	Anonymous job.Role
+	Anonymous authz.Role
 	// Now is the time by which tokens expire; nil: the machine's.
 	Now func() time.Time
 	// Registerer takes the count of refused callers; nil: nobody counts.
@@ -186,12 +187,12 @@ func (a *Authenticator) byCertificate(r *http.Request) (Principal, error) {
 	if err != nil {
 		return a.refuse(badCert, err.Error(), remedy.Run("have the certificate issued again", remedy.Lancemaster("tls", "cert")))
 	}
-	role, ok := job.ParseRole(string(peer.Role))
+	role, ok := authz.ParseRole(string(peer.Role))
 	if !ok {
 		return a.refuse(badCert, fmt.Sprintf("the certificate of %q has the role %s, which calls no master", peer.Name, peer.Role),
 			remedy.Do("use a certificate with one of the roles read, notify, maintain, submit, operate, admin and backup, or a token"))
 	}
-	if err := job.CheckCaller(peer.Name); err != nil {
+	if err := CheckCaller(peer.Name); err != nil {
 		return a.refuse(badCert, fmt.Sprintf("a certificate for the name %q cannot be used: %v", peer.Name, err), remedy.Do("have it issued for another name"))
 	}
 	return Principal{Name: peer.Name, Role: role, ExpiresAt: times.Millis(peer.NotAfter.UnixMilli())}, nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -28,10 +29,10 @@ func TestTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	registered := []*job.Token{{Name: "ann", Role: job.RoleOperate, Hash: hash}}
+	registered := []*job.Token{{Name: "ann", Role: authz.RoleOperate, Hash: hash}}
 	registry := prometheus.NewRegistry()
-	a := auth.New(auth.Config{Registry: func() []*job.Token { return registered }, Anonymous: job.RoleAdmin, Registerer: registry})
-	if got, err := a.Authenticate(bearer(good)); err != nil || got != (auth.Principal{Name: "ann", Role: job.RoleOperate, TokenHash: hash}) {
+	a := auth.New(auth.Config{Registry: func() []*job.Token { return registered }, Anonymous: authz.RoleAdmin, Registerer: registry})
+	if got, err := a.Authenticate(bearer(good)); err != nil || got != (auth.Principal{Name: "ann", Role: authz.RoleOperate, TokenHash: hash}) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	for name, text := range map[string]string{"revoked": gone, "cut short": good[:20], "another secret": "hunter2", "mistyped": good[:len(good)-1] + "B", "none": ""} {
@@ -62,7 +63,7 @@ func TestWithoutCredentials(t *testing.T) {
 	} {
 		r := httptest.NewRequestWithContext(context.Background(), http.MethodGet, "/", http.NoBody)
 		r.Host = host
-		if got, err := auth.New(auth.Config{Anonymous: job.RoleAdmin}).Authenticate(r); (err == nil) != mayAct || mayAct && got.Role != job.RoleAdmin {
+		if got, err := auth.New(auth.Config{Anonymous: authz.RoleAdmin}).Authenticate(r); (err == nil) != mayAct || mayAct && got.Role != authz.RoleAdmin {
 			t.Errorf("%q: %+v, %v", host, got, err)
 		}
 		if _, err := auth.New(auth.Config{}).Authenticate(r); !refuse.Is(err, refuse.CodeUnauthenticated) {

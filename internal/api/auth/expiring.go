@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/expiry"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -41,7 +42,7 @@ func (a *Authenticator) inUse(t *job.Token, now time.Time) bool {
 	at := a.used[t.Hash]
 	a.mu.Unlock()
 	within := usedWithin
-	if t.Role == job.RoleWorker {
+	if t.Role == authz.RoleWorker {
 		within = usedByWorkersWithin
 	}
 	return now.Sub(at) < within && t.Expired(times.MillisOf(at)) == t.Expired(times.MillisOf(now))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/smallfile"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 )
 
 const (
@@ -222,12 +223,12 @@ func parseToken(parts []string) (*job.Token, error) {
 		return nil, errors.New("a line is NAME ROLE SHA256HEX")
 	}
 	name := parts[0]
-	if err := job.CheckCaller(name); err != nil {
+	if err := CheckCaller(name); err != nil {
 		return nil, err
 	}
-	role, ok := job.ParseRole(parts[1])
+	role, ok := authz.ParseRole(parts[1])
 	if !ok {
-		return nil, errors.New("the role is not " + job.RoleNames)
+		return nil, errors.New("the role is not " + authz.RoleNames)
 	}
 	hash, err := hex.DecodeString(parts[2])
 	if err != nil || len(hash) != sha256.Size {

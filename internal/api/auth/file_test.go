@@ -17,6 +17,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
@@ -59,7 +60,7 @@ func TestTokensOfAFile(t *testing.T) {
 	first, second := auth.NewToken(), auth.NewToken()
 	f := openFile(t, "# the first tokens", "", "  "+tokenLine("root", "admin", first), "ci\tsubmit\t"+strings.ToUpper(hashHex(second)), "")
 	a := auth.New(auth.Config{File: f})
-	for text, want := range map[string]auth.Principal{first: {Name: "root", Role: job.RoleAdmin}, second: {Name: "ci", Role: job.RoleSubmit}} {
+	for text, want := range map[string]auth.Principal{first: {Name: "root", Role: authz.RoleAdmin}, second: {Name: "ci", Role: authz.RoleSubmit}} {
 		want.TokenHash = sha256.Sum256([]byte(text))
 		if got, err := a.Authenticate(bearer(text)); err != nil || got != want {
 			t.Errorf("got %+v, %v, want %+v", got, err, want)

@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -39,7 +40,7 @@ func NewRequestID() string {
 }
 
 // Submit asks for an index to be created, replaced or dropped.
-func (c *Client) Submit(ctx context.Context, s job.Submission) (api.Submitted, error) {
+func (c *Client) Submit(ctx context.Context, s intake.Submission) (api.Submitted, error) {
 	return call[api.Submitted](ctx, c, request{method: http.MethodPost, path: api.Prefix + "/jobs", body: s,
 		what: "the submission", repeatable: s.RequestID != "" || s.DryRun})
 }

@@ -16,8 +16,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
@@ -90,7 +91,7 @@ func TestLostAnswers(t *testing.T) {
 	t.Parallel()
 	master := apitest.New(t).Serve(t)
 	address, changes := losing(t, master, 1)
-	_, err := apitest.Client(t, client.Config{Addresses: []string{address}}).CreateToken(t.Context(), api.NewToken{Name: "ci", Role: job.RoleRead})
+	_, err := apitest.Client(t, client.Config{Addresses: []string{address}}).CreateToken(t.Context(), api.NewToken{Name: "ci", Role: authz.RoleRead})
 	if codeOf(err) != refuse.CodeOutcomeUnknown || changes.Load() != 1 || !strings.Contains(err.Error(), "may or may not have been done") {
 		t.Errorf("%d changes were sent: %v", changes.Load(), err)
 	}
@@ -107,16 +108,16 @@ func TestLostAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 	address, changes = losing(t, master, 2)
-	got, err := apitest.Client(t, client.Config{Addresses: []string{address}}).Submit(t.Context(), job.Submission{
+	got, err := apitest.Client(t, client.Config{Addresses: []string{address}}).Submit(t.Context(), intake.Submission{
 		RequestID: client.NewRequestID(), Catalog: "lake", Table: table, IndexName: "i", Mutation: mutation.Create,
 		IndexType: "btree", Column: "id",
 	})
-	if err != nil || got.Outcome != job.SubmissionExisting || got.Job.ID != 1 || changes.Load() != 3 {
+	if err != nil || got.Outcome != intake.SubmissionExisting || got.Job.ID != 1 || changes.Load() != 3 {
 		t.Errorf("after %d sends: %+v, %v", changes.Load(), got, err)
 	}
 	// A refusal does not hide that an earlier attempt may still be carried out.
 	address, _ = losing(t, master, 1)
-	_, err = apitest.Client(t, client.Config{Addresses: []string{address}}).Submit(t.Context(), job.Submission{RequestID: "x", Table: "nothing"})
+	_, err = apitest.Client(t, client.Config{Addresses: []string{address}}).Submit(t.Context(), intake.Submission{RequestID: "x", Table: "nothing"})
 	if p, ok := errors.AsType[*api.Problem](err); !ok || !p.Lost || !strings.Contains(err.Error(), "may still be carried out") {
 		t.Errorf("refused after a lost attempt: %v", err)
 	}

@@ -20,6 +20,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -47,7 +49,7 @@ func (c *call) createIndex(body []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := job.Submission{Table: table, IndexType: kind, Mutation: mutation.Replace, RequestID: c.requestID(), Properties: map[string]string{}}
+	s := intake.Submission{Table: table, IndexType: kind, Mutation: mutation.Replace, RequestID: c.requestID(), Properties: map[string]string{}}
 	if err := choose(&s, given); err != nil {
 		return nil, err
 	}
@@ -85,7 +87,7 @@ const refreshTime = time.Minute
 
 // submit submits a job. One that has ended holds its name until the catalog is refreshed. Clients know nothing of that,
 // so this waits for it.
-func (c *call) submit(s job.Submission) (api.Submitted, error) {
+func (c *call) submit(s intake.Submission) (api.Submitted, error) {
 	for end := time.Now().Add(refreshTime); ; {
 		made, err := ask[api.Submitted](c, http.MethodPost, "/jobs", nil, s)
 		p, refused := errors.AsType[*api.Problem](err)
@@ -131,7 +133,7 @@ func (c *call) dropIndex(_ []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	made, err := c.submit(job.Submission{
+	made, err := c.submit(intake.Submission{
 		Table: table, Mutation: mutation.Drop, IndexName: c.r.PathValue("name"), RequestID: c.requestID(),
 	})
 	if err != nil {
@@ -252,7 +254,7 @@ type jobFilter struct {
 }
 
 func (c *call) jobFilter(body []byte) (jobFilter, error) {
-	asked := jobFilter{Limit: job.DefaultPageLimit}
+	asked := jobFilter{Limit: joblist.DefaultPageLimit}
 	strict := json.NewDecoder(bytes.NewReader(body))
 	strict.DisallowUnknownFields()
 	if err := strict.Decode(&asked); err != nil && !errors.Is(err, io.EOF) {
@@ -287,7 +289,7 @@ func (c *call) listJobs(body []byte) (any, error) {
 	}
 	list := []map[string]any{}
 	// Each page is as long as what is missing, so that a filter leaves none out. A client goes on where this ends early.
-	most := min(max(asked.Limit, 1), job.MaxPageLimit)
+	most := min(max(asked.Limit, 1), joblist.MaxPageLimit)
 	for range mostPages {
 		left := most - len(list)
 		if left == 0 {

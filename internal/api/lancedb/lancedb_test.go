@@ -21,7 +21,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/lancedb"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -37,10 +39,10 @@ type caller struct {
 }
 
 // serve serves a master that asks nobody for a token.
-func serve(t *testing.T) *caller { return serveTo(t, job.RoleAdmin) }
+func serve(t *testing.T) *caller { return serveTo(t, authz.RoleAdmin) }
 
 // serveTo serves a master on which whoever has no token has a role; zero: none.
-func serveTo(t *testing.T, anonymous job.Role) *caller {
+func serveTo(t *testing.T, anonymous authz.Role) *caller {
 	t.Helper()
 	m := apitest.New(t)
 	m.Config.Auth = auth.New(auth.Config{Anonymous: anonymous, Registry: func() (all []*job.Token) {
@@ -228,7 +230,7 @@ func TestIndexes(t *testing.T) {
 
 	// Whoever wants an index that somebody else is creating waits with them. There is nothing to wait for in other jobs.
 	c.want("/v1/table/typed/create_index/?exist_ok=true", `{"column":"vec","replace":false}`, 200, `"job_id":"1"`)
-	if _, err := c.master.Config.Submit(t.Context(), job.Submission{Actor: "ops", Table: "lake/behind", Mutation: mutation.Compact}); err != nil {
+	if _, err := c.master.Config.Submit(t.Context(), intake.Submission{Actor: "ops", Table: "lake/behind", Mutation: mutation.Compact}); err != nil {
 		t.Fatal(err)
 	}
 	c.want("/v1/table/behind/create_index/?exist_ok=true", `{"column":"id","name":"new","replace":false}`, 400, "the whole table is locked by job 4")
@@ -309,21 +311,21 @@ func TestKeys(t *testing.T) {
 		c.want("/v1/table/", "", 401, `"code":16`)
 		c.want("/v1/table/typed/create_index", `{"column":"id"}`, 401, `"code":16`)
 	}
-	c.login(job.RoleBackup)
+	c.login(authz.RoleBackup)
 	c.want("/v1/table/", "", 403, "needs the role read")
 	c.want("/v1/table/typed/create_index/", `{"column":"id"}`, 403, "needs the role")
-	c.login(job.RoleRead)
+	c.login(authz.RoleRead)
 	c.want("/v1/table/", "", 200, `"typed"`)
 	c.want("/v1/table/typed/create_index/", `{"column":"id"}`, 403, "needs the role maintain", `"code":15`)
 	c.want("/v1/table/indexed/index/id_btree/drop/", `{}`, 403, "needs the role maintain")
-	c.login(job.RoleSubmit)
+	c.login(authz.RoleSubmit)
 	c.want("/v1/table/typed/create_index/", `{"column":"id"}`, 200, `"job_id":"1"`)
 	c.want("/v1/table/typed/create_index", `{"column":"title"}`, 200, `"job_id":"2"`)
 	c.want("/v1/table/indexed/index/none/drop/", `{}`, 404, "has no such index")
 }
 
 // login has the client use a token with a role.
-func (c *caller) login(role job.Role) {
+func (c *caller) login(role authz.Role) {
 	c.t.Helper()
 	c.key = auth.NewToken()
 	hash, err := auth.HashToken(c.key)

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
@@ -51,7 +51,7 @@ func unwrapPlugin(given map[string]json.RawMessage) error {
 }
 
 // choose takes over what a request says of the index.
-func choose(s *job.Submission, given map[string]json.RawMessage) (err error) {
+func choose(s *intake.Submission, given map[string]json.RawMessage) (err error) {
 	options := tokenizerOptions[plainText(given["base_tokenizer"])]
 	for name, raw := range given {
 		switch text := plainText(raw); {
@@ -84,7 +84,7 @@ func choose(s *job.Submission, given map[string]json.RawMessage) (err error) {
 
 // openTokenizer takes their default tokenizer for none. They always send it, and under it a search finds nothing in
 // Chinese text. Wherever it works, the worker chooses it too.
-func openTokenizer(s *job.Submission) {
+func openTokenizer(s *intake.Submission) {
 	if kind, _ := indextype.Parse(s.IndexType); kind == indextype.Inverted && s.Properties["base_tokenizer"] == "simple" {
 		s.Properties["base_tokenizer"] = indextype.AutoTokenizer
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 )
 
 func TestParametersBecomeProperties(t *testing.T) {
@@ -25,7 +25,7 @@ func TestParametersBecomeProperties(t *testing.T) {
 		}
 		got := "refused"
 		if unwrapPlugin(given) == nil {
-			s := job.Submission{IndexType: plainText(given["index_type"]), Properties: map[string]string{}}
+			s := intake.Submission{IndexType: plainText(given["index_type"]), Properties: map[string]string{}}
 			if choose(&s, given) == nil {
 				got = fmt.Sprint(s.IndexType, " ", s.Properties)
 			}

@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 func TestAnApplicationThatRefreshesIsNotToldTo(t *testing.T) {
-	table := report.TableHealth{Name: "lake/t", Rule: "lake/**", Application: "Continue", FreshHandles: true, Handles: &lance.Handles{Bytes: 1e6}}
+	table := report.TableHealth{Name: "lake/t", Rule: "lake/**", Application: "Continue", FreshHandles: true, Handles: &liveness.Handles{Bytes: 1e6}}
 
 	held := Held(table)
 

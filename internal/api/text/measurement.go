@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
@@ -219,7 +220,7 @@ func filteredShortfall(m job.Measurement, j api.Job) string {
 	if goal.InheritedFilters {
 		return fmt.Sprintf("filtered recall is below the index's target of %g", target)
 	}
-	command := job.RebuildCommand(TableName(j.Target), m.Column, m.Index, 0).String()
+	command := hint.RebuildCommand(TableName(j.Target), m.Column, m.Index, 0).String()
 	for _, column := range goal.Filters {
 		command += " --filter " + safetext.Quoted(FormatColumns([]string{column}))
 	}
@@ -244,7 +245,7 @@ func shortfall(m job.Measurement, j api.Job) string {
 	case *m.Recall < target:
 		return fmt.Sprintf("recall is below the index's target of %g, but within the error of the measurement", target)
 	case target == 0 && *m.Recall < planner.PoorRecall:
-		return "recall is low; for a better index, run: " + job.RebuildCommand(TableName(j.Target), m.Column, m.Index, indextype.DefaultRecall).String()
+		return "recall is low; for a better index, run: " + hint.RebuildCommand(TableName(j.Target), m.Column, m.Index, indextype.DefaultRecall).String()
 	}
 	return ""
 }
@@ -304,7 +305,7 @@ func Rebuilds(j api.Job) (commands []remedy.Command) {
 			recall = cmp.Or(j.Targets[m.Index], indextype.DefaultRecall)
 		}
 		if m.Wrong != "" {
-			commands = append(commands, job.RebuildCommand(TableName(j.Target), cmp.Or(m.Column, "COLUMN"), m.Index, recall))
+			commands = append(commands, hint.RebuildCommand(TableName(j.Target), cmp.Or(m.Column, "COLUMN"), m.Index, recall))
 		}
 	}
 	return commands

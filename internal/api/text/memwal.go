@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 )
 
 // MemWAL says what a table's write-ahead log holds that the table lacks.
-func MemWAL(m *lance.MemWAL) string {
+func MemWAL(m *inspect.MemWAL) string {
 	if m.Empty() {
 		return "no backlog"
 	}

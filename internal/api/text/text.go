@@ -10,7 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 )
 
 // Change says what a job does, with all that was derived.
@@ -181,7 +181,7 @@ func Bytes(n int64) string {
 }
 
 // Expiry says what a cleanup would remove.
-func Expiry(e lance.Expiry) string {
+func Expiry(e liveness.Expiry) string {
 	text := Counted(e.Versions, "version") + " and " + Bytes(e.Bytes)
 	if e.Spared > 0 {
 		text += ", sparing " + Counted(e.Spared, "version") + " for open handles, tags, branches, clones or jobs"

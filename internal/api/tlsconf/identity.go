@@ -15,7 +15,7 @@ import (
 // Role is what a certificate's holder is.
 type Role string
 
-// The roles. The first seven call the API, as job.Role says; a backend
+// The roles. The first seven call the API, as authz.Role says; a backend
 // reports; a master is a member of the cluster.
 const (
 	RoleRead     Role = "read"

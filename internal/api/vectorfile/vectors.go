@@ -8,11 +8,11 @@ import (
 	"math"
 	"os"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 )
 
 // maxDimension is that of a vector of which a CHECK takes only one.
-const maxDimension = job.MaxQueries / 4 * 3 / 4
+const maxDimension = intake.MaxQueries / 4 * 3 / 4
 
 var errEmpty = errors.New("it holds no vectors")
 
@@ -58,7 +58,7 @@ func read(file *io.SectionReader, names []string) (Sample, error) {
 
 // spread returns the rows of the sample, ascending.
 func spread(total int64, dimension int) []int64 {
-	rows := make([]int64, min(total, int64(job.MostQueries(dimension))))
+	rows := make([]int64, min(total, int64(intake.MostQueries(dimension))))
 	n := int64(len(rows))
 	for i := range n {
 		rows[i] = total/n*i + total%n*i/n // total*i/n without overflow

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 )
 
 func TestFiles(t *testing.T) {
@@ -81,8 +81,8 @@ func TestTheSampleIsEvenAndFits(t *testing.T) {
 		}
 	}
 	sample, err = readBytes(npy("'|u1'", "100, 1536", strings.Repeat("x", 100*1536)))
-	encoded, refusal := job.EncodeQueries(sample.Vectors, 1536)
-	if err != nil || refusal != nil || len(encoded) != job.MaxQueries {
+	encoded, refusal := intake.EncodeQueries(sample.Vectors, 1536)
+	if err != nil || refusal != nil || len(encoded) != intake.MaxQueries {
 		t.Errorf("got %d bytes, %v, %v", len(encoded), err, refusal)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
 // Source is a snapshot as a local file.
@@ -50,7 +50,7 @@ func Fetch(ctx context.Context, from string, stdin io.Reader, dir string) (s Sou
 	if err != nil {
 		return s, err
 	}
-	if objects, inStore := a.folder.(*lance.ObjectFolder); inStore {
+	if objects, inStore := a.folder.(*objectstore.Folder); inStore {
 		s, err = spool(place+name, dir, func(w io.Writer) error { return objects.Read(ctx, name, w) })
 	} else {
 		s.Name = place + name

@@ -12,7 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
 // folder holds the files of an Archive. A file appears whole or not at all.
@@ -53,7 +53,7 @@ func OpenArchive(ctx context.Context, place string) (Archive, error) {
 	if !inStore {
 		return Archive{}, fmt.Errorf("%s is not in an object store; give a path, or a URI such as s3://BUCKET/FOLDER/", locator)
 	}
-	objects, err := new(lance.Reader).ObjectFolder(ctx, at)
+	objects, err := new(objectstore.Client).Folder(ctx, at)
 	if err != nil {
 		return Archive{}, fmt.Errorf("cannot reach %s: %w", place, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -23,9 +24,9 @@ import (
 
 // What became of a table, beside the outcomes of a submission.
 const (
-	outcomeSkipped    job.SubmissionKind = "skipped"     // on purpose
-	outcomeRefused    job.SubmissionKind = "refused"     // by the master
-	outcomeNotStarted job.SubmissionKind = "not_started" // a quota was full, or the command ended first
+	outcomeSkipped    intake.SubmissionKind = "skipped"     // on purpose
+	outcomeRefused    intake.SubmissionKind = "refused"     // by the master
+	outcomeNotStarted intake.SubmissionKind = "not_started" // a quota was full, or the command ended first
 )
 
 // TableOutcome is what became of one table of a pattern. After a wait, its job is as it ended.
@@ -58,7 +59,7 @@ type BatchResult struct {
 type Batch struct {
 	Waiter
 	Master  *client.Client
-	Request job.Submission
+	Request intake.Submission
 	Wait    bool
 	Timeout time.Duration
 
@@ -104,7 +105,7 @@ func (b *Batch) Run(ctx context.Context, arg string) (_ *BatchResult, err error)
 }
 
 // requestFor gives each table a request id of its own, the same in each run.
-func (b *Batch) requestFor(table string) job.Submission {
+func (b *Batch) requestFor(table string) intake.Submission {
 	request := b.Request
 	request.Table = table
 	request.RequestID = derivedID(request.RequestID, table)

@@ -12,13 +12,16 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -47,7 +50,7 @@ type DeadSpace struct {
 // DeadTable is one of them.
 type DeadTable struct {
 	Table string `json:"table"`
-	lance.Space
+	liveness.Space
 	Keeps times.Duration `json:"keep_versions,omitzero"`
 	Waits string         `json:"cleanup_waits,omitzero"` // why no cleanup removes what has expired
 	// Protected says that its rule keeps reclaim from some of it.
@@ -66,7 +69,7 @@ func spaceMatters(dead int64, folder local.Folder) bool {
 }
 
 // mayBeBloated judges by the newest manifest, and by the files as far as they were listed.
-func mayBeBloated(found lance.Found) bool {
+func mayBeBloated(found discover.Found) bool {
 	if found.Dataset == nil || found.Loss.Files > 0 {
 		return false
 	}
@@ -76,7 +79,7 @@ func mayBeBloated(found lance.Found) bool {
 	return isMostlyDead(guessDead(found))
 }
 
-func guessDead(found lance.Found) (dead, stored int64) {
+func guessDead(found discover.Found) (dead, stored int64) {
 	h := health.Of(found.Dataset)
 	live := max(h.LiveBytes, 0)
 	stored = cmp.Or(found.Stored, live+found.Loss.Unused)
@@ -84,7 +87,9 @@ func guessDead(found lance.Found) (dead, stored int64) {
 }
 
 // freeable is what reclaim frees, if no rule protects the table.
-func freeable(s lance.Space) int64 { return s.Removable() + s.Retention + s.Handles + s.Compactable() }
+func freeable(s liveness.Space) int64 {
+	return s.Removable() + s.Retention + s.Handles + s.Compactable()
+}
 
 // newDeadSpace returns nil if there is too little to speak of.
 func newDeadSpace(tables []DeadTable, command remedy.Command) *DeadSpace {
@@ -117,21 +122,22 @@ func newDeadSpace(tables []DeadTable, command remedy.Command) *DeadSpace {
 
 // readDeadTables reads some tables of a folder without a master, so it takes the default rule for theirs. One that cannot be read
 // counts as empty.
-func readDeadTables(ctx context.Context, f local.Folder, now time.Time, suspects []lance.Found) []DeadTable {
+func readDeadTables(ctx context.Context, f local.Folder, now time.Time, suspects []discover.Found) []DeadTable {
 	if len(suspects) == 0 {
 		return nil
 	}
 	around := f
-	reader := lance.Reader{Whole: true}
+	reader := inspect.Reader{Whole: true}
 	if parent, ok := around.Parent(); ok && around.IsTable() {
 		around = parent
 	}
 	keeps := new(rule.Rule).Keeps()
-	holds := lance.Holds{At: now, Keep: time.Duration(keeps), OrphanAge: time.Duration(DefaultOrphanAge), Clones: reader.Clones(ctx, string(around), nil).Clones}
+	clones := discover.NewFinder(&reader).Clones(ctx, string(around), nil).Clones
+	holds := liveness.Holds{At: now, Keep: time.Duration(keeps), OrphanAge: time.Duration(DefaultOrphanAge), Clones: clones}
 	tables := make([]DeadTable, len(suspects))
 	inParallel(len(tables), readsAtOnce, func(i int) {
 		found := suspects[i]
-		if space, err := reader.Space(ctx, found.Locator, nil, holds); err == nil {
+		if space, err := liveness.Measure(ctx, &reader, found.Locator, nil, holds); err == nil {
 			space.CompactionSaves = health.CompactionSaves(found.Dataset, space)
 			tables[i] = DeadTable{Table: local.Folder(found.Locator).String(), Space: space, Keeps: keeps}
 		}
@@ -178,7 +184,7 @@ func (d *DeadSpace) notice() reason.Notice {
 	return why.As(reason.Note).About(andOthers(worst.Table, len(d.Tables)))
 }
 
-func (r *runner) askDeadTables(ctx context.Context, suspects []lance.Found) []DeadTable {
+func (r *runner) askDeadTables(ctx context.Context, suspects []discover.Found) []DeadTable {
 	if len(suspects) == 0 {
 		return nil
 	}
@@ -193,11 +199,11 @@ func (r *runner) askDeadTables(ctx context.Context, suspects []lance.Found) []De
 
 // bloated returns the suspects, the worst first. In an object store, a listing of each table would cost more
 // than the whole run, so it goes by what the master and its jobs have counted.
-func (r *runner) bloated(ctx context.Context) (suspects []lance.Found) {
+func (r *runner) bloated(ctx context.Context) (suspects []discover.Found) {
 	var mu sync.Mutex
 	dead := map[string]int64{}
 	if r.Folder.OnDisk() {
-		_ = (&lance.Reader{Whole: true}).Find(ctx, string(r.Folder), nil, true, func(found lance.Found) { // see findDeadSpace
+		_ = discover.NewFinder(&inspect.Reader{Whole: true}).Find(ctx, string(r.Folder), nil, true, func(found discover.Found) { // see findDeadSpace
 			if mayBeBloated(found) {
 				mu.Lock()
 				defer mu.Unlock()
@@ -210,7 +216,7 @@ func (r *runner) bloated(ctx context.Context) (suspects []lance.Found) {
 			// Old manifests are not counted there, and may take as much again.
 			if guess := 2 * t.Reclaimable; r.Folder.Has(local.Folder(t.Locator)) && isMostlyDead(guess, guess+t.Health.LiveBytes) {
 				dead[t.Locator] = guess
-				suspects = append(suspects, lance.Found{Table: lance.Table{Locator: t.Locator}})
+				suspects = append(suspects, discover.Found{Table: discover.Table{Locator: t.Locator}})
 			}
 		}
 	}
@@ -221,7 +227,7 @@ func (r *runner) bloated(ctx context.Context) (suspects []lance.Found) {
 	if sum < leastDead {
 		return nil
 	}
-	slices.SortFunc(suspects, func(a, b lance.Found) int {
+	slices.SortFunc(suspects, func(a, b discover.Found) int {
 		return cmp.Or(cmp.Compare(dead[b.Locator], dead[a.Locator]), cmp.Compare(a.Locator, b.Locator))
 	})
 	return suspects
@@ -238,7 +244,7 @@ func (r *runner) deadTable(ctx context.Context, rules ruleSet, locator string) D
 	if slices.ContainsFunc(table.Next, func(c planner.Chore) bool { return c.Why.Code == reason.FirstCleanup }) {
 		t.Waits = planner.FirstCleanupWaits
 	}
-	request := job.Submission{Mutation: mutation.Cleanup, Table: locator, Options: job.Options{Reclaim: true, OlderThan: t.Keeps, OrphanAge: DefaultOrphanAge}}
+	request := intake.Submission{Mutation: mutation.Cleanup, Table: locator, Options: job.Options{Reclaim: true, OlderThan: t.Keeps, OrphanAge: DefaultOrphanAge}}
 	t.Space, _ = r.space(ctx, request) // see findDeadSpace
 	if t.Protected && protecting.Allows(mutation.Cleanup) && t.Retention+t.Compactable() < t.Removable()+t.Handles {
 		t.Protected = false

@@ -12,8 +12,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/alert"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -169,7 +169,7 @@ func (d *Diagnosis) examineTokens(ctx context.Context, c *client.Client, now tim
 		}):
 		case t.Expired(times.MillisOf(now)):
 			warn(api.WarnTokenExpiry, "create a new one if it is still needed", "the token %s expired at %s", t.Name, t.ExpiresAt)
-		case t.Role == job.RoleSubmit:
+		case t.Role == authz.RoleSubmit:
 			warn("TOKEN_ROLE", SubmitCure, "the token %s is too strong for a program: %s", t.Name, SubmitRisk)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -49,7 +50,7 @@ func (r *reclaimer) erase(ctx context.Context) error {
 	tables := only(r.result.Tables, func(t *ReclaimedTable) bool { return t.State == ReclaimPlanned || t.State == ReclaimDone })
 	for some := range slices.Chunk(tables, r.roomFor(tables)) {
 		rewritten := only(some, func(t *ReclaimedTable) bool { return t.Erasure.Rewrites() })
-		tasks, err := r.runJobs(ctx, rewritten, func(t *ReclaimedTable) job.Submission {
+		tasks, err := r.runJobs(ctx, rewritten, func(t *ReclaimedTable) intake.Submission {
 			request := t.compaction()
 			request.Erase = true
 			return request

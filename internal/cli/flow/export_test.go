@@ -6,7 +6,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -29,7 +29,7 @@ func Replay(s *Session, observer RunObserver, given RunResult) (*RunResult, erro
 }
 
 // ScanOf is a scan that has found one table.
-func ScanOf(ctx context.Context, s *Session, found lance.Found) *ScanResult {
+func ScanOf(ctx context.Context, s *Session, found discover.Found) *ScanResult {
 	scan := &scanner{Session: s, progress: func(*ScanResult) {}}
 	scan.add(ctx, found)
 	scan.advise(ctx)

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/learn"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -21,6 +22,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 )
 
@@ -172,9 +174,9 @@ func (l *learner) describe(ctx context.Context, t *watchedTable, rules []rule.Ru
 }
 
 // writes are none where the master is of an older release.
-func (t *watchedTable) writes() lance.Writes {
+func (t *watchedTable) writes() inspect.Writes {
 	if t.content.Writes == nil {
-		return lance.Writes{}
+		return inspect.Writes{}
 	}
 	return *t.content.Writes
 }
@@ -187,7 +189,7 @@ func (l *learner) findKeys(ctx context.Context) {
 	tables := slices.DeleteFunc(slices.Clone(l.tables), func(t *watchedTable) bool { return !t.lacksKey() })
 	var tasks []*task
 	for _, t := range tables {
-		tasks = append(tasks, &task{request: job.Submission{Table: t.name, Mutation: mutation.Verify, Options: job.Options{Integrity: integrity.Options{KeyOnly: true}}}})
+		tasks = append(tasks, &task{request: intake.Submission{Table: t.name, Mutation: mutation.Verify, Options: job.Options{Integrity: integrity.Options{KeyOnly: true}}}})
 	}
 	limited, cancel := context.WithTimeout(ctx, keyTime)
 	defer cancel()

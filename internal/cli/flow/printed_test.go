@@ -26,6 +26,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -98,7 +100,7 @@ func printedRun(t *testing.T, journal, flags string, result flow.RunResult) stri
 
 // firstRun is that on a fresh import, which has all that a first run commonly says.
 func firstRun() flow.RunResult {
-	table := flow.DeadTable{Table: "local/items", Space: lance.Space{Stored: 30e6, Live: 5e6, Retention: 25e6}, Keeps: new(rule.Rule).Keeps()}
+	table := flow.DeadTable{Table: "local/items", Space: liveness.Space{Stored: 30e6, Live: 5e6, Retention: 25e6}, Keeps: new(rule.Rule).Keeps()}
 	return flow.RunResult{
 		Jobs:  []api.Job{endedJob(mutation.Compact, "items", "rewrote 70 fragments into 1"), vectorJob(mutation.Create, "items", "l2", 0.956, 0.951)},
 		Space: flow.NewDeadSpace([]flow.DeadTable{table}, reclaim),
@@ -160,7 +162,7 @@ func TestGoldenRuns(t *testing.T) {
 	recognized.Applications = report.Applications{{Name: "AnythingLLM", Metric: "cosine", Tables: []string{"local/items"}, Count: 1, FreshHandles: true}}
 	several := jobs(vectorJob(mutation.Create, "a", "l2", 0.96, 0.79), vectorJob(mutation.Create, "b", "l2", 1, 1), vectorJob(mutation.Replace, "c", "dot", 0.97, 0.97))
 	several.Tables = 3
-	large := flow.DeadTable{Table: "local/items", Space: lance.Space{Stored: 30e9, Live: 5e9, Retention: 25e9}, Keeps: new(rule.Rule).Keeps()}
+	large := flow.DeadTable{Table: "local/items", Space: liveness.Space{Stored: 30e9, Live: 5e9, Retention: 25e9}, Keeps: new(rule.Rule).Keeps()}
 	bloated := flow.RunResult{Space: flow.NewDeadSpace([]flow.DeadTable{large}, reclaim)}
 	lacking := func(column string) flow.RunResult {
 		var r report.Remainder
@@ -231,7 +233,7 @@ func TestScanFindsVectorsWithoutAnIndex(t *testing.T) {
 		{ID: 0, ParentID: -1, Name: "box", LogicalType: "fixed_size_list:float:4"},
 		{ID: 1, ParentID: -1, Name: "vec", LogicalType: "fixed_size_list:float:384"},
 	}}
-	got := flow.Examine("/t.lance", lance.Found{Dataset: d}, time.Now())
+	got := flow.Examine("/t.lance", discover.Found{Dataset: d}, time.Now())
 	if cures := got.Cures(); len(got.Problems) != 1 || got.Problems[0].Text != "column vec has 300000 vectors and no index" ||
 		len(cures) != 1 || cures[0].Next != "lancemaster index create /t.lance vec" {
 		t.Errorf("got %+v", got)
@@ -244,7 +246,7 @@ func TestScanFindsVectorsWithoutAnIndex(t *testing.T) {
 		d.Rows = c.rows
 		d.Fields[1].LogicalType = "fixed_size_list:float:" + c.dimension
 		s := &flow.Session{Session: &local.Session{Host: new(local.Host), Folder: "file:///lake"}, Waiter: flow.Waiter{Now: time.Now}}
-		found := lance.Found{Dataset: d}
+		found := discover.Found{Dataset: d}
 		found.Locator = "file:///lake/t.lance"
 		result := flow.ScanOf(t.Context(), s, found)
 		var out output.Page
@@ -262,7 +264,7 @@ func TestScanFindsVectorsWithoutAnIndex(t *testing.T) {
 
 func TestReclaimIgnoresRulesOnlyIfTheyHoldAllTheSpace(t *testing.T) {
 	reclaim := remedy.Lancemaster("reclaim", "/tables")
-	open := flow.DeadTable{Table: "local/open", Space: lance.Space{Stored: 30e9, Live: 5e9, Retention: 25e9}}
+	open := flow.DeadTable{Table: "local/open", Space: liveness.Space{Stored: 30e9, Live: 5e9, Retention: 25e9}}
 	kept := flow.DeadTable{Table: "local/kept", Space: open.Space, Protected: true}
 
 	if got := flow.NewDeadSpace([]flow.DeadTable{kept}, reclaim).Next; got != "lancemaster reclaim /tables --ignore-rules" {

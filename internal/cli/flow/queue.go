@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -35,7 +36,7 @@ const (
 
 // task is a job that a flow asks for. In the end it has an answer, whose job is settled, or a refusal.
 type task struct {
-	request job.Submission
+	request intake.Submission
 	api.Submitted
 	refusal *api.Problem
 	blocker job.ID   // the job that it was last seen to wait for

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -191,7 +192,7 @@ func (r *reclaimer) resume(ctx context.Context) error {
 func hasRemovable(t *ReclaimedTable) bool { return t.Space().Removable() > 0 }
 
 // runJobs carries out a job for each table. What is left of them after a signal or the time limit is cancelled.
-func (r *reclaimer) runJobs(ctx context.Context, tables []*ReclaimedTable, request func(*ReclaimedTable) job.Submission) ([]*task, error) {
+func (r *reclaimer) runJobs(ctx context.Context, tables []*ReclaimedTable, request func(*ReclaimedTable) intake.Submission) ([]*task, error) {
 	tasks := make([]*task, len(tables))
 	for i, t := range tables {
 		tasks[i] = &task{request: request(t)}
@@ -210,7 +211,7 @@ func (r *reclaimer) runJobs(ctx context.Context, tables []*ReclaimedTable, reque
 
 // cleanUp removes what nothing holds, and counts what is left.
 func (r *reclaimer) cleanUp(ctx context.Context, tables []*ReclaimedTable) error {
-	tasks, err := r.runJobs(ctx, tables, func(t *ReclaimedTable) job.Submission { return t.cleanup })
+	tasks, err := r.runJobs(ctx, tables, func(t *ReclaimedTable) intake.Submission { return t.cleanup })
 	if err != nil {
 		return err
 	}

@@ -11,13 +11,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 )
 
 // ReclaimState is what reclaim has to say of a table.
@@ -34,19 +35,19 @@ const (
 
 // ReclaimedTable is one table of a reclaim.
 type ReclaimedTable struct {
-	Table    string         `json:"table"`
-	State    ReclaimState   `json:"state"`
-	Before   *lance.Space   `json:"before,omitzero"`
-	After    *lance.Space   `json:"after,omitzero"`
-	Freed    int64          `json:"freed_bytes"`
-	Keeps    times.Duration `json:"keep_versions,omitzero"`
-	Compacts bool           `json:"compacts"`
-	Jobs     []job.ID       `json:"job_ids,omitzero"` // unless the journal was temporary
-	Erasure  *Erasure       `json:"erasure,omitzero"` // with --erase
+	Table    string          `json:"table"`
+	State    ReclaimState    `json:"state"`
+	Before   *liveness.Space `json:"before,omitzero"`
+	After    *liveness.Space `json:"after,omitzero"`
+	Freed    int64           `json:"freed_bytes"`
+	Keeps    times.Duration  `json:"keep_versions,omitzero"`
+	Compacts bool            `json:"compacts"`
+	Jobs     []job.ID        `json:"job_ids,omitzero"` // unless the journal was temporary
+	Erasure  *Erasure        `json:"erasure,omitzero"` // with --erase
 	Remark
 	Protected bool `json:"-"` // its rule has held something back
 
-	cleanup     job.Submission
+	cleanup     intake.Submission
 	lastCleanup *api.Job // that went well
 	compacted   bool     // at least once
 	futile      bool     // the worker has found nothing more to compact
@@ -75,7 +76,7 @@ func (res *ReclaimResult) FellShort() bool {
 }
 
 // Space is that of the table as it was last counted.
-func (t *ReclaimedTable) Space() lance.Space { return *cmp.Or(t.After, t.Before, &lance.Space{}) }
+func (t *ReclaimedTable) Space() liveness.Space { return *cmp.Or(t.After, t.Before, &liveness.Space{}) }
 
 func (t *ReclaimedTable) fail(why *exit.Error) {
 	t.State = ReclaimFailed
@@ -107,18 +108,18 @@ func clearlyLess(freed, planned, stored int64) bool {
 }
 
 // space asks what would hold a table's files after a cleanup.
-func (s *Session) space(ctx context.Context, cleanup job.Submission) (lance.Space, error) {
+func (s *Session) space(ctx context.Context, cleanup intake.Submission) (liveness.Space, error) {
 	cleanup.DryRun = true
 	answer, err := s.Master.Submit(ctx, cleanup)
 	tooNew := slices.IndexFunc(answer.Notices, func(n reason.Notice) bool { return n.Code == reason.LanceTooNew })
 	switch {
 	case err != nil:
-		return lance.Space{}, err
+		return liveness.Space{}, err
 	case tooNew >= 0:
 		why := answer.Notices[tooNew]
-		return lance.Space{}, &api.Problem{Code: refuse.CodeLanceTooNew, Detail: why.Detail, Step: why.Step}
+		return liveness.Space{}, &api.Problem{Code: refuse.CodeLanceTooNew, Detail: why.Detail, Step: why.Step}
 	case answer.Space == nil:
-		return lance.Space{}, errors.New(cmp.Or(answer.Detail, "the master does not count space; upgrade it"))
+		return liveness.Space{}, errors.New(cmp.Or(answer.Detail, "the master does not count space; upgrade it"))
 	}
 	return *answer.Space, nil
 }
@@ -189,7 +190,7 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 		return nil
 	}
 	t.Keeps = max(r.OlderThan, protecting.KeepVersions)
-	t.cleanup = job.Submission{
+	t.cleanup = intake.Submission{
 		Mutation: mutation.Cleanup, Table: name, Options: job.Options{Reclaim: true, OlderThan: t.Keeps, OrphanAge: r.OrphanAge, FreshHandles: !r.KeepHandles},
 	}
 	t.cleanup.HeedRules = rules.enforced && !r.IgnoreRules
@@ -238,6 +239,6 @@ func (r *reclaimer) planCompaction(ctx context.Context, t *ReclaimedTable, prote
 	}
 }
 
-func (t *ReclaimedTable) compaction() job.Submission {
-	return job.Submission{Mutation: mutation.Compact, Table: t.cleanup.Table, Options: job.Options{Reclaim: true, HeedRules: t.cleanup.HeedRules}}
+func (t *ReclaimedTable) compaction() intake.Submission {
+	return intake.Submission{Mutation: mutation.Compact, Table: t.cleanup.Table, Options: job.Options{Reclaim: true, HeedRules: t.cleanup.HeedRules}}
 }

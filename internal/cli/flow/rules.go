@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -58,7 +59,7 @@ func SubmitDrops(ctx context.Context, c *client.Client, plan report.Plan) error 
 		if w.Mutation != mutation.Drop || w.Stuck {
 			continue
 		}
-		s := job.Submission{RequestID: client.NewRequestID(), Table: w.Locator, Mutation: mutation.Drop, IndexName: w.Index, IfExists: true}
+		s := intake.Submission{RequestID: client.NewRequestID(), Table: w.Locator, Mutation: mutation.Drop, IndexName: w.Index, IfExists: true}
 		if _, err := c.Submit(ctx, s); err != nil {
 			return fmt.Errorf("the rules were applied, but index %s of %s was not dropped: %w", w.Index, w.Table, err)
 		}

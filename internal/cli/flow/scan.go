@@ -14,6 +14,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
+	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -48,8 +52,8 @@ type scanner struct {
 	progress func(*ScanResult)
 
 	mu      sync.Mutex
-	bloated []lance.Found // tables that may be mostly dead space
-	large   []lance.Found // tables whose history is worth reading
+	bloated []discover.Found // tables that may be mostly dead space
+	large   []discover.Found // tables whose history is worth reading
 	newer   report.NewerWriters
 	result  ScanResult
 }
@@ -57,8 +61,10 @@ type scanner struct {
 // Scan reads the tables below the session's folder, without a master. With listing it also counts their files.
 func Scan(ctx context.Context, s *Session, listing bool, progress func(*ScanResult)) (*ScanResult, error) {
 	scan := &scanner{Session: s, progress: progress, result: ScanResult{Tables: []ScannedTable{}, Failures: []ScanFailure{}}}
-	reader := lance.Reader{Whole: true, Audit: true}
-	if err := reader.Find(ctx, string(s.Folder), nil, listing, func(found lance.Found) { scan.add(ctx, found) }); err != nil {
+	reader := inspect.Reader{Whole: true}
+	finder := discover.NewFinder(&reader)
+	finder.Audit = true
+	if err := finder.Find(ctx, string(s.Folder), nil, listing, func(found discover.Found) { scan.add(ctx, found) }); err != nil {
 		return nil, err
 	}
 	result := &scan.result
@@ -96,19 +102,19 @@ func Scan(ctx context.Context, s *Session, listing bool, progress func(*ScanResu
 }
 
 // add takes what was found; many call it at once.
-func (s *scanner) add(ctx context.Context, found lance.Found) {
+func (s *scanner) add(ctx context.Context, found discover.Found) {
 	address := local.Folder(found.Locator).String()
 	skipped := found.Aside
-	empty := lance.CodeOf(found.Err) == lance.DatasetMissing && lance.IsEmptyFolder(found.Locator)
+	empty := lance.CodeOf(found.Err) == lance.DatasetMissing && discover.IsEmptyFolder(found.Locator)
 	if empty && found.EmptyDatabase { // it may be meant so, and fails no scan
 		found.Err = nil
-		skipped = lance.EmptyFolderAdvice(found.Locator)
+		skipped = discover.EmptyFolderAdvice(found.Locator)
 	}
 	var t ScannedTable
 	if found.Dataset != nil {
 		t = s.examine(ctx, address, found)
 		if found.Stored == 0 && local.Folder(found.Locator).OnDisk() { // where that is cheap; a failure leaves out its dead space
-			found.Stored, _ = new(lance.Reader).Stored(ctx, found.Locator, nil)
+			found.Stored, _ = liveness.Stored(ctx, new(tablefs.FS), found.Locator, nil)
 		}
 	}
 	s.mu.Lock()
@@ -120,7 +126,7 @@ func (s *scanner) add(ctx context.Context, found lance.Found) {
 	case found.Err != nil:
 		why := report.ReasonOf(found.Err).For(address)
 		if empty {
-			advice := lance.EmptyFolderAdvice(found.Locator)
+			advice := discover.EmptyFolderAdvice(found.Locator)
 			why.Detail = Joined(why.Detail, advice.Detail)
 			why.Step = advice.Step
 		} else if why.Code == reason.LanceTooNew { // the verdict does not name the table
@@ -144,12 +150,12 @@ func (s *scanner) add(ctx context.Context, found lance.Found) {
 
 // examine reads a table's history before it advises work, which the application that has written it may rule out. In an
 // object store that costs many requests, so there it does so only for a build.
-func (s *scanner) examine(ctx context.Context, address string, found lance.Found) ScannedTable {
+func (s *scanner) examine(ctx context.Context, address string, found discover.Found) ScannedTable {
 	t := examine(address, found, s.Now())
 	if len(t.Unindexed) == 0 && (len(t.Cures()) == 0 || !local.Folder(found.Locator).OnDisk()) {
 		return t
 	}
-	history, err := new(lance.Reader).History(ctx, found.Locator, nil, lance.History{})
+	history, err := new(inspect.Reader).History(ctx, found.Locator, nil, inspect.History{})
 	if err != nil { // the table was read, so only the advice is less sure
 		return t
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -15,7 +16,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -23,12 +26,12 @@ import (
 type ScannedTable struct {
 	Table string `json:"table"`
 	health.Report
-	StoredBytes int64          `json:"stored_bytes,omitempty"`    // of all its files
-	Unchecked   bool           `json:"files_unchecked,omitempty"` // some were not looked for
-	Problems    []ScanProblem  `json:"problems"`                  // the worst first
-	Refused     []string       `json:"refused,omitempty"`         // what a rule does not or would not do
-	Notices     reason.Notices `json:"notices,omitempty"`         // the same, with codes
-	MemWAL      *lance.MemWAL  `json:"mem_wal,omitempty"`
+	StoredBytes int64           `json:"stored_bytes,omitempty"`    // of all its files
+	Unchecked   bool            `json:"files_unchecked,omitempty"` // some were not looked for
+	Problems    []ScanProblem   `json:"problems"`                  // the worst first
+	Refused     []string        `json:"refused,omitempty"`         // what a rule does not or would not do
+	Notices     reason.Notices  `json:"notices,omitempty"`         // the same, with codes
+	MemWAL      *inspect.MemWAL `json:"mem_wal,omitempty"`
 
 	locator  string
 	degree   float64    // of the worst problem
@@ -57,7 +60,7 @@ func (p ScanProblem) IsMaintenance() bool {
 var defaultSettings = sync.OnceValue(func() settings.Settings { return job.NewLive().Settings() })
 
 // examine says what a table needs: what a first run would do for it now, if it has a problem.
-func examine(address string, found lance.Found, now time.Time) ScannedTable {
+func examine(address string, found discover.Found, now time.Time) ScannedTable {
 	input := planner.Input{
 		Table: address, Rule: &rule.Rule{}, Manifest: found.Dataset, Evidence: planner.Evidence{StoredBytes: found.Stored, Loss: found.Loss, History: found.History},
 		Settings: defaultSettings(), Level: job.CurrentLevel, Now: now,
@@ -100,11 +103,11 @@ func cure(table string, p health.Problem, tasks []planner.Chore, blocked bool) r
 	planned := slices.ContainsFunc(tasks, func(task planner.Chore) bool { return cures(task, p) && !task.Stuck })
 	switch {
 	case p.Cure == health.Repair:
-		return job.RepairCommand(table)
+		return hint.RepairCommand(table)
 	case p.Cure == health.Index && !blocked:
-		return job.CreateCommand(table, p.Column, "")
+		return hint.CreateCommand(table, p.Column, "")
 	case p.Cure == health.Retarget && !blocked:
-		return job.RebuildCommand(table, p.Column, p.Index, indextype.DefaultRecall)
+		return hint.RebuildCommand(table, p.Column, p.Index, indextype.DefaultRecall)
 	case planned, p.Cure == health.Cleanup && !blocked: // only the listing knows of files that no version needs
 		return remedy.Lancemaster("table", string(p.Cure), table)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
@@ -64,7 +65,7 @@ func (s *Session) planUndo(ctx context.Context, id job.ID, check bool) (*UndoPla
 		return nil, exit.With(exit.Failed, "job %d was on %s, which is not in %s; nothing was changed", id, table, s.Folder).Next(local.OtherJournal)
 	}
 	if check {
-		_, err := s.Master.Submit(ctx, job.Submission{Mutation: mutation.Undo, Undo: id, DryRun: true})
+		_, err := s.Master.Submit(ctx, intake.Submission{Mutation: mutation.Undo, Undo: id, DryRun: true})
 		p, refused := tableRefusal(err)
 		if refused && p.Code != refuse.CodeFenceHeld { // the undo waits for the lock
 			return nil, refusalError(p)
@@ -80,7 +81,7 @@ func (s *Session) undo(ctx context.Context, id job.ID) (*api.Job, error) {
 	if err := s.CancelLeftovers(ctx); err != nil {
 		return nil, err
 	}
-	t := &task{request: job.Submission{Mutation: mutation.Undo, Undo: id}}
+	t := &task{request: intake.Submission{Mutation: mutation.Undo, Undo: id}}
 	if err := s.carryOut(ctx, t); err != nil {
 		return nil, err
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -171,7 +173,7 @@ func (v *verifier) findTables(ctx context.Context) error {
 			t.State = StateFailed
 			t.status = exit.Failed
 		default:
-			t.verify = &task{request: job.Submission{Mutation: mutation.Verify, Table: found.Table, Options: job.Options{Integrity: v.options}}}
+			t.verify = &task{request: intake.Submission{Mutation: mutation.Verify, Table: found.Table, Options: job.Options{Integrity: v.options}}}
 		}
 		v.result.Tables = append(v.result.Tables, t)
 	}
@@ -199,7 +201,7 @@ func (v *verifier) repair(ctx context.Context) error {
 	var repairs []*task
 	for _, t := range tables {
 		t.Accepted = true
-		request := job.Submission{Mutation: mutation.Repair, Table: t.verify.request.Table, Options: job.Options{Integrity: t.Options.Accepting(t.Report)}}
+		request := intake.Submission{Mutation: mutation.Repair, Table: t.verify.request.Table, Options: job.Options{Integrity: t.Options.Accepting(t.Report)}}
 		repairs = append(repairs, &task{request: request})
 	}
 	err := v.carryOut(ctx, repairs...)
@@ -283,7 +285,7 @@ func (v *verifier) located(j *api.Job) *integrity.Report {
 
 // RepairCommand finds the damage of a report again, and makes the same plan.
 func RepairCommand(table string, o integrity.Options, r *integrity.Report) remedy.Command {
-	command := job.RepairCommand(table)
+	command := hint.RepairCommand(table)
 	if (o.ReadShare > 0 || o.ReadBytes > 0) && slices.ContainsFunc(r.Findings, needsDecoding) {
 		command = command.With("--read-data")
 	}

@@ -14,7 +14,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -46,18 +47,18 @@ func newWriteAdvice(learn remedy.Command, n int, examine func(i int) (report.Sca
 }
 
 // noteLarge keeps a table if it is among the largest ones so far. s.mu is held.
-func (s *scanner) noteLarge(found lance.Found, t ScannedTable) {
+func (s *scanner) noteLarge(found discover.Found, t ScannedTable) {
 	if t.blocked || !report.WritesMatter(t.Report) {
 		return
 	}
 	s.large = append(s.large, found)
-	slices.SortFunc(s.large, func(a, b lance.Found) int {
+	slices.SortFunc(s.large, func(a, b discover.Found) int {
 		return cmp.Or(cmp.Compare(b.Dataset.Rows, a.Dataset.Rows), cmp.Compare(a.Locator, b.Locator))
 	})
 	s.large = s.large[:min(len(s.large), mostHistories)]
 }
 
-func (s *scanner) findScanningWrites(ctx context.Context, reader *lance.Reader) *WriteAdvice {
+func (s *scanner) findScanningWrites(ctx context.Context, reader *inspect.Reader) *WriteAdvice {
 	ctx, cancel := context.WithTimeout(ctx, historiesTime)
 	defer cancel()
 	return newWriteAdvice(s.Command("learn"), len(s.large), func(i int) (report.ScanningWrites, bool) {

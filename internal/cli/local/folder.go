@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 )
 
 // Folder is one with tables, on a disk or in an object store, by its locator.
@@ -57,7 +58,7 @@ func (f Folder) IsTable() bool {
 }
 
 // IsEmptyTable reports whether the folder is named like a table, but has no manifest.
-func (f Folder) IsEmptyTable() bool { return lance.IsEmptyFolder(string(f)) }
+func (f Folder) IsEmptyTable() bool { return discover.IsEmptyFolder(string(f)) }
 
 // NoTables is the error of a command that has found none in the folder.
 func (f Folder) NoTables() error {
@@ -65,7 +66,7 @@ func (f Folder) NoTables() error {
 	if !f.IsEmptyTable() {
 		return failure.Next("check the folder")
 	}
-	advice := lance.EmptyFolderAdvice(string(f))
+	advice := discover.EmptyFolderAdvice(string(f))
 	failure.Why.Detail += ": " + advice.Detail
 	return failure.Next(advice.Action, advice.Command...)
 }
@@ -74,7 +75,7 @@ func (f Folder) NoTables() error {
 func (f Folder) Resolved() Folder {
 	if dir, local := uri.LocalPath(string(f)); local {
 		target, err := filepath.EvalSymlinks(dir)
-		if err != nil && lance.WasSetAside(dir) {
+		if err != nil && discover.WasSetAside(dir) {
 			target, err = filepath.EvalSymlinks(filepath.Dir(dir))
 			target = filepath.Join(target, filepath.Base(dir))
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 )
 
 // A table must never be maintained by one journal while another has the rule that protects it. So a run looks for the
@@ -22,7 +23,7 @@ import (
 
 const (
 	// journalFolder is where a folder on a disk has its journal.
-	journalFolder = lance.JournalName
+	journalFolder = discover.JournalName
 	// originFile says which folder of an object store a journal in the state folder is for.
 	originFile = "origin.json"
 )

@@ -19,7 +19,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 )
 
 // Enter makes a folder or a table the session's.
@@ -29,7 +30,7 @@ func (s *Session) Enter(ctx context.Context, path string) (err error) {
 	}
 	s.bare = !s.Folder.IsTable() && s.Folder.IsEmptyTable()
 	if parent, ok := s.Folder.Parent(); ok && !s.Folder.OnDisk() && !s.Folder.IsTable() {
-		t, err := new(lance.Reader).Resolve(ctx, string(parent), string(s.Folder), nil)
+		t, err := discover.NewFinder(new(inspect.Reader)).Resolve(ctx, string(parent), string(s.Folder), nil)
 		s.bare = err == nil && !t.Missing && t.Locator == string(s.Folder) // a failure shows when the master lists it
 	}
 	return nil
@@ -296,7 +297,7 @@ func (s *Session) startMaster(ctx context.Context, root Folder, data string) err
 // FindMasterOfJob connects to the master of the folder, if one is given.
 func (s *Session) FindMasterOfJob(ctx context.Context, given []string) (err error) {
 	switch {
-	case len(given) > 0 && !IsFolder(given[0]) && lance.WasSetAside(given[0]):
+	case len(given) > 0 && !IsFolder(given[0]) && discover.WasSetAside(given[0]):
 		var locator string
 		locator, err = Locator(given[0])
 		s.Folder = Folder(locator)

@@ -11,6 +11,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -101,9 +103,9 @@ func Submitted(out *output.Page, s api.Submitted) {
 	switch {
 	case s.Job == nil:
 		out.Printf("Nothing to do: %s\n", s.Detail)
-	case s.Outcome != job.SubmissionDryRun:
+	case s.Outcome != intake.SubmissionDryRun:
 		out.Printf("job %d: %s\n", s.Job.ID, text.Change(*s.Job))
-		if s.Outcome == job.SubmissionExisting {
+		if s.Outcome == intake.SubmissionExisting {
 			out.Printf("No new job was started: this request id made job %d, %s ago. It is %s.\n", s.Job.ID, out.Age(s.Job.CreatedAt), text.Standing(*s.Job))
 			if s.Job.State.Terminal() {
 				out.Line("next: to start another one, give another --request-id")
@@ -185,7 +187,7 @@ func Failure(j api.Job) reason.Reason {
 		return j.Why.Then(remedy.Step{})
 	}
 	why := j.Why.Or(reason.Reason{Detail: j.Result.Cause()})
-	repair := job.RepairCommand(text.TableName(j.Target))
+	repair := hint.RepairCommand(text.TableName(j.Target))
 	if j.Result.Outcome == job.OutcomeDamaged && j.Report() == nil && slices.Equal(why.Command, repair) {
 		return why.Then(remedy.Run(why.Action, repair.With("--read-data"))) // the job may have met the damage inside a file
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
@@ -99,11 +100,11 @@ func Batch(out *output.Page, b *flow.BatchResult, dryRun bool) {
 
 func stateOf(t flow.TableOutcome) string {
 	switch {
-	case t.Outcome == job.SubmissionDryRun && len(t.Advice) > 0:
+	case t.Outcome == intake.SubmissionDryRun && len(t.Advice) > 0:
 		return "would be refused"
-	case t.Outcome == job.SubmissionDryRun:
+	case t.Outcome == intake.SubmissionDryRun:
 		return "would start"
-	case t.Outcome == job.SubmissionNoop, t.Job != nil && text.Noop(*t.Job):
+	case t.Outcome == intake.SubmissionNoop, t.Job != nil && text.Noop(*t.Job):
 		return "nothing to do"
 	case t.Job != nil:
 		return text.State(*t.Job)

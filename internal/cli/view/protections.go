@@ -14,7 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -86,7 +86,7 @@ func RemovedRules(out *output.Page, before, after api.Rules) {
 	}
 }
 
-func totalExpiry(cleanups []report.PlannedCleanup) (sum lance.Expiry) {
+func totalExpiry(cleanups []report.PlannedCleanup) (sum liveness.Expiry) {
 	for _, c := range cleanups {
 		sum.Versions += c.Versions
 		sum.Bytes += c.Bytes

@@ -11,7 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -65,7 +65,7 @@ func releases(t *flow.ReclaimedTable) (lines []string) {
 	s := t.Space()
 	if len(s.LostTagNames) > 0 {
 		lines = append(lines, fmt.Sprintf("the versions up to a repair stay with their files, since a tag that it set aside (%s) named one of them; "+
-			"create the tag again, or remove the repair's record from %s", strings.Join(s.LostTagNames, ", "), lance.RepairsFolder))
+			"create the tag again, or remove the repair's record from %s", strings.Join(s.LostTagNames, ", "), liveness.RepairsFolder))
 	}
 	if files := s.RecoverableFiles; len(files) > 0 {
 		lines = append(lines, fmt.Sprintf("rows that a repair has dropped are back in %s, and are kept; undo that repair, or if that is refused, "+

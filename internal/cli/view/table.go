@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -289,7 +290,7 @@ func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 	}
 	switch {
 	case v.Rule == "":
-		c.Add("next", remedy.Run("nothing, as no rule matches it; make one with", job.KeepCommand(v.Name)))
+		c.Add("next", remedy.Run("nothing, as no rule matches it; make one with", hint.KeepCommand(v.Name)))
 	case v.Blocked != "" && len(v.Next) > 0:
 		c.Add("next", "nothing else: the table needs attention")
 	case v.Blocked != "":

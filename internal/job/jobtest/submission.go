@@ -1,7 +1,7 @@
 package jobtest
 
 import (
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
@@ -9,8 +9,8 @@ import (
 const idContract = `{"scv":1,"flds":[{"fid":0,"nn":"id","nt":"int64","nul":false}]}`
 
 // Submission asks for something to be done to an index of a table that no master can read: a B-tree on its column id.
-func Submission(do mutation.Kind, catalog, table, index string) job.Submission {
-	s := job.Submission{
+func Submission(do mutation.Kind, catalog, table, index string) intake.Submission {
+	s := intake.Submission{
 		Catalog: catalog, Database: "db", Name: "t", Table: table, IndexName: index, Mutation: do, DatasetVersion: 7,
 	}
 	if do != mutation.Drop {

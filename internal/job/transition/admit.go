@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -444,7 +445,7 @@ func checkQueries(spec job.Spec) *refuse.Refusal {
 	if spec.Queries != "" && spec.Mutation != mutation.Check {
 		return refuse.Invalid("queries go with CHECK only")
 	}
-	return refuse.CheckText("the queries", spec.Queries, job.MaxQueries)
+	return refuse.CheckText("the queries", spec.Queries, intake.MaxQueries)
 }
 
 func checkUndoes(spec job.Spec) *refuse.Refusal {

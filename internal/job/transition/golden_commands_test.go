@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
@@ -139,7 +140,7 @@ func (s *scenario) registryCommand(a args) job.Command {
 	case "remove-member":
 		return job.RemoveMember{Header: s.head(), NodeID: a.word(1)}
 	case "token":
-		role, _ := job.ParseRole(a.text("role", "read"))
+		role, _ := authz.ParseRole(a.text("role", "read"))
 		return job.PutToken{Header: s.head(), Token: a.text("name", a.words[len(a.words)-1]), Role: role, Hash: job.Hash{byte(a.number("hash", 1))}}
 	case "remove-token":
 		return job.RemoveToken{Header: s.head(), Token: a.word(1)}

@@ -3,6 +3,7 @@
 package transition
 
 import (
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )

@@ -6,6 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -33,7 +34,7 @@ func (w *world) registry(t *rapid.T) {
 		w.apply(c, w.model.removeToken(c))
 	default:
 		c := job.PutToken{
-			Header: w.head(), Token: token, Role: job.Role(rapid.IntRange(1, 4).Draw(t, "role")),
+			Header: w.head(), Token: token, Role: authz.Role(rapid.IntRange(1, 4).Draw(t, "role")),
 			Hash: job.Hash{byte(rapid.IntRange(1, 5).Draw(t, "hash"))},
 		}
 		w.apply(c, w.model.putToken(c))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -20,7 +21,7 @@ func putToken(v job.View, c job.PutToken) (job.Change, *refuse.Refusal) {
 		return job.Change{}, refuse.Invalid("a token cannot be called %q: the master acts under that name itself", job.ActorSystem)
 	}
 	if !c.Role.Valid() {
-		return job.Change{}, refuse.Invalid("a role is %s and nothing else", job.RoleNames)
+		return job.Change{}, refuse.Invalid("a role is %s and nothing else", authz.RoleNames)
 	}
 	if refusal := checkTokenLimits(c); refusal != nil {
 		return job.Change{}, refusal
@@ -57,7 +58,7 @@ func checkTokenLimits(c job.PutToken) *refuse.Refusal {
 		return refuse.Invalid("the token would have expired already").
 			Then(remedy.Do("give it a positive lifetime"))
 	}
-	if c.Tables != "" && !job.RoleSubmit.Includes(c.Role) {
+	if c.Tables != "" && !authz.RoleSubmit.Includes(c.Role) {
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("the role %s acts on the whole cluster, so it cannot be limited to tables", c.Role),
 			"choose read, notify, maintain or submit")
 	}

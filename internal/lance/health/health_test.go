@@ -12,6 +12,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 )
 
 func read(t *testing.T, name string) *lance.Dataset {
@@ -20,7 +21,7 @@ func read(t *testing.T, name string) *lance.Dataset {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := (&lance.Reader{Whole: true}).Open(t.Context(), "file://"+path, nil)
+	d, err := (&inspect.Reader{Whole: true}).Open(t.Context(), "file://"+path, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

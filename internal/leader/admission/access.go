@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -27,11 +27,11 @@ func (p *plan) needsSubmit(format string, args ...any) *refuse.Refusal {
 // checkAccess refuses what the caller may ask of no table.
 func checkAccess(p *plan) error {
 	switch sub := p.sub; {
-	case p.described() && sub.Access != job.Access{}: // the master would not read the table, nor follow its links
+	case p.described() && sub.Access != authz.Access{}: // the master would not read the table, nor follow its links
 		return refuse.With(refuse.CodePermission, "only a caller with the role submit for all tables may describe a table; nothing was changed",
 			"leave out the table's version and what belongs to it")
 	case !sub.Access.Maintains:
-	case job.RoleFor(sub.Mutation) != job.RoleMaintain:
+	case authz.RoleFor(sub.Mutation) != authz.RoleMaintain:
 		return p.needsSubmit("%s can change a table's rows", sub.Mutation)
 	case sub.Erase:
 		return p.needsSubmit("an erasure deletes what repairs have set aside")

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -19,7 +20,7 @@ func TestRequestIDs(t *testing.T) {
 	c.set("admission.enabled", "false")
 	reads := c.reads
 	out, err := c.service.Submit(t.Context(), s)
-	if err != nil || out.Kind != job.SubmissionExisting || out.Job.ID != 1 || c.reads != reads {
+	if err != nil || out.Kind != intake.SubmissionExisting || out.Job.ID != 1 || c.reads != reads {
 		t.Errorf("a repetition: %+v, %v, %d reads", out, err, c.reads-reads)
 	}
 	other := s
@@ -30,7 +31,7 @@ func TestRequestIDs(t *testing.T) {
 	c.set("admission.enabled", "true")
 	foreign := s
 	foreign.Actor, foreign.IndexName = "bob", "bobs"
-	if out, err := c.service.Submit(t.Context(), foreign); err != nil || out.Kind != job.SubmissionAdmitted {
+	if out, err := c.service.Submit(t.Context(), foreign); err != nil || out.Kind != intake.SubmissionAdmitted {
 		t.Errorf("another creator: %+v, %v", out, err)
 	}
 }
@@ -49,13 +50,13 @@ func TestARequestIsKnownThoughItsFirstAttemptWasStillUnderWay(t *testing.T) {
 			c.reading = func() {
 				c.reading = nil
 				out, err := c.service.Submit(t.Context(), sub)
-				if err != nil || out.Kind != job.SubmissionAdmitted {
+				if err != nil || out.Kind != intake.SubmissionAdmitted {
 					t.Fatal(out, err)
 				}
 				after(c)
 			}
 			out, err := c.service.Submit(t.Context(), sub)
-			if err != nil || out.Kind != job.SubmissionExisting || out.Job == nil || out.Job.ID != 1 {
+			if err != nil || out.Kind != intake.SubmissionExisting || out.Job == nil || out.Job.ID != 1 {
 				t.Fatalf("got %+v, %v; want the job that the first attempt was admitted as", out, err)
 			}
 			other := sub

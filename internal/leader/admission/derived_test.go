@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
@@ -18,15 +19,15 @@ func TestLittleIsEnough(t *testing.T) {
 	c.catalog(catalog.Catalog{Name: "fixtures", Root: filepath.Dir(dataset(t, "typed.lance"))})
 	c.worker()
 	for _, tc := range []struct {
-		s                       job.Submission
+		s                       intake.Submission
 		kind                    indextype.Type
 		name, column, says, nul string
 	}{
-		{job.Submission{Table: "fixtures/typed", Column: "vec"}, indextype.IVFPQ, "vec_idx", "vec", `"num_partitions":"1","num_sub_vectors":"1"`, "false"},
-		{job.Submission{Table: "fixtures/typed", Column: "TITLE"}, indextype.BTree, "title_idx", "title", "", "false"},
-		{job.Submission{Table: "fixtures/typed", Column: "flag"}, indextype.Bitmap, "flag_idx", "flag", "", "false"},
-		{job.Submission{Table: "fixtures/nested", Column: "META.vec"}, indextype.IVFPQ, "meta.vec_idx", "meta.vec", `"num_sub_vectors":"1"`, "true"},
-		{job.Submission{Table: "fixtures/typed", Column: "title", IndexType: "fts", IndexName: "words"}, indextype.Inverted, "words", "title", `"language":"English"`, "false"},
+		{intake.Submission{Table: "fixtures/typed", Column: "vec"}, indextype.IVFPQ, "vec_idx", "vec", `"num_partitions":"1","num_sub_vectors":"1"`, "false"},
+		{intake.Submission{Table: "fixtures/typed", Column: "TITLE"}, indextype.BTree, "title_idx", "title", "", "false"},
+		{intake.Submission{Table: "fixtures/typed", Column: "flag"}, indextype.Bitmap, "flag_idx", "flag", "", "false"},
+		{intake.Submission{Table: "fixtures/nested", Column: "META.vec"}, indextype.IVFPQ, "meta.vec_idx", "meta.vec", `"num_sub_vectors":"1"`, "true"},
+		{intake.Submission{Table: "fixtures/typed", Column: "title", IndexType: "fts", IndexName: "words"}, indextype.Inverted, "words", "title", `"language":"English"`, "false"},
 	} {
 		for _, dry := range []bool{true, false} {
 			tc.s.Actor, tc.s.DryRun = "alice", dry
@@ -53,8 +54,8 @@ func TestLittleIsEnough(t *testing.T) {
 func TestAnIndexOfAnyTypeIsEnough(t *testing.T) {
 	c := newCluster(t)
 	c.set("admission.nullable_columns", "allow")
-	s := job.Submission{Actor: "alice", Catalog: "local", Table: dataset(t, "nested.lance"), Column: "text", IfNotExists: true}
-	if out, err := c.service.Submit(t.Context(), s); err != nil || out.Kind != job.SubmissionNoop || !strings.Contains(out.Detail, "text_idx") {
+	s := intake.Submission{Actor: "alice", Catalog: "local", Table: dataset(t, "nested.lance"), Column: "text", IfNotExists: true}
+	if out, err := c.service.Submit(t.Context(), s); err != nil || out.Kind != intake.SubmissionNoop || !strings.Contains(out.Detail, "text_idx") {
 		t.Errorf("got %+v, %v", out, err)
 	}
 	s.IndexType = "btree"
@@ -125,7 +126,7 @@ func TestTypeMatrixAdmits(t *testing.T) {
 // While no backend is registered, a job that needs a worker is admitted and waits for the first.
 func TestJobsWaitForTheFirstWorker(t *testing.T) {
 	c := newCluster(t)
-	for _, s := range []job.Submission{{Column: "note"}, {Column: "title", IndexType: "fts"}} {
+	for _, s := range []intake.Submission{{Column: "note"}, {Column: "title", IndexType: "fts"}} {
 		s.Actor, s.Catalog, s.Table = "alice", "local", dataset(t, "typed.lance")
 		if out, err := c.service.Submit(t.Context(), s); err != nil || out.Job.State != job.StatePending {
 			t.Errorf("%s: got %+v, %v", s.Column, out, err)

@@ -7,15 +7,17 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 )
 
 func TestAFilterBindsTheTargetAndNeedsACurrentWorker(t *testing.T) {
 	filters := []string{"ID", "id"}
-	for recall, s := range map[float64]job.Submission{
+	for recall, s := range map[float64]intake.Submission{
 		0.95: {Table: "typed", Column: "vec", IndexType: "ivf_pq", Filters: filters},
 		0.9:  {Table: "indexed", Column: "vec", Mutation: mutation.Replace, Recall: 0.9, Filters: filters},
 		0:    {Table: "indexed", Mutation: mutation.Check, Filters: filters},
@@ -43,7 +45,7 @@ func TestAFilterBindsTheTargetAndNeedsACurrentWorker(t *testing.T) {
 
 func TestFiltersThatAreRefused(t *testing.T) {
 	id := []string{"id"}
-	for says, s := range map[string]job.Submission{
+	for says, s := range map[string]intake.Submission{
 		`no column "di" to filter by`: {Column: "vec", Filters: []string{"di"}},
 		`"vec" holds neither`:         {Column: "vec", Filters: []string{"vec"}},
 		"the limit is 4":              {Column: "vec", Filters: []string{"a", "b", "c", "d", "e"}},
@@ -60,7 +62,7 @@ func TestFiltersThatAreRefused(t *testing.T) {
 }
 
 func TestARetryKeepsAnEmptyListOfFilters(t *testing.T) {
-	for _, s := range []job.Submission{{Mutation: mutation.Check}, {Mutation: mutation.Replace, Column: "vec"}} {
+	for _, s := range []intake.Submission{{Mutation: mutation.Check}, {Mutation: mutation.Replace, Column: "vec"}} {
 		c := newCluster(t)
 		s.Table = "indexed"
 		s.Filters = []string{}
@@ -71,7 +73,7 @@ func TestARetryKeepsAnEmptyListOfFilters(t *testing.T) {
 				Name: "Vec_IvfPq", Column: "vec", Quality: job.Quality{Goal: indextype.Goal{Choose: true, Recall: 0.9, Filters: []string{"id"}}},
 			}),
 		})
-		out, err := c.service.Retry(t.Context(), "bob", job.Access{}, "", old)
+		out, err := c.service.Retry(t.Context(), "bob", authz.Access{}, "", old)
 		if err != nil || !reflect.DeepEqual(out.Job.Spec.Goal, indextype.Goal{NoFilters: true}) {
 			t.Errorf("the retry of %s is %+v, %v", s.Mutation, out.Job, err)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -19,7 +20,7 @@ import (
 )
 
 // submit sends a request of alice about a fixture.
-func (c *cluster) submit(s job.Submission) (job.SubmissionOutcome, error) {
+func (c *cluster) submit(s intake.Submission) (intake.SubmissionOutcome, error) {
 	s.Actor, s.Catalog = cmp.Or(s.Actor, "alice"), cmp.Or(s.Catalog, "local")
 	if s.Catalog == "local" {
 		s.Table = dataset(c.t, s.Table+lance.Suffix)
@@ -28,7 +29,7 @@ func (c *cluster) submit(s job.Submission) (job.SubmissionOutcome, error) {
 }
 
 func TestGoalOfARequest(t *testing.T) {
-	type request = job.Submission
+	type request = intake.Submission
 	const replace = mutation.Replace
 	cosine, choose := map[string]string{"Metric": "cosine"}, indextype.Goal{Choose: true}
 	for name, tc := range map[string]struct {
@@ -82,7 +83,7 @@ func TestGoalOfARequest(t *testing.T) {
 }
 
 func TestGoalsThatAreRefused(t *testing.T) {
-	for says, s := range map[string]job.Submission{
+	for says, s := range map[string]intake.Submission{
 		"for 95 % write 0.95":      {Column: "vec", Recall: 95},
 		"at most 1, not NaN":       {Column: "vec", Recall: math.NaN()},
 		"at most 1, not +Inf":      {Column: "vec", Recall: math.Inf(1)},
@@ -104,27 +105,27 @@ func TestGoalsNeedTheLevelAndAWorker(t *testing.T) {
 	old, others := newClusterAt(t, 1), newCluster(t)
 	others.backend("be.example.org")
 	for c, says := range map[*cluster]string{old: "needs feature level 2", others: "lancemaster worker"} {
-		if _, err := c.submit(job.Submission{Table: "typed", Column: "vec", Recall: 0.9}); err == nil || !strings.Contains(err.Error(), says) {
+		if _, err := c.submit(intake.Submission{Table: "typed", Column: "vec", Recall: 0.9}); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("got %v, want %q", err, says)
 		}
-		out, err := c.submit(job.Submission{Table: "typed", Column: "vec"})
+		out, err := c.submit(intake.Submission{Table: "typed", Column: "vec"})
 		if err != nil || out.Job.Spec.IndexType != indextype.IVFPQ || out.Job.Spec.Goal.Choose {
 			t.Errorf("got %+v, %v", out.Job, err)
 		}
 	}
-	out, err := old.submit(job.Submission{Table: "indexed", Column: "vec", Mutation: mutation.Replace, Actor: job.ActorSystem})
+	out, err := old.submit(intake.Submission{Table: "indexed", Column: "vec", Mutation: mutation.Replace, Actor: job.ActorSystem})
 	if err != nil || !out.Job.Spec.Goal.IsZero() {
 		t.Errorf("got %+v, %v", out.Job, err)
 	}
 }
 
 func TestACheckRunsBesideOtherJobs(t *testing.T) {
-	check := job.Submission{Table: "indexed", Mutation: mutation.Check, IndexName: "vec_ivfpq", Options: job.Options{OldestReader: readers.Lance(0, 20)}}
-	for _, other := range []job.Submission{
+	check := intake.Submission{Table: "indexed", Mutation: mutation.Check, IndexName: "vec_ivfpq", Options: job.Options{OldestReader: readers.Lance(0, 20)}}
+	for _, other := range []intake.Submission{
 		{Table: "indexed", Mutation: mutation.Compact},
 		{Table: "indexed", Mutation: mutation.Replace, Column: "vec"},
 	} {
-		for _, order := range [][]job.Submission{{check, other}, {other, check}} {
+		for _, order := range [][]intake.Submission{{check, other}, {other, check}} {
 			c := newCluster(t)
 			for _, s := range order {
 				if _, err := c.submit(s); err != nil {
@@ -144,7 +145,7 @@ func TestQueriesOfACheck(t *testing.T) {
 	for i := range many {
 		many[i] = vector
 	}
-	for says, s := range map[string]job.Submission{
+	for says, s := range map[string]intake.Submission{
 		"":                                       {Queries: [][]float32{vector}},
 		"have 2 dimensions, and Vec_IvfPq has 8": {Queries: [][]float32{{1, 2}}},
 		"query 2 has 1 dimensions":               {Queries: [][]float32{vector, {1}}},

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 )
 
 // takeIntegrity takes the options of a VERIFY or a REPAIR.
@@ -116,5 +117,5 @@ func (p *plan) needsNoManifest() bool {
 	if p.sub.Mutation == mutation.Undo {
 		return p.spec.Undoes.Mutation == mutation.Repair
 	}
-	return lance.IsEmptyFolder(p.target.Locator)
+	return discover.IsEmptyFolder(p.target.Locator)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
@@ -32,13 +33,13 @@ func TestOnlyVerifyAndRepairGetThroughToADamagedTable(t *testing.T) {
 	c.catalog(catalog.Catalog{Name: "rooted", Root: root, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
 	itself := integrity.Options{Copy: filepath.Dir(versions)}
 	for _, asked := range []struct {
-		job.Submission
+		intake.Submission
 		refused refuse.Code
 	}{
-		{job.Submission{Mutation: mutation.Compact, Table: "rooted/items"}, refuse.CodeDatasetDamaged},
-		{job.Submission{Mutation: mutation.Verify, Table: "rooted/absent"}, refuse.CodeDatasetMissing},
-		{job.Submission{Mutation: mutation.Repair, Table: "rooted/items", Options: job.Options{Integrity: itself}}, refuse.CodeInvalid},
-		{job.Submission{Mutation: mutation.Undo, Undo: 99}, refuse.CodeNotFound},
+		{intake.Submission{Mutation: mutation.Compact, Table: "rooted/items"}, refuse.CodeDatasetDamaged},
+		{intake.Submission{Mutation: mutation.Verify, Table: "rooted/absent"}, refuse.CodeDatasetMissing},
+		{intake.Submission{Mutation: mutation.Repair, Table: "rooted/items", Options: job.Options{Integrity: itself}}, refuse.CodeInvalid},
+		{intake.Submission{Mutation: mutation.Undo, Undo: 99}, refuse.CodeNotFound},
 	} {
 		asked.Catalog = "rooted"
 		if out, err := c.submit(asked.Submission); !refuse.Is(err, asked.refused) {
@@ -46,7 +47,7 @@ func TestOnlyVerifyAndRepairGetThroughToADamagedTable(t *testing.T) {
 		}
 	}
 	for _, kind := range []mutation.Kind{mutation.Verify, mutation.Repair} {
-		out, err := c.submit(job.Submission{Mutation: kind, Catalog: "rooted", Table: "rooted/items"})
+		out, err := c.submit(intake.Submission{Mutation: kind, Catalog: "rooted", Table: "rooted/items"})
 		if err != nil || out.Job.Snapshot.DatasetVersion != 1 || out.Job.Short() != (kind == mutation.Verify) {
 			t.Errorf("%s: %+v, %v", kind, out.Job, err)
 		}
@@ -61,7 +62,7 @@ func TestACopyOutsideOfAllCatalogsIsBlamed(t *testing.T) {
 		Name: "store", Options: []catalog.Option{{Key: "endpoint", Value: "http://127.0.0.1:1"}},
 		Refresher: catalog.Refresher{Kind: catalog.RefresherNone},
 	})
-	_, err := c.submit(job.Submission{Mutation: mutation.Verify, Catalog: "store", Table: "s3://lake/t.lance", Options: job.Options{Integrity: integrity.Options{Copy: "s3://backup/db"}}})
+	_, err := c.submit(intake.Submission{Mutation: mutation.Verify, Catalog: "store", Table: "s3://lake/t.lance", Options: job.Options{Integrity: integrity.Options{Copy: "s3://backup/db"}}})
 	r, refused := refuse.As(err)
 	if !refused || !strings.Contains(r.Message, "the copy s3://backup/db") || !strings.Contains(r.Next, "catalog create") {
 		t.Errorf("the error is %v", err)
@@ -80,8 +81,8 @@ func emptyManifests(t *testing.T, table string, versions ...int) {
 	}
 }
 
-func repairOf(table string) job.Submission {
-	return job.Submission{Actor: "alice", Mutation: mutation.Repair, Catalog: "local", Table: table}
+func repairOf(table string) intake.Submission {
+	return intake.Submission{Actor: "alice", Mutation: mutation.Repair, Catalog: "local", Table: table}
 }
 
 func TestARepairKnowsTheOldestReaderDespiteDamagedManifests(t *testing.T) {
@@ -161,7 +162,7 @@ ds.update_config({"lance.auto_cleanup.interval": "20", "lance.auto_cleanup.older
 func TestACleanupKeepsAllVersionsForAWaitingRepairOrItsUndo(t *testing.T) {
 	c, table := newCluster(t), dataset(t, "v1names.lance")
 	head := job.Header{At: 5000, Actor: "test"}
-	admit := func(s job.Submission) *job.Record {
+	admit := func(s intake.Submission) *job.Record {
 		t.Helper()
 		out, err := c.service.Submit(t.Context(), s)
 		if err != nil {
@@ -171,7 +172,7 @@ func TestACleanupKeepsAllVersionsForAWaitingRepairOrItsUndo(t *testing.T) {
 	}
 	expectKept := func(beside string, from int64) {
 		t.Helper()
-		cleanup := admit(job.Submission{Actor: "alice", Mutation: mutation.Cleanup, Catalog: "local", Table: table})
+		cleanup := admit(intake.Submission{Actor: "alice", Mutation: mutation.Cleanup, Catalog: "local", Table: table})
 		if got := cleanup.Snapshot.DatasetVersion; got != from {
 			t.Errorf("beside %s, a cleanup keeps the versions from %d, want %d", beside, got, from)
 		}
@@ -186,7 +187,7 @@ func TestACleanupKeepsAllVersionsForAWaitingRepairOrItsUndo(t *testing.T) {
 		Commit: job.Commit{Version: 3, Transaction: "tx"}, Integrity: &integrity.Report{Repaired: true},
 	})
 	expectKept("no job", 3)
-	admit(job.Submission{Actor: "alice", Mutation: mutation.Undo, Undo: repair.ID})
+	admit(intake.Submission{Actor: "alice", Mutation: mutation.Undo, Undo: repair.ID})
 	expectKept("an undo", 1)
 }
 
@@ -205,7 +206,7 @@ func TestWhichVerificationsLookForTheKey(t *testing.T) {
 		keyed := rule.Rule{Tables: "rooted/**", Learned: []rule.Use{{Column: "id", Key: true}}}
 		cluster.must(job.ChangeRules{Header: job.Header{At: 7000, Actor: "ops"}, Put: []rule.Rule{keyed}})
 
-		out, err := cluster.service.Submit(t.Context(), job.Submission{Actor: c.actor, Mutation: mutation.Verify, Table: "rooted/behind", Options: job.Options{Integrity: c.asked}})
+		out, err := cluster.service.Submit(t.Context(), intake.Submission{Actor: c.actor, Mutation: mutation.Verify, Table: "rooted/behind", Options: job.Options{Integrity: c.asked}})
 
 		if err != nil || !reflect.DeepEqual(out.Job.Spec.Integrity, c.want) {
 			t.Errorf("%s: %+v, %v", name, out.Job, err)

@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -34,8 +36,8 @@ func (c *cluster) keep(r rule.Rule) []job.ForbiddenJob {
 	return change.Answer.Forbidden
 }
 
-func ordered(kind mutation.Kind) job.Submission {
-	s := job.Submission{
+func ordered(kind mutation.Kind) intake.Submission {
+	s := intake.Submission{
 		Actor: job.ActorSystem, Catalog: "rooted", Table: "rooted/typed", Mutation: kind,
 		Origin: job.Origin{Rule: lax.Tables}, Mandate: job.Mandate{Rule: lax},
 	}
@@ -46,14 +48,14 @@ func ordered(kind mutation.Kind) job.Submission {
 }
 
 func TestNoJobIsAdmittedUnderARuleThatHasChanged(t *testing.T) {
-	reclaim := job.Submission{Catalog: "rooted", Table: "rooted/typed", Mutation: mutation.Cleanup, Options: job.Options{Reclaim: true, HeedRules: true}}
-	for name, s := range map[string]job.Submission{"cleanup": ordered(mutation.Cleanup), "build": ordered(mutation.Create), "reclaim": reclaim} {
+	reclaim := intake.Submission{Catalog: "rooted", Table: "rooted/typed", Mutation: mutation.Cleanup, Options: job.Options{Reclaim: true, HeedRules: true}}
+	for name, s := range map[string]intake.Submission{"cleanup": ordered(mutation.Cleanup), "build": ordered(mutation.Create), "reclaim": reclaim} {
 		c := ruledCluster(t)
 		old := c.cancelled(s)
 		c.reading = func() { c.keep(strict) }
 		_, during := c.submit(s)
 		_, after := c.submit(s)
-		_, retried := c.service.Retry(t.Context(), "bob", job.Access{}, "", old)
+		_, retried := c.service.Retry(t.Context(), "bob", authz.Access{}, "", old)
 		for _, err := range []error{during, after, retried} {
 			if !refuse.Is(err, refuse.CodeWrongState) {
 				t.Errorf("%s: during the change: %v; after it: %v; retried: %v", name, during, after, retried)

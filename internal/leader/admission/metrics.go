@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -51,8 +51,8 @@ func newMetrics() *metrics {
 			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
 		}),
 	}
-	for _, result := range []job.SubmissionKind{
-		job.SubmissionAdmitted, job.SubmissionExisting, job.SubmissionNoop, job.SubmissionDryRun, resultRefused, resultError,
+	for _, result := range []intake.SubmissionKind{
+		intake.SubmissionAdmitted, intake.SubmissionExisting, intake.SubmissionNoop, intake.SubmissionDryRun, resultRefused, resultError,
 	} {
 		m.submissions.WithLabelValues(string(result))
 	}
@@ -76,7 +76,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	m.duration.Collect(ch)
 }
 
-func (m *metrics) count(out job.SubmissionOutcome, err error, took time.Duration) {
+func (m *metrics) count(out intake.SubmissionOutcome, err error, took time.Duration) {
 	m.duration.Observe(took.Seconds())
 	m.submissions.WithLabelValues(resultOf(out, err)).Inc()
 	if refusal, ok := refuse.As(err); ok {
@@ -84,7 +84,7 @@ func (m *metrics) count(out job.SubmissionOutcome, err error, took time.Duration
 	}
 }
 
-func resultOf(out job.SubmissionOutcome, err error) string {
+func resultOf(out intake.SubmissionOutcome, err error) string {
 	if _, ok := refuse.As(err); ok {
 		return resultRefused
 	}
@@ -97,11 +97,11 @@ func resultOf(out job.SubmissionOutcome, err error) string {
 // Submit admits a job, finds that there is nothing to do, or refuses. The
 // caller has waited for a read barrier, so that a request id it used before is
 // known here.
-func (s *Service) Submit(ctx context.Context, sub job.Submission) (job.SubmissionOutcome, error) {
+func (s *Service) Submit(ctx context.Context, sub intake.Submission) (intake.SubmissionOutcome, error) {
 	return s.counted(ctx, request{sub: sub})
 }
 
-func (s *Service) counted(ctx context.Context, r request) (job.SubmissionOutcome, error) {
+func (s *Service) counted(ctx context.Context, r request) (intake.SubmissionOutcome, error) {
 	began := time.Now()
 	out, err := s.answer(ctx, r)
 	s.metrics.count(out, err, time.Since(began))

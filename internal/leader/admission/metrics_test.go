@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
@@ -16,26 +16,26 @@ func TestMetrics(t *testing.T) {
 	c := newCluster(t)
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(c.service.Collector())
-	submit := func(change func(*job.Submission)) {
+	submit := func(change func(*intake.Submission)) {
 		sub := ivf(t)
 		if change != nil {
 			change(&sub)
 		}
 		_, _ = c.service.Submit(t.Context(), sub)
 	}
-	again := func(sub *job.Submission) { sub.RequestID = "once" }
+	again := func(sub *intake.Submission) { sub.RequestID = "once" }
 	submit(again)
 	submit(again)
 	submit(nil) // the name is held
-	submit(func(sub *job.Submission) { sub.DryRun = true })
-	submit(func(sub *job.Submission) { sub.Column = "none" })
-	submit(func(sub *job.Submission) { sub.IndexName = "a\x00b" })
-	submit(func(sub *job.Submission) {
+	submit(func(sub *intake.Submission) { sub.DryRun = true })
+	submit(func(sub *intake.Submission) { sub.Column = "none" })
+	submit(func(sub *intake.Submission) { sub.IndexName = "a\x00b" })
+	submit(func(sub *intake.Submission) {
 		sub.Mutation, sub.IndexName, sub.IfExists = mutation.Drop, "absent", true
 		sub.IndexType, sub.Column, sub.Properties = "", "", nil
 	})
 	c.fails = errors.New("the answer is lost")
-	submit(func(sub *job.Submission) { sub.IndexName = "other" })
+	submit(func(sub *intake.Submission) { sub.IndexName = "other" })
 	c.set("admission.enabled", "false")
 	submit(nil)
 	submit(nil)

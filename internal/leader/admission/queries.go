@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -46,7 +46,7 @@ func takeQueries(p *plan, d *lance.Dataset) error {
 	case len(fit) == 0:
 		return invalid("leave them out", "queries are for a vector index, and the table has none")
 	}
-	queries, refusal := job.EncodeQueries(p.sub.Queries, given)
+	queries, refusal := intake.EncodeQueries(p.sub.Queries, given)
 	if refusal != nil {
 		return refusal
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 )
 
 // guardReaders refuses a job that would harm a reader of the table: a clone, or an application on an old Lance. The
@@ -136,7 +137,7 @@ func written(p *plan, d *lance.Dataset) (types []indextype.Type) {
 
 // recentWriters returns who writes the table, and has the journal remember it: our commits hide the writers, and our cleanup
 // removes their versions.
-func (s *Service) recentWriters(ctx context.Context, p *plan, history lance.History) ([]job.Writer, error) {
+func (s *Service) recentWriters(ctx context.Context, p *plan, history inspect.History) ([]job.Writer, error) {
 	stored, err := s.state.TableRecord(p.target.TableKey())
 	if err != nil {
 		return nil, err

@@ -9,7 +9,10 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -19,9 +22,9 @@ import (
 
 // Retry submits the request of a job that failed or was cancelled again, against the table as it is now. It is refused
 // where that could apply a change twice, or undo what somebody has done since.
-func (s *Service) Retry(ctx context.Context, actor string, access job.Access, requestID string, old *job.Record) (job.SubmissionOutcome, error) {
+func (s *Service) Retry(ctx context.Context, actor string, access authz.Access, requestID string, old *job.Record) (intake.SubmissionOutcome, error) {
 	if refusal := old.CheckRetry(); refusal != nil {
-		return job.SubmissionOutcome{}, refusal
+		return intake.SubmissionOutcome{}, refusal
 	}
 	sub := requestOf(old)
 	sub.Actor, sub.RequestID = actor, requestID
@@ -31,9 +34,9 @@ func (s *Service) Retry(ctx context.Context, actor string, access job.Access, re
 
 // requestOf returns a submission that asks for what a job was to do. The parameters that the master derived for the job
 // cannot be told from those that its caller named, so they stay.
-func requestOf(old *job.Record) job.Submission {
+func requestOf(old *job.Record) intake.Submission {
 	t, spec := old.Target, old.Spec
-	sub := job.Submission{
+	sub := intake.Submission{
 		Origin: job.Origin{Rule: spec.Origin.Rule, Reason: fmt.Sprintf("a retry of job %d", old.ID)},
 		Table:  t.Locator, Catalog: t.Catalog, Database: t.Database, Name: t.Table, IndexName: t.IndexName,
 		Mutation: spec.Mutation, IfNotExists: spec.IfNotExists, IfExists: spec.IfExists, Column: spec.Column,
@@ -89,7 +92,7 @@ func (s *Service) checkRetry(p *plan, d *lance.Dataset) error {
 }
 
 func checkIndexUnchanged(old *job.Record, d *lance.Dataset) error {
-	look := job.SeeIndexes(old.Target.DisplayName())
+	look := hint.SeeIndexes(old.Target.DisplayName())
 	name, kind := old.Target.IndexName, old.Spec.Mutation
 	segments := slices.DeleteFunc(slices.Clone(d.Indexes), func(x lance.Index) bool { return indextype.NormalizeName(x.Name) != old.Target.IndexKey })
 	switch exists := len(segments) > 0; {

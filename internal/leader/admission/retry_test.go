@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -19,7 +21,7 @@ import (
 var afterFixtures = times.MillisOf(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC))
 
 // cancelled submits a job and cancels it.
-func (c *cluster) cancelled(s job.Submission) *job.Record {
+func (c *cluster) cancelled(s intake.Submission) *job.Record {
 	c.t.Helper()
 	out, err := c.submit(s)
 	if err != nil || out.Job == nil {
@@ -32,7 +34,7 @@ func (c *cluster) cancelled(s job.Submission) *job.Record {
 }
 
 func TestARetryAsksForTheSame(t *testing.T) {
-	type request = job.Submission
+	type request = intake.Submission
 	const replace = mutation.Replace
 	for name, s := range map[string]request{
 		"the worker chooses":   {Table: "typed", Column: "vec", Properties: map[string]string{"metric": "cosine"}, Recall: 0.9, MaxSize: 1 << 30},
@@ -54,8 +56,8 @@ func TestARetryAsksForTheSame(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
 			old := c.cancelled(s)
-			out, err := c.service.Retry(t.Context(), "bob", job.Access{}, "r", old)
-			if err != nil || out.Kind != job.SubmissionAdmitted {
+			out, err := c.service.Retry(t.Context(), "bob", authz.Access{}, "r", old)
+			if err != nil || out.Kind != intake.SubmissionAdmitted {
 				t.Fatal(out, err)
 			}
 			want := old.Spec
@@ -63,10 +65,10 @@ func TestARetryAsksForTheSame(t *testing.T) {
 			if got := out.Job; !reflect.DeepEqual(got.Spec, want) || got.Target != old.Target || got.Creator != "bob" || want.UUID == old.Spec.UUID {
 				t.Errorf("got  %+v\nwant %+v", got, old)
 			}
-			if again, err := c.service.Retry(t.Context(), "bob", job.Access{}, "r", old); err != nil || again.Kind != job.SubmissionExisting {
+			if again, err := c.service.Retry(t.Context(), "bob", authz.Access{}, "r", old); err != nil || again.Kind != intake.SubmissionExisting {
 				t.Errorf("with the same request id: %+v, %v", again, err)
 			}
-			if _, err := c.service.Retry(t.Context(), "bob", job.Access{}, "", old); !refuse.Is(err, refuse.CodeFenceHeld) {
+			if _, err := c.service.Retry(t.Context(), "bob", authz.Access{}, "", old); !refuse.Is(err, refuse.CodeFenceHeld) {
 				t.Errorf("beside the first retry: %v", err)
 			}
 		})
@@ -77,27 +79,27 @@ func TestARetryKeepsTheBoundsOfAMerge(t *testing.T) {
 	c := newCluster(t)
 	c.catalog(catalog.Catalog{Name: "rooted", Root: dataset(t, ""), Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
 	c.must(job.ChangeRules{Header: job.Header{At: 1000, Actor: "alice"}, Put: []rule.Rule{{Tables: "rooted/**"}}})
-	merge := job.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: mutation.Compact}
+	merge := intake.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: mutation.Compact}
 	merge.Routine = job.Routine{MergeOnly: true, MergeFloor: 1 << 20, MergeRoom: 1 << 30}
 	if _, err := c.submit(merge); !refuse.Is(err, refuse.CodeInvalid) {
 		t.Fatalf("a person's job with a routine: %v", err)
 	}
 	merge.Actor, merge.Origin.Rule = job.ActorSystem, "rooted/**"
-	out, err := c.service.Retry(t.Context(), "bob", job.Access{}, "", c.cancelled(merge))
+	out, err := c.service.Retry(t.Context(), "bob", authz.Access{}, "", c.cancelled(merge))
 	if err != nil || out.Job.Spec.Routine != merge.Routine {
 		t.Errorf("the retry: %+v, %v", out.Job, err)
 	}
 }
 
 func TestRetriesThatAreRefused(t *testing.T) {
-	drop := job.Submission{Table: "indexed", IndexName: "vec_ivfpq", Mutation: mutation.Drop}
-	rebuild := job.Submission{Table: "indexed", Column: "vec", Mutation: mutation.Replace}
+	drop := intake.Submission{Table: "indexed", IndexName: "vec_ivfpq", Mutation: mutation.Drop}
+	rebuild := intake.Submission{Table: "indexed", Column: "vec", Mutation: mutation.Replace}
 	named := func(name string) func(*job.Record) {
 		return func(r *job.Record) { r.Target.IndexName, r.Target.IndexKey = name, name }
 	}
 	const newer = "was built or updated after"
 	for name, tc := range map[string]struct {
-		job.Submission
+		intake.Submission
 		then func(*job.Record)
 		says string
 	}{
@@ -113,16 +115,16 @@ func TestRetriesThatAreRefused(t *testing.T) {
 		"another table":        {drop, func(r *job.Record) { r.Snapshot.DatasetVersion = 99 }, newer},
 		"dropped since":        {drop, named("gone"), "no index \"gone\" any more"},
 		"nothing to rebuild":   {rebuild, named("gone"), "no index \"gone\" any more"},
-		"created since":        {job.Submission{Table: "indexed", Column: "id"}, named("id_btree"), "by now"},
+		"created since":        {intake.Submission{Table: "indexed", Column: "id"}, named("id_btree"), "by now"},
 		"its rule is gone": {
-			job.Submission{Table: "behind", Mutation: mutation.Cleanup}, func(r *job.Record) { r.Spec.Origin.Rule = "local/**" }, "no rule asks",
+			intake.Submission{Table: "behind", Mutation: mutation.Cleanup}, func(r *job.Record) { r.Spec.Origin.Rule = "local/**" }, "no rule asks",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
 			old := c.cancelled(tc.Submission)
 			tc.then(old)
-			if _, err := c.service.Retry(t.Context(), "bob", job.Access{}, "", old); err == nil || !strings.Contains(err.Error(), tc.says) || len(c.All()) != 1 {
+			if _, err := c.service.Retry(t.Context(), "bob", authz.Access{}, "", old); err == nil || !strings.Contains(err.Error(), tc.says) || len(c.All()) != 1 {
 				t.Errorf("got %v, want %q", err, tc.says)
 			}
 		})
@@ -134,9 +136,9 @@ func TestARetriedCleanupKeepsWhatItsRuleKeepsNow(t *testing.T) {
 	const month = times.Duration(30 * 24 * time.Hour)
 	c.catalog(catalog.Catalog{Name: "rooted", Root: dataset(t, ""), Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
 	c.must(job.ChangeRules{Header: job.Header{At: 1000, Actor: "ops"}, Put: []rule.Rule{{Tables: "rooted/**"}}})
-	old := c.cancelled(job.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: mutation.Cleanup, Origin: job.Origin{Rule: "rooted/**"}})
+	old := c.cancelled(intake.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: mutation.Cleanup, Origin: job.Origin{Rule: "rooted/**"}})
 	c.must(job.ChangeRules{Header: job.Header{At: 7000, Actor: "ops"}, Put: []rule.Rule{{Tables: "rooted/**", KeepVersions: month}}})
-	if out, err := c.service.Retry(t.Context(), "bob", job.Access{}, "", old); err != nil || out.Job.Spec.OlderThan != month {
+	if out, err := c.service.Retry(t.Context(), "bob", authz.Access{}, "", old); err != nil || out.Job.Spec.OlderThan != month {
 		t.Errorf("got %+v, %v", out.Job, err)
 	}
 }
@@ -144,9 +146,9 @@ func TestARetriedCleanupKeepsWhatItsRuleKeepsNow(t *testing.T) {
 func TestARetryKeepsToARuleThatCameLater(t *testing.T) {
 	c := newCluster(t)
 	c.catalog(catalog.Catalog{Name: "rooted", Root: dataset(t, ""), Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
-	old := c.cancelled(job.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: mutation.Cleanup})
+	old := c.cancelled(intake.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: mutation.Cleanup})
 	c.must(job.ChangeRules{Header: job.Header{At: old.CreatedAt + 1, Actor: "ops"}, Put: []rule.Rule{{Tables: "rooted/**", Never: []string{"CLEANUP"}}}})
-	if out, err := c.service.Retry(t.Context(), "bob", job.Access{}, "", old); !refuse.Is(err, refuse.CodeWrongState) {
+	if out, err := c.service.Retry(t.Context(), "bob", authz.Access{}, "", old); !refuse.Is(err, refuse.CodeWrongState) {
 		t.Errorf("got %+v, %v", out.Job, err)
 	}
 }

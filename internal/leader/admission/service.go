@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -16,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
 
@@ -38,7 +41,7 @@ type State interface {
 type Tables interface {
 	Find(ctx context.Context, table, in string) (tables.Found, error)
 	Open(context.Context, job.Target) (*lance.Dataset, error)
-	History(context.Context, job.Target) (lance.History, error)
+	History(context.Context, job.Target) (inspect.History, error)
 	FindCopy(ctx context.Context, table job.Target, backup string) (string, error)
 	CheckUnmanaged(context.Context, job.Target) error
 }
@@ -52,7 +55,7 @@ type Clones interface {
 type Service struct {
 	// Repeats, if set, is asked about a request id that the hash of its request does not lead to. It returns the job
 	// that the request repeats nevertheless, a refusal, or neither.
-	Repeats func(job.Submission) (*job.Record, error)
+	Repeats func(intake.Submission) (*job.Record, error)
 	// StoredWidth and JobMemory, if set, make estimates more exact; see estimate.Setting.
 	StoredWidth func(ctx context.Context, table job.Target, column string) float64
 	JobMemory   func(job.BackendID) int64
@@ -76,11 +79,11 @@ func New(
 }
 
 // answer is Submit, not counted.
-func (s *Service) answer(ctx context.Context, r request) (job.SubmissionOutcome, error) {
+func (s *Service) answer(ctx context.Context, r request) (intake.SubmissionOutcome, error) {
 	sub := r.sub
-	hash := job.RequestHash(sub)
+	hash := intake.RequestHash(sub)
 	if rec, err := s.known(sub, hash); rec != nil || err != nil {
-		return job.SubmissionOutcome{Kind: job.SubmissionExisting, Job: rec}, err
+		return intake.SubmissionOutcome{Kind: intake.SubmissionExisting, Job: rec}, err
 	}
 	out, err := s.submit(ctx, r, hash)
 	refusal, refused := refuse.As(err)
@@ -88,17 +91,17 @@ func (s *Service) answer(ctx context.Context, r request) (job.SubmissionOutcome,
 		out, err = s.submit(ctx, r, hash)
 		_, refused = refuse.As(err)
 	}
-	if !refused && (err != nil || out.Kind != job.SubmissionNoop) {
+	if !refused && (err != nil || out.Kind != intake.SubmissionNoop) {
 		return out, err
 	}
 	// A leader that was replaced may refuse by what was true before. So a refusal counts only in the current state.
 	if err := s.current(ctx); err != nil {
-		return job.SubmissionOutcome{}, fmt.Errorf("%w: %w", job.ErrNotAppended, err)
+		return intake.SubmissionOutcome{}, fmt.Errorf("%w: %w", job.ErrNotAppended, err)
 	}
 	// The request's own first attempt may be the cause of this answer. It was still running above, and may have taken the
 	// fence or made the index since.
 	if rec, err := s.known(sub, hash); rec != nil || err != nil {
-		return job.SubmissionOutcome{Kind: job.SubmissionExisting, Job: rec}, err
+		return intake.SubmissionOutcome{Kind: intake.SubmissionExisting, Job: rec}, err
 	}
 	if refused {
 		return s.submit(ctx, r, hash)
@@ -111,7 +114,7 @@ const wayTime = 10 * time.Second
 
 // makeWay cancels upkeep that is in the way of a person, and waits until the way is free. What it has done stays, and it is
 // tried again later. Builds are not cancelled, as their work would be lost.
-func (s *Service) makeWay(ctx context.Context, sub job.Submission, holder job.ID) bool {
+func (s *Service) makeWay(ctx context.Context, sub intake.Submission, holder job.ID) bool {
 	if holder == 0 || sub.DryRun || sub.Actor == job.ActorSystem {
 		return false
 	}
@@ -147,7 +150,7 @@ func (s *Service) makeWay(ctx context.Context, sub job.Submission, holder job.ID
 }
 
 // submit is answer for a request that was not known a moment ago.
-func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (job.SubmissionOutcome, error) {
+func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (intake.SubmissionOutcome, error) {
 	sub, p := r.sub, &plan{request: r}
 	now := s.now()
 	var gate *refuse.Refusal
@@ -160,20 +163,20 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (job.Sub
 		p.onlyOthers, p.level = !p.workers, l.Cluster().Level
 	})
 	if gate != nil && !sub.DryRun {
-		return job.SubmissionOutcome{}, gate
+		return intake.SubmissionOutcome{}, gate
 	}
 	noop, err := s.prepare(ctx, p)
 	if refusal, refused := refuse.As(err); refused {
-		refusal.Step = refusal.For(job.TableArgs(sub.Table, sub.Catalog)...)
+		refusal.Step = refusal.For(hint.TableArgs(sub.Table, sub.Catalog)...)
 	}
 	if err != nil {
-		return job.SubmissionOutcome{}, err
+		return intake.SubmissionOutcome{}, err
 	}
 	if noop != "" {
-		return job.SubmissionOutcome{Kind: job.SubmissionNoop, Detail: noop}, nil
+		return intake.SubmissionOutcome{Kind: intake.SubmissionNoop, Detail: noop}, nil
 	}
 	if refusal := p.takeMandate(); refusal != nil {
-		return job.SubmissionOutcome{}, refusal
+		return intake.SubmissionOutcome{}, refusal
 	}
 	limits := s.limits(p)
 	if !p.onlyOthers {
@@ -186,7 +189,7 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (job.Sub
 	}
 	for _, refusal := range limits {
 		if refusal != nil {
-			return job.SubmissionOutcome{}, refusal
+			return intake.SubmissionOutcome{}, refusal
 		}
 	}
 	var random [16]byte
@@ -195,18 +198,18 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (job.Sub
 	admit := p.admit(hash, s.now())
 	answer, err := s.journal.Propose(ctx, admit)
 	if err != nil {
-		return job.SubmissionOutcome{}, err
+		return intake.SubmissionOutcome{}, err
 	}
-	kind := job.SubmissionAdmitted
+	kind := intake.SubmissionAdmitted
 	if answer.Existing {
-		kind = job.SubmissionExisting
+		kind = intake.SubmissionExisting
 	}
-	return job.SubmissionOutcome{Kind: kind, Job: answer.Job, Detail: p.detail, Notices: p.notices}, nil
+	return intake.SubmissionOutcome{Kind: kind, Job: answer.Job, Detail: p.detail, Notices: p.notices}, nil
 }
 
 // known answers a repeated request id without looking at anything else. So a retry is answered even if the gate has
 // closed or the dataset has changed.
-func (s *Service) known(sub job.Submission, hash job.Hash) (*job.Record, error) {
+func (s *Service) known(sub intake.Submission, hash job.Hash) (*job.Record, error) {
 	if sub.RequestID == "" {
 		return nil, nil
 	}
@@ -231,7 +234,7 @@ func (s *Service) known(sub job.Submission, hash job.Hash) (*job.Record, error) 
 
 // request is a submission, with the job that it repeats if it is a retry.
 type request struct {
-	sub     job.Submission
+	sub     intake.Submission
 	retries *job.Record
 }
 
@@ -302,9 +305,9 @@ func (p *plan) admit(hash job.Hash, now time.Time) job.Admit {
 	return a
 }
 
-func (p *plan) dryRun(refusals []*refuse.Refusal, now time.Time) job.SubmissionOutcome {
+func (p *plan) dryRun(refusals []*refuse.Refusal, now time.Time) intake.SubmissionOutcome {
 	at := times.Millis(now.UnixMilli())
-	out := job.SubmissionOutcome{Kind: job.SubmissionDryRun, Detail: p.detail, Notices: p.notices, Job: &job.Record{
+	out := intake.SubmissionOutcome{Kind: intake.SubmissionDryRun, Detail: p.detail, Notices: p.notices, Job: &job.Record{
 		Creator: p.sub.Actor, RequestID: p.sub.RequestID, CreatedAt: at, UpdatedAt: at,
 		Target: p.target, Spec: p.spec, Snapshot: p.snapshot,
 		State: job.StatePending, Refresh: job.Refresh{State: job.RefreshNotRequired},
@@ -312,7 +315,7 @@ func (p *plan) dryRun(refusals []*refuse.Refusal, now time.Time) job.SubmissionO
 	}}
 	for _, r := range refusals {
 		if r != nil {
-			out.Advice = append(out.Advice, job.Advice{Code: r.Code, Message: r.Error()})
+			out.Advice = append(out.Advice, intake.Advice{Code: r.Code, Message: r.Error()})
 		}
 	}
 	return out

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
@@ -137,9 +138,9 @@ func dataset(t *testing.T, name string) string {
 }
 
 // ivf is a CREATE of an IVF_PQ index that typed.lance admits.
-func ivf(t *testing.T) job.Submission {
+func ivf(t *testing.T) intake.Submission {
 	t.Helper()
-	return job.Submission{
+	return intake.Submission{
 		Actor: "alice", Catalog: "local", Database: "db", Name: "things", Table: dataset(t, "typed.lance"),
 		IndexName: "Demo_Vec", Mutation: mutation.Create, IndexType: "ivf_pq", Column: "VEC",
 		Properties: map[string]string{"num_partitions": "2", "NUM_SUB_VECTORS": "4"},
@@ -147,7 +148,7 @@ func ivf(t *testing.T) job.Submission {
 }
 
 // remote is the same for a dataset that the master cannot read.
-func remote(t *testing.T) job.Submission {
+func remote(t *testing.T) intake.Submission {
 	t.Helper()
 	s := ivf(t)
 	s.Catalog, s.Table = "lake", "s3://bucket/db/typed.lance/"
@@ -160,7 +161,7 @@ const vecContract = `{"scv":1,"flds":[{"fid":9,"nn":"vec","nt":"fixed_size_list"
 func TestAdmitsAgainstARealDataset(t *testing.T) {
 	c := newCluster(t)
 	out, err := c.service.Submit(t.Context(), ivf(t))
-	if err != nil || out.Kind != job.SubmissionAdmitted {
+	if err != nil || out.Kind != intake.SubmissionAdmitted {
 		t.Fatal(out, err)
 	}
 	got := *c.Job(1)
@@ -219,29 +220,29 @@ func TestStoredSpelling(t *testing.T) {
 }
 
 func TestNothingToDo(t *testing.T) {
-	on := func(name string, change func(*job.Submission)) job.Submission {
+	on := func(name string, change func(*intake.Submission)) intake.Submission {
 		s := ivf(t)
 		s.Table = dataset(t, name)
 		change(&s)
 		return s
 	}
-	equal := func(s *job.Submission) {
+	equal := func(s *intake.Submission) {
 		s.IndexName, s.IfNotExists = "vec_ivfpq", true
 		s.Properties = map[string]string{"metric": "L2", "num_partitions": "9", "num_sub_vectors": "2"}
 	}
-	for name, s := range map[string]job.Submission{
+	for name, s := range map[string]intake.Submission{
 		"an equal index": on("indexed.lance", equal),
-		"an equal BTREE": on("indexed.lance", func(s *job.Submission) {
+		"an equal BTREE": on("indexed.lance", func(s *intake.Submission) {
 			s.IndexName, s.IfNotExists, s.IndexType, s.Column, s.Properties = "ID_BTREE", true, "btree", "id", nil
 		}),
-		"no such index": on("typed.lance", func(s *job.Submission) {
+		"no such index": on("typed.lance", func(s *intake.Submission) {
 			s.Mutation, s.IfExists, s.IndexType, s.Column, s.Properties = mutation.Drop, true, "", "", nil
 		}),
 	} {
 		c := newCluster(t)
 		s.RequestID = "r1"
 		out, err := c.service.Submit(t.Context(), s)
-		if err != nil || out.Kind != job.SubmissionNoop || out.Detail == "" || out.Job != nil {
+		if err != nil || out.Kind != intake.SubmissionNoop || out.Detail == "" || out.Job != nil {
 			t.Errorf("%s: %+v, %v", name, out, err)
 		}
 		if len(c.Records) != 0 {
@@ -258,37 +259,37 @@ func TestRefusalsLeaveNothingBehind(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(damaged, "_versions", "1.manifest"), []byte("not a manifest at all"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	typed := func(change func(*job.Submission)) job.Submission { s := ivf(t); change(&s); return s }
-	column := func(kind, name string) job.Submission {
-		return typed(func(s *job.Submission) {
+	typed := func(change func(*intake.Submission)) intake.Submission { s := ivf(t); change(&s); return s }
+	column := func(kind, name string) intake.Submission {
+		return typed(func(s *intake.Submission) {
 			s.IndexType, s.Column = kind, name
 			if kind != "ivf_pq" {
 				s.Properties = nil
 			}
 		})
 	}
-	property := func(key, value string) job.Submission {
-		return typed(func(s *job.Submission) { s.Properties[key] = value })
+	property := func(key, value string) intake.Submission {
+		return typed(func(s *intake.Submission) { s.Properties[key] = value })
 	}
-	subVectors := func(n string) job.Submission {
-		return typed(func(s *job.Submission) {
+	subVectors := func(n string) intake.Submission {
+		return typed(func(s *intake.Submission) {
 			s.Properties = map[string]string{"num_partitions": "2", "num_sub_vectors": n}
 		})
 	}
-	named := func(name string) job.Submission { return typed(func(s *job.Submission) { s.IndexName = name }) }
-	at := func(uri string) job.Submission { return typed(func(s *job.Submission) { s.Table = uri }) }
-	far := func(change func(*job.Submission)) job.Submission { s := remote(t); change(&s); return s }
-	contract := func(text string) job.Submission {
-		return far(func(s *job.Submission) { s.SchemaContract = text })
+	named := func(name string) intake.Submission { return typed(func(s *intake.Submission) { s.IndexName = name }) }
+	at := func(uri string) intake.Submission { return typed(func(s *intake.Submission) { s.Table = uri }) }
+	far := func(change func(*intake.Submission)) intake.Submission { s := remote(t); change(&s); return s }
+	contract := func(text string) intake.Submission {
+		return far(func(s *intake.Submission) { s.SchemaContract = text })
 	}
 
 	for name, tc := range map[string]struct {
-		s    job.Submission
+		s    intake.Submission
 		code refuse.Code
 		says string
 	}{
 		"reserved name": {named("__LANCE_frag_reuse"), refuse.CodeInvalid, "__lance_"},
-		"DROP of no name": {typed(func(s *job.Submission) {
+		"DROP of no name": {typed(func(s *intake.Submission) {
 			s.Mutation, s.IndexName, s.IndexType, s.Column, s.Properties = mutation.Drop, "", "", "", nil
 		}), refuse.CodeInvalid, "index name is missing"},
 		"NUL in name":             {named("a\x00b"), refuse.CodeInvalid, "control"},
@@ -299,7 +300,7 @@ func TestRefusalsLeaveNothingBehind(t *testing.T) {
 		"257 sub-vectors":         {subVectors("257"), refuse.CodeInvalid, "num_sub_vectors"},
 		"unknown property":        {property("nprobes", "1"), refuse.CodeInvalid, "nprobes"},
 		"property twice":          {property("Num_Partitions", "2"), refuse.CodeInvalid, "more than once"},
-		"properties of BTREE":     {typed(func(s *job.Submission) { s.IndexType, s.Column = "btree", "id" }), refuse.CodeInvalid, "its properties are zone_size"},
+		"properties of BTREE":     {typed(func(s *intake.Submission) { s.IndexType, s.Column = "btree", "id" }), refuse.CodeInvalid, "its properties are zone_size"},
 		"unknown type":            {column("hnsw", "vec"), refuse.CodeInvalid, "IVF_PQ"},
 		"userinfo":                {at("s3://user:hunter2@b/x"), refuse.CodeInvalid, ""},
 		"query":                   {at("s3://b/x?version=1"), refuse.CodeInvalid, "query"},
@@ -323,42 +324,42 @@ func TestRefusalsLeaveNothingBehind(t *testing.T) {
 		"BITMAP on vector":        {column("bitmap", "vec"), refuse.CodeColumn, "fixed_size_list"},
 		"missing dataset":         {at("/nowhere/x.lance"), refuse.CodeDatasetMissing, "/nowhere/x.lance"},
 		"damaged dataset":         {at(damaged), refuse.CodeDatasetDamaged, "1.manifest"},
-		"unknown catalog":         {typed(func(s *job.Submission) { s.Catalog = "nope" }), refuse.CodeNotFound, "catalog"},
+		"unknown catalog":         {typed(func(s *intake.Submission) { s.Catalog = "nope" }), refuse.CodeNotFound, "catalog"},
 		"no table":                {at(""), refuse.CodeInvalid, "table"},
-		"control in name":         {typed(func(s *job.Submission) { s.Name = "a\nb" }), refuse.CodeInvalid, "control"},
-		"invalid database":        {typed(func(s *job.Submission) { s.Database = "a\xff" }), refuse.CodeInvalid, "UTF-8"},
-		"no catalog":              {typed(func(s *job.Submission) { s.Catalog = "" }), refuse.CodeNotFound, "admission.any_address=true"},
-		"3 rows": {typed(func(s *job.Submission) {
+		"control in name":         {typed(func(s *intake.Submission) { s.Name = "a\nb" }), refuse.CodeInvalid, "control"},
+		"invalid database":        {typed(func(s *intake.Submission) { s.Database = "a\xff" }), refuse.CodeInvalid, "UTF-8"},
+		"no catalog":              {typed(func(s *intake.Submission) { s.Catalog = "" }), refuse.CodeNotFound, "admission.any_address=true"},
+		"3 rows": {typed(func(s *intake.Submission) {
 			s.Table, s.Column, s.Properties = dataset(t, "v1names.lance"), "vec", nil
 		}), refuse.CodeColumn, "the table has 3 rows, and IVF_PQ needs at least 256"},
-		"negative deadline":        {typed(func(s *job.Submission) { s.ExecuteDeadline = -1 }), refuse.CodeInvalid, "negative"},
-		"long deadline":            {typed(func(s *job.Submission) { s.ExecuteDeadline = times.Duration(24*time.Hour + time.Millisecond) }), refuse.CodeInvalid, "dispatch.max_execute_deadline"},
-		"if_exists on CREATE":      {typed(func(s *job.Submission) { s.IfExists = true }), refuse.CodeInvalid, "DROP only"},
-		"if_not_exists on REPLACE": {typed(func(s *job.Submission) { s.IfNotExists, s.Mutation = true, mutation.Replace }), refuse.CodeInvalid, "CREATE only"},
-		"type on DROP":             {typed(func(s *job.Submission) { s.Mutation = mutation.Drop }), refuse.CodeInvalid, "DROP takes no"},
-		"unknown mutation":         {typed(func(s *job.Submission) { s.Mutation = 99 }), refuse.CodeInvalid, "CREATE, REPLACE, DROP"},
-		"existing name": {typed(func(s *job.Submission) {
+		"negative deadline":        {typed(func(s *intake.Submission) { s.ExecuteDeadline = -1 }), refuse.CodeInvalid, "negative"},
+		"long deadline":            {typed(func(s *intake.Submission) { s.ExecuteDeadline = times.Duration(24*time.Hour + time.Millisecond) }), refuse.CodeInvalid, "dispatch.max_execute_deadline"},
+		"if_exists on CREATE":      {typed(func(s *intake.Submission) { s.IfExists = true }), refuse.CodeInvalid, "DROP only"},
+		"if_not_exists on REPLACE": {typed(func(s *intake.Submission) { s.IfNotExists, s.Mutation = true, mutation.Replace }), refuse.CodeInvalid, "CREATE only"},
+		"type on DROP":             {typed(func(s *intake.Submission) { s.Mutation = mutation.Drop }), refuse.CodeInvalid, "DROP takes no"},
+		"unknown mutation":         {typed(func(s *intake.Submission) { s.Mutation = 99 }), refuse.CodeInvalid, "CREATE, REPLACE, DROP"},
+		"existing name": {typed(func(s *intake.Submission) {
 			s.Table, s.IndexName = dataset(t, "indexed.lance"), "VEC_IVFPQ"
 		}), refuse.CodeIndexExists, "Vec_IvfPq"},
-		"existing name, another definition": {typed(func(s *job.Submission) {
+		"existing name, another definition": {typed(func(s *intake.Submission) {
 			s.Table, s.IndexName, s.IfNotExists = dataset(t, "indexed.lance"), "vec_ivfpq", true
 		}), refuse.CodeIndexExists, "num_sub_vectors is 2, not 4"},
-		"existing name, another column": {typed(func(s *job.Submission) {
+		"existing name, another column": {typed(func(s *intake.Submission) {
 			s.Table, s.IndexName, s.IfNotExists = dataset(t, "indexed.lance"), "id_btree", true
 		}), refuse.CodeIndexExists, "BTREE, not IVF_PQ"},
-		"case twins": {typed(func(s *job.Submission) {
+		"case twins": {typed(func(s *intake.Submission) {
 			s.Table, s.IndexName, s.Mutation = dataset(t, "casetwins.lance"), "TWIN_IDX", mutation.Drop
 			s.IndexType, s.Column, s.Properties = "", "", nil
 		}), refuse.CodeIndexExists, "Twin_Idx"},
-		"DROP of a missing name": {typed(func(s *job.Submission) {
+		"DROP of a missing name": {typed(func(s *intake.Submission) {
 			s.Mutation, s.IndexType, s.Column, s.Properties = mutation.Drop, "", "", nil
 		}), refuse.CodeIndexMissing, "if-exists"},
-		"snapshot for a readable dataset": {typed(func(s *job.Submission) {
+		"snapshot for a readable dataset": {typed(func(s *intake.Submission) {
 			s.DatasetVersion, s.SchemaContract = 1, vecContract
 		}), refuse.CodeInvalid, "reads file: tables itself"},
-		"no snapshot":             {far(func(s *job.Submission) { s.Table, s.DatasetVersion, s.SchemaContract = "az://bucket/t", 0, "" }), refuse.CodeDatasetUnreadable, "--dataset-version"},
-		"no partitions":           {far(func(s *job.Submission) { s.Properties = nil }), refuse.CodeInvalid, "num_partitions is missing"},
-		"version 0":               {far(func(s *job.Submission) { s.DatasetVersion = 0 }), refuse.CodeInvalid, "begin at 1"},
+		"no snapshot":             {far(func(s *intake.Submission) { s.Table, s.DatasetVersion, s.SchemaContract = "az://bucket/t", 0, "" }), refuse.CodeDatasetUnreadable, "--dataset-version"},
+		"no partitions":           {far(func(s *intake.Submission) { s.Properties = nil }), refuse.CodeInvalid, "num_partitions is missing"},
+		"version 0":               {far(func(s *intake.Submission) { s.DatasetVersion = 0 }), refuse.CodeInvalid, "begin at 1"},
 		"no contract":             {contract(""), refuse.CodeInvalid, "need one"},
 		"contract is no JSON":     {contract("{"), refuse.CodeInvalid, "schema contract"},
 		"contract with more":      {contract(vecContract + "{}"), refuse.CodeInvalid, "follows"},
@@ -369,15 +370,15 @@ func TestRefusalsLeaveNothingBehind(t *testing.T) {
 		"contract, ven false":     {contract(strings.Replace(vecContract, `"ven":true`, `"ven":false`, 1)), refuse.CodeInvalid, "ven"},
 		"contract, no dimension":  {contract(strings.Replace(vecContract, `"fsd":8,`, ``, 1)), refuse.CodeInvalid, "fsd"},
 		"contract, double vector": {contract(strings.Replace(vecContract, `float32`, `float64`, 1)), refuse.CodeColumn, "float64"},
-		"contract on DROP": {far(func(s *job.Submission) {
+		"contract on DROP": {far(func(s *intake.Submission) {
 			s.Mutation, s.IndexType, s.Column, s.Properties = mutation.Drop, "", "", nil
 		}), refuse.CodeInvalid, "takes no schema contract"},
-		"contract, type in other words": {far(func(s *job.Submission) {
+		"contract, type in other words": {far(func(s *intake.Submission) {
 			s.IndexType, s.Properties = "bitmap", nil
 			s.SchemaContract = `{"scv":1,"flds":[{"fid":1,"nn":"vec","nt":"string","nul":false}]}`
 		}), refuse.CodeInvalid, "write utf8"},
-		"stored name on CREATE": {far(func(s *job.Submission) { s.StoredIndexName = "demo_vec" }), refuse.CodeInvalid, "CREATE takes no"},
-		"stored name of another": {far(func(s *job.Submission) {
+		"stored name on CREATE": {far(func(s *intake.Submission) { s.StoredIndexName = "demo_vec" }), refuse.CodeInvalid, "CREATE takes no"},
+		"stored name of another": {far(func(s *intake.Submission) {
 			s.Mutation, s.StoredIndexName = mutation.Replace, "other"
 		}), refuse.CodeInvalid, "another name"},
 	} {
@@ -429,7 +430,7 @@ func TestSpellingsOfAColumnAreOneJob(t *testing.T) {
 	spellings := []string{"meta.source", "`meta`.`source`", "meta.`Source`", "`META`.source"}
 	for _, first := range spellings {
 		c := newCluster(t)
-		submit := func(column, named string) (job.SubmissionOutcome, error) {
+		submit := func(column, named string) (intake.SubmissionOutcome, error) {
 			s := remote(t)
 			s.IndexName, s.IndexType, s.Properties = "", "btree", nil
 			s.Column, s.SchemaContract = column, fmt.Sprintf(contract, strings.ToLower(named))
@@ -503,7 +504,7 @@ func TestDryRun(t *testing.T) {
 	s := ivf(t)
 	s.DryRun = true
 	out, err := c.service.Submit(t.Context(), s)
-	if err != nil || out.Kind != job.SubmissionDryRun || len(out.Advice) != 0 || out.Job.ID != 0 || out.Job.Spec.Column != "vec" {
+	if err != nil || out.Kind != intake.SubmissionDryRun || len(out.Advice) != 0 || out.Job.ID != 0 || out.Job.Spec.Column != "vec" {
 		t.Fatalf("%+v, %v", out, err)
 	}
 	c.must(job.Admit{

@@ -10,12 +10,14 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 )
 
 // takeSnapshot fills in version, contract, index and stored spellings. They come from the dataset if this master can
@@ -210,13 +212,13 @@ func DatasetRefusal(err error) error {
 	case lance.DatasetMissing:
 		r.Code = refuse.CodeDatasetMissing
 		r.Step = remedy.Run("check the name; see those of a catalog with", remedy.Lancemaster("catalog", "tables", remedy.Catalog))
-		if lance.IsEmptyFolder(tableOf(err)) {
-			empty := lance.EmptyFolderAdvice(tableOf(err))
+		if discover.IsEmptyFolder(tableOf(err)) {
+			empty := discover.EmptyFolderAdvice(tableOf(err))
 			r.Step = empty.Preceded(empty.Detail + "; ")
 		}
 	case lance.ManifestDamaged:
 		r.Code = refuse.CodeDatasetDamaged
-		r.Step = remedy.Run("repair it with", job.RepairCommand(tableOf(err)))
+		r.Step = remedy.Run("repair it with", hint.RepairCommand(tableOf(err)))
 	case lance.TooNew:
 		return tooNew(lance.NoveltyOf(err))
 	case lance.NotLocal:

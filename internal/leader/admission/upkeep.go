@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -63,7 +64,7 @@ func upkeepSnapshot(p *plan, d *lance.Dataset) (noop string, err error) {
 
 // missing refuses to change an index that the dataset does not have.
 func missing(p *plan, d *lance.Dataset) *refuse.Refusal {
-	next := job.SeeIndexes(remedy.Table)
+	next := hint.SeeIndexes(remedy.Table)
 	if names := indexesOn(d, p.target.IndexName); len(names) > 0 {
 		next = remedy.Do("that is a column; name its index: " + strings.Join(names, " or "))
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
@@ -31,7 +32,7 @@ func (x *explanation) outcome() {
 // integrity says what an ended job means for a damaged table, and what follows from an undo.
 func (x *explanation) integrity() {
 	rec := x.rec
-	repair := job.RepairCommand(rec.Target.DisplayName())
+	repair := hint.RepairCommand(rec.Target.DisplayName())
 	if report := rec.Report(); report != nil && report.Repaired {
 		where := "the table's folder "
 		if path.IsAbs(report.Record) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -97,7 +97,7 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
 			}
 		}
 		if rows > manyRows && want.Recall == 0 && st.Quality.Goal.Recall == 0 {
-			step := remedy.Run("set a target with --recall, or choose a good time and run", job.RebuildCommand(p.Table, want.Column, x.Name, q.Target))
+			step := remedy.Run("set a target with --recall, or choose a good time and run", hint.RebuildCommand(p.Table, want.Column, x.Name, q.Target))
 			c.Escalate(reason.RebuildNeeded.With("new rows would wait for long").Then(step))
 		}
 	}

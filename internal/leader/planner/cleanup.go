@@ -9,7 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 )
 
 func (p *planner) retention() times.Duration {
@@ -94,7 +94,7 @@ func (p *planner) nextSearch() time.Time {
 
 // orphans is the cleanup of a table that has no version to remove, but files that have expired since its last one.
 func (p *planner) orphans(keep times.Duration) []Chore {
-	expired := p.Loss.UnusedAt.Add(max(time.Duration(keep), lance.OrphanAge))
+	expired := p.Loss.UnusedAt.Add(max(time.Duration(keep), liveness.OrphanAge))
 	if p.Loss.UnusedAt.IsZero() || expired.After(p.Now) || p.last(mutation.Cleanup).After(expired) {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
@@ -54,11 +55,11 @@ func (p *planner) damage() reason.Reason {
 		why.Detail += "; " + HoldText(*hold)
 	case !found.Automatic:
 		why.Detail += "; the rule gives up only what a crash has destroyed, and does not repair this without your decision"
-		return why.Then(remedy.Run("see what can be done with", job.RepairCommand(p.Table))) // it may need a backup
+		return why.Then(remedy.Run("see what can be done with", hint.RepairCommand(p.Table))) // it may need a backup
 	}
 	return why
 }
 
 func repairStep(table string) remedy.Step {
-	return remedy.Run("repair it with", job.RepairCommand(table))
+	return remedy.Run("repair it with", hint.RepairCommand(table))
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -66,7 +67,7 @@ func (p *planner) restore(m *missing, was job.IndexStatus, choose func(rule.Inde
 		}
 	}
 	if kind.Takes("metric") && !sets(x.Set, "metric") && was.Set == nil && (was.Type == "" || indextype.Type(was.Type).Takes("metric")) {
-		step := remedy.Run("set one in the rule, or run", job.CreateCommand(p.Table, x.Column, x.Name).With("--metric", "METRIC"))
+		step := remedy.Run("set one in the rule, or run", hint.CreateCommand(p.Table, x.Column, x.Name).With("--metric", "METRIC"))
 		m.escalate(reason.MetricUnknown.With("the metric that it had is not known").Then(step))
 	}
 }

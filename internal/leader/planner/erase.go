@@ -11,7 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 )
 
 // Under a deadline, each cleanup reports the oldest removal that is still in the table's files. Nothing is rewritten before
@@ -132,7 +132,7 @@ func (p *planner) erasing(cleanups []Chore) []Chore {
 		c = cleanups[0]
 	}
 	c.Options.Erase = true
-	if time.Duration(keep) < lance.OrphanAge { // the files of a lost compaction must not outlast the versions
+	if time.Duration(keep) < liveness.OrphanAge { // the files of a lost compaction must not outlast the versions
 		c.Options.OrphanAge = max(keep, times.Duration(times.Day))
 	}
 	return []Chore{c}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -63,7 +64,7 @@ func retargetTo(recall float64, table string, r *rule.Rule, column, index string
 	}) {
 		return remedy.Do(fmt.Sprintf("take its type and parameters out of the rule for %s, and give it --recall %g", r.Tables, recall))
 	}
-	return remedy.Run("run", job.RebuildCommand(table, column, index, recall))
+	return remedy.Run("run", hint.RebuildCommand(table, column, index, recall))
 }
 
 // Target returns the recall that an index is to keep, or 0, as far as can be told without the table. The rule may be nil.

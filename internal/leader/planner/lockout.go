@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -32,6 +33,6 @@ func (p *planner) lockOut() []health.Problem {
 		return nil
 	}
 	why := reason.LockedOut.Withf("its application on %s, as version %d has newer feature flags", what, d.Version)
-	step := remedy.Run(fmt.Sprintf("upgrade the application to %s, or repair it with", writing.Since), job.RepairCommand(p.Table))
+	step := remedy.Run(fmt.Sprintf("upgrade the application to %s, or repair it with", writing.Since), hint.RepairCommand(p.Table))
 	return []health.Problem{{Reason: why.Then(step), Cure: health.Repair, Degree: math.Inf(1)}}
 }

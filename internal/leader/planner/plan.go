@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 )
 
 // Input is all that a plan depends on.
@@ -36,8 +37,8 @@ type Input struct {
 
 // Evidence is what is known of a table beside its manifest and its status. The zero value says that nothing is.
 type Evidence struct {
-	History lance.History
-	Loss    lance.Loss
+	History inspect.History
+	Loss    inspect.Loss
 	// Audited is when the files were last listed, which has found Loss.
 	Audited time.Time
 	// Written stands in for the manifest's timestamp, as the writer's clock may be ahead.

@@ -6,14 +6,15 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
-	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 )
 
 // blocked says what a person has to see to, or nothing. What passes for damage in a table that needs a newer Lance may be none.
@@ -33,14 +34,14 @@ func (p *planner) damaged() reason.Reason {
 }
 
 // Lost says which files a table has lost and what to do, or nothing.
-func Lost(loss lance.Loss, table string, report health.Report) reason.Reason {
+func Lost(loss inspect.Loss, table string, report health.Report) reason.Reason {
 	if loss.String() == "" {
 		return reason.Reason{}
 	}
 	why := reason.TableDamaged.With(loss.String())
 	for _, x := range report.Indexes {
 		if loss.Files == 0 && x.Name == loss.Indexes[0] {
-			return why.Then(remedy.Run("rebuild it with", job.RebuildCommand(table, strings.Join(x.Columns, ","), x.Name, 0)))
+			return why.Then(remedy.Run("rebuild it with", hint.RebuildCommand(table, strings.Join(x.Columns, ","), x.Name, 0)))
 		}
 	}
 	return why.Then(repairStep(table))
@@ -102,7 +103,7 @@ func (p *planner) check(c *Chore) {
 		}
 	} else if c.Mutation == mutation.Create && p.Record.SafetyFacts().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten)) {
 		why := reason.IndexVanishes.With("it vanished twice after it was built: a program drops it, or one with an older Lance erases it")
-		c.Escalate(why.Then(remedy.Run("once that is fixed, change the rule or run", job.CreateCommand(p.Table, c.build.Column, c.Index))))
+		c.Escalate(why.Then(remedy.Run("once that is fixed, change the rule or run", hint.CreateCommand(p.Table, c.build.Column, c.Index))))
 	} else if refusal := spec.CheckProtocol(p.Level); refusal != nil {
 		c.Stuck = true
 		c.WaitFor(reason.UnsupportedLevel.With(refusal.Message).Then(refusal.Step)) // the level rises by itself
@@ -136,7 +137,7 @@ func (p *planner) otherCure(c *Chore) remedy.Step {
 	case c.Mutation == mutation.Optimize && holdsVectors(p.Manifest, column) && p.checkReader(mutation.Replace, indextype.IVFFlat) == nil:
 		return Retarget(p.Table, p.Rule, column, c.Index).Preceded(", or for a type that is safe, ")
 	case p.optimizesBloomFilter(c):
-		return remedy.Run(", or drop the index, which LanceDB cannot list", job.DropCommand(p.Table, c.Index))
+		return remedy.Run(", or drop the index, which LanceDB cannot list", hint.DropCommand(p.Table, c.Index))
 	case c.Mutation == mutation.Optimize:
 		return remedy.Do(", or have it optimize or rebuild the index itself, and give this table a rule with --never optimize")
 	case c.leavesChoice() && (c.kind != "" || c.build.Recall != 0):

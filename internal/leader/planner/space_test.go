@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 )
 
 // spent is a table of 10,000 indexed rows in 200 MB, with an index of 100 MB, after optimizes that replaced what they wrote.
@@ -133,7 +134,7 @@ func TestTheBudgetBindsWithoutNotedSizes(t *testing.T) {
 func TestATableThatIsCreatedAgainHasNoCharges(t *testing.T) {
 	plan := For(Input{
 		Rule: &rule.Rule{Tables: "lake/t"}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: times.Millis(4).Time(),
-		Manifest: &lance.Dataset{Version: 1}, Evidence: Evidence{History: lance.History{Created: 2}},
+		Manifest: &lance.Dataset{Version: 1}, Evidence: Evidence{History: inspect.History{Created: 2}},
 		Status: &job.PlannerStatus{Charges: []job.Charge{{First: 1, Last: 1, Written: 1}, {First: 3, Last: 3, Written: 1}}},
 	})
 	if charges := plan.Status.Charges; len(charges) != 1 || charges[0].Last != 3 {
@@ -191,7 +192,7 @@ func TestOrphansOfATableWithOneVersionGetOneCleanup(t *testing.T) {
 	} {
 		plan := For(Input{
 			Rule: &rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(time.Hour), Never: []string{"VERIFY"}}, Settings: job.NewLive().Settings(),
-			Level: job.CurrentLevel, Manifest: &lance.Dataset{Version: 1, Timestamp: ago(30)}, Now: now, Evidence: Evidence{Loss: lance.Loss{UnusedAt: c.orphaned}},
+			Level: job.CurrentLevel, Manifest: &lance.Dataset{Version: 1, Timestamp: ago(30)}, Now: now, Evidence: Evidence{Loss: inspect.Loss{UnusedAt: c.orphaned}},
 			Record: &job.TableRecord{Newest: []job.LatestJob{{Mutation: mutation.Cleanup, At: times.MillisOf(c.cleaned)}}},
 		})
 		if due := len(plan.Tasks) == 1 && plan.Tasks[0].Due(now); due != c.due {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -121,8 +122,8 @@ func (c *Chore) notBefore(at time.Time, why reason.Reason) {
 }
 
 // Submission returns the request that does the task on a table.
-func (c *Chore) Submission(table job.Target, rule *rule.Rule) job.Submission {
-	s := job.Submission{
+func (c *Chore) Submission(table job.Target, rule *rule.Rule) intake.Submission {
+	s := intake.Submission{
 		Actor: job.ActorSystem, Table: table.Locator, Catalog: table.Catalog, Mutation: c.Mutation, IndexName: c.Index, Options: c.Options,
 		Origin: job.Origin{Rule: rule.Tables, Reason: safetext.SanitizeMessage(c.Reason)}, Mandate: job.Mandate{Rule: *rule, AnyHour: c.AnyHour},
 	}

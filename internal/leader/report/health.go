@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -14,6 +15,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -46,15 +49,15 @@ type TableHealth struct {
 	HaltedWhy    reason.Reason  `json:"halted_why,omitzero" doc:"halted, with its code"`
 	FreshHandles bool           `json:"fresh_handles,omitzero" doc:"its application is known to see each commit without a restart"`
 
-	Condition     Condition      `json:"condition" enum:"attention,behind,degraded,due,healthy,no_rule"`
-	Troubles      []Trouble      `json:"troubles,omitzero" doc:"why it needs attention, is behind or has refused work; the worst first"`
-	UnindexedRows int64          `json:"unindexed_rows" doc:"of the index that has the most"`
-	Lag           times.Duration `json:"lag,omitzero" doc:"for how long an index has had unindexed rows"`
-	Stored        int64          `json:"stored_bytes,omitzero" doc:"health.live_bytes, and the files that only old versions need"`
-	Reclaimable   int64          `json:"reclaimable_bytes" doc:"an estimated part of stored_bytes: deleted rows, and files that only old versions need"`
-	Timeline      *job.Timeline  `json:"timeline,omitempty" doc:"missing in lists; its last point is the present"`
-	Handles       *lance.Handles `json:"open_handles,omitempty" doc:"what cleanup keeps for applications that do not refresh; missing: nothing, and in lists"`
-	MemWAL        *lance.MemWAL  `json:"mem_wal,omitempty" doc:"its backlog; missing: the table has no MemWAL, and in lists"`
+	Condition     Condition         `json:"condition" enum:"attention,behind,degraded,due,healthy,no_rule"`
+	Troubles      []Trouble         `json:"troubles,omitzero" doc:"why it needs attention, is behind or has refused work; the worst first"`
+	UnindexedRows int64             `json:"unindexed_rows" doc:"of the index that has the most"`
+	Lag           times.Duration    `json:"lag,omitzero" doc:"for how long an index has had unindexed rows"`
+	Stored        int64             `json:"stored_bytes,omitzero" doc:"health.live_bytes, and the files that only old versions need"`
+	Reclaimable   int64             `json:"reclaimable_bytes" doc:"an estimated part of stored_bytes: deleted rows, and files that only old versions need"`
+	Timeline      *job.Timeline     `json:"timeline,omitempty" doc:"missing in lists; its last point is the present"`
+	Handles       *liveness.Handles `json:"open_handles,omitempty" doc:"what cleanup keeps for applications that do not refresh; missing: nothing, and in lists"`
+	MemWAL        *inspect.MemWAL   `json:"mem_wal,omitempty" doc:"its backlog; missing: the table has no MemWAL, and in lists"`
 
 	Verified *job.Verification `json:"verified,omitempty" doc:"the last verification or repair; missing: there was none"`
 	VerifyAt times.Millis      `json:"next_verification_at,omitzero" doc:"of the routine one; missing: there is none"`
@@ -249,11 +252,11 @@ func (t *Table) advice(p health.Problem) remedy.Step {
 	case t.Rule != nil && slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Chore) bool { return c.Builds(p.Column) }):
 		return remedy.Step{}
 	case p.Cure == health.Index:
-		return remedy.Run("run", job.CreateCommand(t.Name, p.Column, ""))
+		return remedy.Run("run", hint.CreateCommand(t.Name, p.Column, ""))
 	case p.Cure == health.Retarget:
 		return planner.Retarget(t.Name, t.Rule, p.Column, p.Index)
 	}
-	return remedy.Run("rebuild it with", job.RebuildCommand(t.Name, p.Column, p.Index, 0))
+	return remedy.Run("rebuild it with", hint.RebuildCommand(t.Name, p.Column, p.Index, 0))
 }
 
 // NoWorker is why work is halted when nobody has paused it.

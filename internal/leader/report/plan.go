@@ -4,7 +4,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -89,7 +89,7 @@ type PlannedCleanup struct {
 	Rule  string       `json:"rule"`
 	Never []string     `json:"never,omitzero" doc:"what that rule forbids"`
 	At    times.Millis `json:"at" doc:"when it is due"`
-	lance.Expiry
+	liveness.Expiry
 	Error string `json:"error,omitzero" doc:"why it was not counted"`
 
 	// The job, for counting what it would remove.

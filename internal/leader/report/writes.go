@@ -5,8 +5,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 )
 
 // ScanningWrites are the deletes and upserts that read a whole table for want of an index.
@@ -21,7 +21,7 @@ type ScanningWrites struct {
 func WritesMatter(h health.Report) bool { return h.Rows >= rule.ScalarRows && h.Version > 1 }
 
 // Scanning returns the writes that no index serves, and of which the rule has not learned. The rule may be nil.
-func Scanning(table string, rows int64, w lance.Writes, r *rule.Rule) (_ ScanningWrites, found bool) {
+func Scanning(table string, rows int64, w inspect.Writes, r *rule.Rule) (_ ScanningWrites, found bool) {
 	s := ScanningWrites{Table: table, Rows: rows, Upserts: w.Upserts > 0 && !w.KeyIndexed && len(r.Key()) == 0}
 	for _, c := range w.Conditions {
 		use := r.UseOf(c.Column)

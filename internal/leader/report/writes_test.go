@@ -6,14 +6,14 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 )
 
 func TestOnlyWritesThatNothingServesAreNamed(t *testing.T) {
-	by := func(column string, operator predicate.Operator, indexed bool) lance.DeleteCondition {
-		return lance.DeleteCondition{Condition: predicate.Condition{Column: column, Operator: operator}, Indexed: indexed}
+	by := func(column string, operator predicate.Operator, indexed bool) inspect.DeleteCondition {
+		return inspect.DeleteCondition{Condition: predicate.Condition{Column: column, Operator: operator}, Indexed: indexed}
 	}
-	writes := lance.Writes{Upserts: 1, Conditions: []lance.DeleteCondition{
+	writes := inspect.Writes{Upserts: 1, Conditions: []inspect.DeleteCondition{
 		by("path", predicate.Equals, false), by("path", predicate.Prefix, false), by("at", predicate.Range, true), by("text", predicate.Other, false),
 	}}
 	learned := &rule.Rule{Learned: []rule.Use{{Column: "id", Key: true}, {Column: "path", Operators: []predicate.Operator{predicate.Equals}}}}

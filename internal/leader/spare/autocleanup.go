@@ -10,7 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 )
 
 // remoteReuse is how old a survey may be for CheckCommit on an object store. Such jobs are much more frequent than
@@ -26,7 +26,7 @@ func (g *Guard) CheckCommit(ctx context.Context, table job.Target, replaces bool
 		fresh.asked = fresh.asked.Add(-remoteReuse)
 	}
 	found, _ := g.clones(ctx, table, fresh) // a place that cannot be read should not stop all maintenance
-	var clones, permutations []lance.Clone
+	var clones, permutations []discover.Clone
 	for _, c := range found {
 		if c.IsPermutation() {
 			permutations = append(permutations, c)
@@ -40,8 +40,8 @@ func (g *Guard) CheckCommit(ctx context.Context, table job.Target, replaces bool
 	return g.checkTagged(ctx, table, permutations, "a stored permutation may use", false)
 }
 
-// checkTagged refuses a job unless tags keep what other tables need; see [lance.Reader.Untagged].
-func (g *Guard) checkTagged(ctx context.Context, table job.Target, clones []lance.Clone, user string, newestStays bool) error {
+// checkTagged refuses a job unless tags keep what other tables need; see [liveness.Untagged].
+func (g *Guard) checkTagged(ctx context.Context, table job.Target, clones []discover.Clone, user string, newestStays bool) error {
 	if len(clones) == 0 {
 		return ctx.Err()
 	}

@@ -12,16 +12,18 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
 
 // State is what is read of the replicated state.
 type State interface {
 	Read(func(*job.Live))
-	List(job.Query) (job.Page, error)
+	List(joblist.Query) (joblist.Page, error)
 }
 
 // Guard decides what cleanups spare.
@@ -62,34 +64,34 @@ func (g *Guard) Spare(ctx context.Context, rec *job.Record, recheck bool) (job.S
 }
 
 // Forecast says what a cleanup of a table at some time would remove, or why it would not run.
-type Forecast func(ctx context.Context, table job.Target, at time.Time, cleanup job.Spec) (lance.Expiry, error)
+type Forecast func(ctx context.Context, table job.Target, at time.Time, cleanup job.Spec) (liveness.Expiry, error)
 
 // Forecaster returns a Forecast that searches for clones once, for however many tables it is asked.
 func (g *Guard) Forecaster() Forecast {
 	fresh := freshness{asked: time.Now()}
-	return func(ctx context.Context, table job.Target, at time.Time, cleanup job.Spec) (lance.Expiry, error) {
+	return func(ctx context.Context, table job.Target, at time.Time, cleanup job.Spec) (liveness.Expiry, error) {
 		spared, err := g.spare(ctx, table, 0, at, fresh, cleanup.FreshHandles)
 		if err != nil {
-			return lance.Expiry{}, err
+			return liveness.Expiry{}, err
 		}
 		return g.tables.Expiring(ctx, table, at, time.Duration(cleanup.OlderThan), spared)
 	}
 }
 
 // Space says what would hold the files of a table after a cleanup that is sent now. The error says why that would not run.
-func (g *Guard) Space(ctx context.Context, cleanup *job.Record) (lance.Space, error) {
+func (g *Guard) Space(ctx context.Context, cleanup *job.Record) (liveness.Space, error) {
 	now, table := g.now(), cleanup.Target
 	spared, err := g.neededByJobs(ctx, table, 0, now)
 	if err != nil {
-		return lance.Space{}, err
+		return liveness.Space{}, err
 	}
-	holds := lance.Holds{At: now, Keep: time.Duration(cleanup.Spec.OlderThan), JobsFrom: spared.From}
+	holds := liveness.Holds{At: now, Keep: time.Duration(cleanup.Spec.OlderThan), JobsFrom: spared.From}
 	if !spared.Busy {
 		holds.OrphanAge = time.Duration(cleanup.Spec.OrphanAge)
 	}
 	g.state.Read(func(l *job.Live) { holds.FreshHandles = job.FreshHandles(l, cleanup) })
 	if holds.Clones, err = g.clones(ctx, table, freshness{asked: time.Now(), hint: true}); err != nil {
-		return lance.Space{}, err
+		return liveness.Space{}, err
 	}
 	space, err := g.tables.Space(ctx, table, holds)
 	if err != nil {
@@ -139,9 +141,9 @@ func (g *Guard) neededByJobs(ctx context.Context, table job.Target, cleanup job.
 		return spared, err
 	}
 	if loss.Files > 0 { // an old version may be all that is left of those rows
-		return spared, errors.New(loss.String() + "; repair it with: " + job.RepairCommand(table.DisplayName()).String())
+		return spared, errors.New(loss.String() + "; repair it with: " + hint.RepairCommand(table.DisplayName()).String())
 	}
-	for q := (job.Query{Locator: table.Locator, Limit: job.MaxPageLimit}); ; {
+	for q := (joblist.Query{Locator: table.Locator, Limit: joblist.MaxPageLimit}); ; {
 		page, err := g.state.List(q)
 		if err != nil {
 			return spared, err

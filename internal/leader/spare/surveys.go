@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 )
 
 // To search a catalog for each job would take quadratic time. So the survey of a large one is reused, for a time that grows
@@ -38,7 +39,7 @@ type freshness struct {
 type survey struct {
 	turn  chan struct{} // a lock that can be waited for within a context
 	began time.Time
-	found lance.Survey
+	found discover.Survey
 	cost  atomic.Int64 // of the next one
 }
 
@@ -92,7 +93,7 @@ func (s *surveys) cost() (sum int64) {
 
 // clones returns the clones in all catalogs. It also fails if something in the table's store cannot be read. Clones in other
 // stores are rare, and an outage there should not stop all cleanups.
-func (g *Guard) clones(ctx context.Context, table job.Target, fresh freshness) (clones []lance.Clone, err error) {
+func (g *Guard) clones(ctx context.Context, table job.Target, fresh freshness) (clones []discover.Clone, err error) {
 	var all []*catalog.Catalog
 	g.state.Read(func(l *job.Live) { all = l.Catalogs() })
 	for _, c := range all {
@@ -112,12 +113,12 @@ func (g *Guard) clones(ctx context.Context, table job.Target, fresh freshness) (
 	return clones, cmp.Or(ctx.Err(), err)
 }
 
-func (g *Guard) search(ctx context.Context, c *catalog.Catalog, s *survey, fresh freshness) lance.Survey {
+func (g *Guard) search(ctx context.Context, c *catalog.Catalog, s *survey, fresh freshness) discover.Survey {
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
 	case <-ctx.Done():
-		return lance.Survey{Doubt: ctx.Err()}
+		return discover.Survey{Doubt: ctx.Err()}
 	}
 	if s.serves(fresh) {
 		return s.found
@@ -125,7 +126,7 @@ func (g *Guard) search(ctx context.Context, c *catalog.Catalog, s *survey, fresh
 	select {
 	case <-time.After(s.pause(fresh)):
 	case <-ctx.Done():
-		return lance.Survey{Doubt: ctx.Err()}
+		return discover.Survey{Doubt: ctx.Err()}
 	}
 	began := time.Now()
 	found := g.tables.Clones(ctx, c, s.found)
@@ -141,9 +142,9 @@ func (g *Guard) search(ctx context.Context, c *catalog.Catalog, s *survey, fresh
 }
 
 // withKnown adds to an incomplete survey the clones that an earlier one found.
-func withKnown(found, known []lance.Clone) []lance.Clone {
+func withKnown(found, known []discover.Clone) []discover.Clone {
 	for _, old := range known {
-		if !slices.ContainsFunc(found, func(c lance.Clone) bool { return c.Locator == old.Locator }) {
+		if !slices.ContainsFunc(found, func(c discover.Clone) bool { return c.Locator == old.Locator }) {
 			found = append(found, old)
 		}
 	}

@@ -15,18 +15,19 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 )
 
 // Found is a table, with the one locator under which it is locked and has its status.
 type Found struct {
 	job.Target
-	Alias string        // see [lance.Table]
+	Alias string        // see [discover.Table]
 	Aside reason.Reason // why rules leave it alone; zero: they do not
 	// Duplicate says that a listing came by it through a link, and that it has another locator. It is set aside under this one.
 	Duplicate bool
-	Managed   bool // see [lance.Table]
+	Managed   bool // see [discover.Table]
 
-	Doubt string   // see [lance.Table]
+	Doubt string   // see [discover.Table]
 	links []string // its names by other links, and in a REST catalog
 }
 
@@ -36,7 +37,7 @@ func (f Found) Named() bool { return f.Aside.Code == "" || f.Duplicate || f.Mana
 // OtherNames returns those by which a rule may mean the table, too.
 func (f Found) OtherNames(catalogs []*catalog.Catalog) []string {
 	names := f.links
-	if first := lance.Lineage(f.Locator); f.Alias != "" && first != "" && first != f.Alias { // it was renamed
+	if first := discover.Lineage(f.Locator); f.Alias != "" && first != "" && first != f.Alias { // it was renamed
 		names = append(slices.Clip(names), catalog.TableName(catalogs, first))
 	}
 	return names
@@ -69,7 +70,7 @@ func (r *Reader) Find(ctx context.Context, table, in string) (Found, error) {
 		return Found{}, refusal
 	}
 	all, named := r.catalogs(), !uri.IsAddress(table)
-	t := lance.Table{Locator: locator}
+	t := discover.Table{Locator: locator}
 	var err error
 	if named {
 		if t, err = r.resolve(ctx, all, locator, strings.HasSuffix(table, lance.Suffix)); err != nil {
@@ -79,7 +80,7 @@ func (r *Reader) Find(ctx context.Context, table, in string) (Found, error) {
 			return Found{}, &lance.Error{Code: lance.DatasetMissing, Dataset: t.Locator, Reason: t.Aside.Detail, Step: t.Aside.Step}
 		}
 	}
-	home, links := r.homes(ctx, all, t.Locator)(lance.Table{Locator: t.Locator})
+	home, links := r.homes(ctx, all, t.Locator)(discover.Table{Locator: t.Locator})
 	if home != t.Locator || !named {
 		if t, err = r.describe(ctx, all, home); err != nil {
 			return Found{}, err
@@ -100,7 +101,7 @@ func (r *Reader) Find(ctx context.Context, table, in string) (Found, error) {
 }
 
 // resolve finds the table of a name. A suffix on it is optional, unless a table has that as a part of its name.
-func (r *Reader) resolve(ctx context.Context, all []*catalog.Catalog, locator string, suffixed bool) (lance.Table, error) {
+func (r *Reader) resolve(ctx context.Context, all []*catalog.Catalog, locator string, suffixed bool) (discover.Table, error) {
 	if suffixed {
 		if t, err := r.resolveExactly(ctx, all, locator+lance.Suffix); err == nil && !t.Missing {
 			return t, nil
@@ -111,39 +112,39 @@ func (r *Reader) resolve(ctx context.Context, all []*catalog.Catalog, locator st
 	return r.resolveExactly(ctx, all, locator)
 }
 
-func (r *Reader) resolveExactly(ctx context.Context, all []*catalog.Catalog, locator string) (lance.Table, error) {
+func (r *Reader) resolveExactly(ctx context.Context, all []*catalog.Catalog, locator string) (discover.Table, error) {
 	if c := catalog.Above(all, locator); c != nil && c.REST() != "" {
 		return r.resolveREST(ctx, all, c, locator)
 	}
-	return r.look(ctx, all, locator, r.whole.Resolve)
+	return r.look(ctx, all, locator, r.finder.Resolve)
 }
 
 // describe says what the table at a locator is called, and whether it is set aside.
-func (r *Reader) describe(ctx context.Context, all []*catalog.Catalog, locator string) (lance.Table, error) {
+func (r *Reader) describe(ctx context.Context, all []*catalog.Catalog, locator string) (discover.Table, error) {
 	if c := catalog.Above(all, locator); c != nil && c.REST() != "" {
 		names, err := r.registered(ctx, c, locator, recent(time.Now()))
 		return merge(locator, names), err
 	}
-	return r.look(ctx, all, locator, r.whole.Describe)
+	return r.look(ctx, all, locator, r.finder.Describe)
 }
 
 // look asks the store about a locator, if that is below a catalog's root.
 func (r *Reader) look(
-	ctx context.Context, all []*catalog.Catalog, locator string, ask func(ctx context.Context, root, locator string, options map[string]string) (lance.Table, error),
-) (lance.Table, error) {
+	ctx context.Context, all []*catalog.Catalog, locator string, ask func(ctx context.Context, root, locator string, options map[string]string) (discover.Table, error),
+) (discover.Table, error) {
 	c := catalog.Above(all, locator)
 	if c == nil {
-		return lance.Table{Locator: locator}, nil
+		return discover.Table{Locator: locator}, nil
 	}
 	_, options, err := r.options(ctx, job.Target{Catalog: c.Name, Locator: locator})
 	if err != nil {
-		return lance.Table{}, err
+		return discover.Table{}, err
 	}
 	return ask(ctx, c.Root, locator, options)
 }
 
-// List finds the tables of a catalog at and below a locator, sorted by name; see [lance.Reader.List].
-func (r *Reader) List(ctx context.Context, below job.Target, effort lance.Effort) ([]Found, error) {
+// List finds the tables of a catalog at and below a locator, sorted by name; see [discover.Finder.List].
+func (r *Reader) List(ctx context.Context, below job.Target, effort discover.Effort) ([]Found, error) {
 	c, options, err := r.options(ctx, below)
 	if err != nil {
 		return nil, err
@@ -152,12 +153,12 @@ func (r *Reader) List(ctx context.Context, below job.Target, effort lance.Effort
 	if c != nil && c.Root != "" && uri.Within(below.Locator, c.Root) {
 		root = c.Root
 	}
-	var listed []lance.Table
+	var listed []discover.Table
 	var skipped []Found
 	if c != nil && c.REST() != "" {
 		listed, skipped, err = r.listREST(ctx, c, below.Locator, effort)
 	} else {
-		listed, err = r.whole.List(ctx, root, below.Locator, options, effort)
+		listed, err = r.finder.List(ctx, root, below.Locator, options, effort)
 		err = cmp.Or(checkRoot(c), err)
 	}
 	all := r.catalogs()

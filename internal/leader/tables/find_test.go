@@ -13,7 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
 
@@ -70,7 +70,7 @@ func TestEachTableHasOneLocator(t *testing.T) {
 	}
 	var ruled int
 	for _, c := range s.Catalogs() {
-		listed, err := reader.List(t.Context(), job.Target{Catalog: c.Name, Locator: c.Root}, lance.Thorough())
+		listed, err := reader.List(t.Context(), job.Target{Catalog: c.Name, Locator: c.Root}, discover.Thorough())
 		for _, f := range listed {
 			if f.Aside.Code == "" {
 				if ruled++; err != nil || want[f.Locator[len("file://"+top):]] == nil {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 )
 
 // Symbolic links give a local table several paths. It is known by one of them, its home:
@@ -71,7 +71,7 @@ func realLocator(ctx context.Context, locator string) string {
 
 // homes returns what tells the home of each table that a listing of a folder has found, and its names by other links.
 // It asks the disk only about links.
-func (r *Reader) homes(ctx context.Context, all []*catalog.Catalog, folder string) func(lance.Table) (home string, names []string) {
+func (r *Reader) homes(ctx context.Context, all []*catalog.Catalog, folder string) func(discover.Table) (home string, names []string) {
 	listed := door{realLocator(ctx, folder), folder} // the other way round
 	roots := sync.OnceValue(func() (doors []door) {
 		for _, c := range all {
@@ -79,7 +79,7 @@ func (r *Reader) homes(ctx context.Context, all []*catalog.Catalog, folder strin
 		}
 		return doors
 	})
-	return func(t lance.Table) (string, []string) {
+	return func(t discover.Table) (string, []string) {
 		actual, inside := listed.through(t.Locator)
 		if t.Link || !inside || listed.locator == "" {
 			actual = realLocator(ctx, t.Locator)
@@ -132,7 +132,7 @@ func (r *Reader) linksIn(ctx context.Context, root string) []link {
 	}
 	doors, known := r.links.doors[root]
 	if !known {
-		found, _ := r.whole.List(ctx, root, root, nil, lance.Effort{Trust: func(string) bool { return true }}) // a rule's listing reports it
+		found, _ := r.finder.List(ctx, root, root, nil, discover.Effort{Trust: func(string) bool { return true }}) // a rule's listing reports it
 		for _, t := range found {
 			if path, _ := uri.LocalPath(t.Locator); t.Link {
 				if info, err := os.Lstat(path); err == nil {

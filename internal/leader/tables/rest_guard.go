@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 )
 
 const (
@@ -104,7 +105,7 @@ func (r *Reader) lastListing(ctx context.Context, c *catalog.Catalog) *restListi
 
 // addOutlyingClones searches the tables that a REST catalog has in its store, but below no catalog's root. Those that the
 // catalog's keys may not read, or that have no files, leave no doubt: they would stop all cleanups for good.
-func (r *Reader) addOutlyingClones(ctx context.Context, c *catalog.Catalog, options map[string]string, found *lance.Survey) {
+func (r *Reader) addOutlyingClones(ctx context.Context, c *catalog.Catalog, options map[string]string, found *discover.Survey) {
 	l := r.await(ctx, c, since(time.Now()))
 	found.Doubt = cmp.Or(found.Doubt, l.err)
 	all := r.catalogs()
@@ -113,7 +114,7 @@ func (r *Reader) addOutlyingClones(ctx context.Context, c *catalog.Catalog, opti
 		if uri.Scheme(locator) != uri.Scheme(c.Root) || catalog.Above(all, locator) != nil {
 			continue
 		}
-		more := r.whole.Clones(ctx, locator, options)
+		more := r.finder.Clones(ctx, locator, options)
 		found.Clones = append(found.Clones, more.Clones...)
 		found.Tables += more.Tables
 		if more.Doubt != nil && !lance.AccessDenied(more.Doubt) && lance.CodeOf(more.Doubt) != lance.DatasetMissing {

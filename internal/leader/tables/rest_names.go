@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/rest"
 )
 
@@ -21,7 +22,7 @@ import (
 type restTable struct {
 	rest.Table
 	name     string        // CATALOG/NAME
-	alias    string        // see [lance.Table]
+	alias    string        // see [discover.Table]
 	locator  string        // empty if the location is unusable
 	identity string        // the same for all spellings of the locator
 	unusable reason.Reason // why the table cannot go by this name; zero: it can
@@ -62,8 +63,8 @@ func place(ctx context.Context, c *catalog.Catalog, described rest.Table) restTa
 }
 
 // merge makes one table of all that a catalog has registered at a locator. The first usable name counts.
-func merge(locator string, names []restTable) lance.Table {
-	t := lance.Table{Locator: locator, Aside: reason.TableSkipped.With("its REST catalog does not list it")}
+func merge(locator string, names []restTable) discover.Table {
+	t := discover.Table{Locator: locator, Aside: reason.TableSkipped.With("its REST catalog does not list it")}
 	for _, n := range slices.Backward(names) {
 		t.Managed = t.Managed || n.Managed
 		if n.unusable.Code == "" {
@@ -93,25 +94,25 @@ func (r *Reader) describeID(ctx context.Context, c *catalog.Catalog, id []string
 	return t, err
 }
 
-// resolveREST is [lance.Reader.Resolve] for a REST catalog. An unknown name is an error, or a folder of that name would be
+// resolveREST is [discover.Finder.Resolve] for a REST catalog. An unknown name is an error, or a folder of that name would be
 // taken for the table.
-func (r *Reader) resolveREST(ctx context.Context, all []*catalog.Catalog, c *catalog.Catalog, alias string) (lance.Table, error) {
+func (r *Reader) resolveREST(ctx context.Context, all []*catalog.Catalog, c *catalog.Catalog, alias string) (discover.Table, error) {
 	name := catalog.NameIn(c, alias)
 	t, err := r.describeID(ctx, c, strings.Split(name, "/")[1:])
 	switch {
 	case err != nil:
-		return lance.Table{}, err
+		return discover.Table{}, err
 	case t.Location == "":
-		return lance.Table{}, &lance.Error{Code: lance.DatasetMissing, Dataset: name, Reason: "its REST catalog has no such table"}
+		return discover.Table{}, &lance.Error{Code: lance.DatasetMissing, Dataset: name, Reason: "its REST catalog has no such table"}
 	case t.unusable.Code != "":
-		return lance.Table{}, &lance.Error{Code: lance.DatasetMissing, Dataset: name, Reason: t.unusable.Detail, Step: t.unusable.Step}
+		return discover.Table{}, &lance.Error{Code: lance.DatasetMissing, Dataset: name, Reason: t.unusable.Detail, Step: t.unusable.Step}
 	case catalog.Above(all, t.locator) != c:
 		return r.describe(ctx, all, t.locator)
 	}
 	asked := time.Now()
 	names, err := r.registered(ctx, c, t.locator, since(asked))
 	if err != nil {
-		return lance.Table{}, err
+		return discover.Table{}, err
 	}
 	if !slices.ContainsFunc(names, func(n restTable) bool { return n.alias == t.alias }) { // a second name that the cache lacks
 		l := r.await(ctx, c, since(asked))
@@ -121,9 +122,9 @@ func (r *Reader) resolveREST(ctx context.Context, all []*catalog.Catalog, c *cat
 	return merge(t.locator, names), err
 }
 
-// listREST is [lance.Reader.List] for a REST catalog. It also returns the names that no table goes by. Those have a URL for
+// listREST is [discover.Finder.List] for a REST catalog. It also returns the names that no table goes by. Those have a URL for
 // a locator, since to set their location aside would hit the table under its other name.
-func (r *Reader) listREST(ctx context.Context, c *catalog.Catalog, below string, effort lance.Effort) (listed []lance.Table, skipped []Found, err error) {
+func (r *Reader) listREST(ctx context.Context, c *catalog.Catalog, below string, effort discover.Effort) (listed []discover.Table, skipped []Found, err error) {
 	l := r.await(ctx, c, recent(time.Now()))
 	if effort.Namespaces != nil {
 		for _, id := range l.namespaces {

@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/rest"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
@@ -111,7 +112,7 @@ func TestRESTNames(t *testing.T) {
 		n.register(c[0], c[1], c[0] == "managed")
 		want["lake/"+c[0]] = c[2]
 	}
-	found, err := n.List(t.Context(), n.at("/lake"), lance.Thorough())
+	found, err := n.List(t.Context(), n.at("/lake"), discover.Thorough())
 	if err != nil || len(found) != len(want) {
 		t.Fatal(found, err)
 	}
@@ -151,7 +152,7 @@ func TestADeregisteredTableIsSetAside(t *testing.T) {
 	if err := os.CopyFS(n.folder+"/lake/t.lance", os.DirFS("../../../testdata/lance/typed.lance")); err != nil {
 		t.Fatal(err)
 	}
-	found, err := n.List(t.Context(), n.at("/lake/t.lance"), lance.Thorough())
+	found, err := n.List(t.Context(), n.at("/lake/t.lance"), discover.Thorough())
 	if err != nil || len(found) != 1 || !strings.Contains(found[0].Aside.Line(), "does not list it") {
 		t.Error(found, err)
 	}
@@ -184,10 +185,10 @@ func TestManagedVersionsUnderAnyName(t *testing.T) {
 
 	t.Setenv("CATALOG_KEY", "wrong")
 	lake := n.state.Catalog("lake")
-	_, listing := n.List(t.Context(), n.at("/lake"), lance.Thorough())
+	_, listing := n.List(t.Context(), n.at("/lake"), discover.Thorough())
 	_, finding := n.Find(t.Context(), "lake/a", "")
 	_, trying := n.Try(t.Context(), lake)
-	for i, err := range []error{listing, finding, trying, n.CheckUnmanaged(t.Context(), n.at("/lake/unknown")), n.Clones(t.Context(), lake, lance.Survey{}).Doubt} {
+	for i, err := range []error{listing, finding, trying, n.CheckUnmanaged(t.Context(), n.at("/lake/unknown")), n.Clones(t.Context(), lake, discover.Survey{}).Doubt} {
 		if !strings.Contains(fmt.Sprint(err), "denies access") {
 			t.Errorf("call %d with a wrong key: %v", i, err)
 		}
@@ -242,7 +243,7 @@ func TestAKnownNameCountsUntilItIsGone(t *testing.T) {
 	n.wantChanges(false, "/lake/twice")
 	n.fail("/v1/table/b/describe", 404, `{"code":4}`)
 	n.wantChanges(false, "/lake/twice", "/lake/twice")
-	if n.Clones(t.Context(), n.state.Catalog("lake"), lance.Survey{}).Doubt == nil {
+	if n.Clones(t.Context(), n.state.Catalog("lake"), discover.Survey{}).Doubt == nil {
 		t.Error("the table that is not described may be a clone")
 	}
 	n.locked(func() { delete(n.tables, "b") })
@@ -271,7 +272,7 @@ for path in ("/lake/unregistered", "/far/clone"):
     source.shallow_clone(sys.argv[1] + path, 1)
 `, n.folder)
 	n.register("clone", "/far/clone", false)
-	if found := n.Clones(t.Context(), n.state.Catalog("lake"), lance.Survey{}); len(found.Clones) != 2 || found.Doubt != nil {
+	if found := n.Clones(t.Context(), n.state.Catalog("lake"), discover.Survey{}); len(found.Clones) != 2 || found.Doubt != nil {
 		t.Errorf("found %+v", found)
 	}
 }
@@ -300,7 +301,7 @@ func TestAStoredURLIsNotContacted(t *testing.T) {
 	n := newNamespace(t)
 	root := n.state.Catalog("lake").REST()
 	n.create("old", root)
-	_, listing := n.List(t.Context(), job.Target{Catalog: "old", Locator: root}, lance.Thorough())
+	_, listing := n.List(t.Context(), job.Target{Catalog: "old", Locator: root}, discover.Thorough())
 	_, trying := n.Try(t.Context(), n.state.Catalog("old"))
 	for _, err := range []error{listing, trying} {
 		if !strings.Contains(lance.NextOf(err).Next, "catalog update old") || n.requests > 0 {

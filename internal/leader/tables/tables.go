@@ -12,6 +12,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 )
 
@@ -32,8 +34,10 @@ type Opener func(ctx context.Context, table job.Target) (*lance.Dataset, error)
 type Reader struct {
 	state     State
 	resolver  dispatch.Resolver
-	datasets  lance.Reader
-	whole     lance.Reader
+	datasets  inspect.Reader
+	whole     inspect.Reader
+	lookup    *discover.Finder // over datasets
+	finder    *discover.Finder // over whole
 	histories histories
 	links     links
 	rest      restCaches
@@ -41,7 +45,10 @@ type Reader struct {
 
 // New returns a Reader.
 func New(state State, resolver dispatch.Resolver) *Reader {
-	return &Reader{state: state, resolver: resolver, whole: lance.Reader{Whole: true}, rest: restCaches{of: map[*catalog.Catalog]*restCache{}}}
+	r := &Reader{state: state, resolver: resolver, whole: inspect.Reader{Whole: true}, rest: restCaches{of: map[*catalog.Catalog]*restCache{}}}
+	r.lookup = discover.NewFinder(&r.datasets)
+	r.finder = discover.NewFinder(&r.whole)
+	return r
 }
 
 // Open reads the latest version of the table at a target's locator. Its errors are those of package lance. If a catalog
@@ -54,14 +61,14 @@ func (r *Reader) Open(ctx context.Context, table job.Target) (*lance.Dataset, er
 	d, err := r.datasets.Open(ctx, table.Locator, options)
 	missing, ok := errors.AsType[*lance.Error](err)
 	if ok && missing.Code == lance.DatasetMissing && cat != nil && catalog.Above([]*catalog.Catalog{cat}, table.Locator) != nil {
-		if near := r.datasets.Near(ctx, cat.Root, table.Locator, options); len(near) > 0 {
+		if near := r.lookup.Near(ctx, cat.Root, table.Locator, options); len(near) > 0 {
 			missing.Reason += "; the nearest names are " + strings.Join(near, ", ")
 		}
 	}
 	return d, err
 }
 
-// FindCopy is [lance.Reader.FindCopy] with the table's storage options, with which a worker reads the copy, too.
+// FindCopy is [discover.Finder.FindCopy] with the table's storage options, with which a worker reads the copy, too.
 func (r *Reader) FindCopy(ctx context.Context, table job.Target, backup string) (string, error) {
 	cat, options, err := r.options(ctx, table)
 	if err != nil {
@@ -71,10 +78,10 @@ func (r *Reader) FindCopy(ctx context.Context, table job.Target, backup string) 
 	if cat != nil && cat.Root != "" {
 		root = cat.Root
 	}
-	return r.datasets.FindCopy(ctx, root, table.Locator, backup, options)
+	return r.lookup.FindCopy(ctx, root, table.Locator, backup, options)
 }
 
-// StoredWidth is [lance.Reader.StoredWidth] for a table of a catalog.
+// StoredWidth is [inspect.Reader.StoredWidth] for a table of a catalog.
 func (r *Reader) StoredWidth(ctx context.Context, table job.Target, column string) float64 {
 	_, options, err := r.options(ctx, table)
 	if err != nil {
@@ -92,7 +99,7 @@ func (r *Reader) Examine(ctx context.Context, table job.Target) (*lance.Dataset,
 	return r.whole.Open(ctx, table.Locator, options)
 }
 
-// Written returns when a version of a table was written; see [lance.Reader.Written].
+// Written returns when a version of a table was written; see [inspect.Reader.Written].
 func (r *Reader) Written(ctx context.Context, table job.Target, version int64, scheme lance.NamingScheme) (time.Time, error) {
 	_, options, err := r.options(ctx, table)
 	if err != nil {
@@ -101,7 +108,7 @@ func (r *Reader) Written(ctx context.Context, table job.Target, version int64, s
 	return r.whole.Written(ctx, table.Locator, options, version, scheme)
 }
 
-// SegmentBytes returns the size of an index segment; see [lance.Reader.SegmentBytes].
+// SegmentBytes returns the size of an index segment; see [inspect.Reader.SegmentBytes].
 func (r *Reader) SegmentBytes(ctx context.Context, table job.Target, uuid string) (int64, error) {
 	_, options, err := r.options(ctx, table)
 	if err != nil {
@@ -110,7 +117,7 @@ func (r *Reader) SegmentBytes(ctx context.Context, table job.Target, uuid string
 	return r.whole.SegmentBytes(ctx, table.Locator, options, uuid)
 }
 
-// VectorDefinition reads what a manifest does not say of a vector index; see [lance.Reader.VectorDefinition].
+// VectorDefinition reads what a manifest does not say of a vector index; see [inspect.Reader.VectorDefinition].
 func (r *Reader) VectorDefinition(ctx context.Context, table job.Target, uuid string) (lance.Definition, error) {
 	_, options, err := r.options(ctx, table)
 	if err != nil {
@@ -119,12 +126,12 @@ func (r *Reader) VectorDefinition(ctx context.Context, table job.Target, uuid st
 	return r.whole.VectorDefinition(ctx, table.Locator, options, uuid)
 }
 
-// ForWorker returns the storage options that a worker is sent; see [lance.Reader.ForWorker].
+// ForWorker returns the storage options that a worker is sent; see [tablefs.FS.ForWorker].
 func (r *Reader) ForWorker(ctx context.Context, locator string, options map[string]string, sameMachine bool) map[string]string {
-	return r.datasets.ForWorker(ctx, locator, options, sameMachine)
+	return r.datasets.FS.ForWorker(ctx, locator, options, sameMachine)
 }
 
-// Try tries the access to a catalog's root; see [lance.Reader.Try].
+// Try tries the access to a catalog's root; see [tablefs.FS.Try].
 func (r *Reader) Try(ctx context.Context, catalog *catalog.Catalog) (remark string, err error) {
 	within, cancel := context.WithTimeout(ctx, secretTime)
 	defer cancel()
@@ -138,7 +145,7 @@ func (r *Reader) Try(ctx context.Context, catalog *catalog.Catalog) (remark stri
 	if err := r.tryREST(ctx, catalog); err != nil {
 		return "", err
 	}
-	return r.datasets.Try(ctx, catalog.Root, options)
+	return r.datasets.FS.Try(ctx, catalog.Root, options)
 }
 
 // options returns a target's catalog, and what opens its tables.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -118,8 +119,8 @@ func TestACommandBuildsForTheApplicationsMetric(t *testing.T) {
 		measuring(w)
 		w.fill(20)
 		w.withColumns(anythingLLM...)
-		w.ask(job.Submission{Column: "vector"})
-		w.ask(job.Submission{Mutation: mutation.Replace, Column: "vector", Properties: map[string]string{"metric": "l2"}})
+		w.ask(intake.Submission{Column: "vector"})
+		w.ask(intake.Submission{Mutation: mutation.Replace, Column: "vector", Properties: map[string]string{"metric": "l2"}})
 		w.expectMetrics("cosine", "l2")
 	})
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
 // These measure in virtual time, which only a test can have.
@@ -87,9 +88,9 @@ func TestBenchDay(t *testing.T) {
 	playEveryRound(t, func(w *world) {
 		tables, dice := scaled(100_000), rand.New(rand.NewPCG(1, 1))
 		w.fleet(tables, 5*time.Second)
-		requests, usd := map[lance.Request]float64{}, 0.0
+		requests, usd := map[objectstore.Request]float64{}, 0.0
 		count := func(sign float64) {
-			for _, kind := range []lance.Request{lance.Head, lance.Get, lance.List} {
+			for _, kind := range []objectstore.Request{objectstore.Head, objectstore.Get, objectstore.List} {
 				n := sign * testutil.ToFloat64(w.service.metrics.storeRequests.WithLabelValues(string(kind)))
 				requests[kind], usd = requests[kind]+n, usd+n*kind.Price()
 			}
@@ -114,9 +115,9 @@ func TestBenchDay(t *testing.T) {
 			}
 		}
 		count(1)
-		hourly := float64(tables) * 24 * (lance.List.Price() + lance.Get.Price())
+		hourly := float64(tables) * 24 * (objectstore.List.Price() + objectstore.Get.Price())
 		fmt.Printf("figure:\tpolling %d tables for a day, 1 %% busy\t%.2f USD: %.0f HEAD, %.0f GET, %.0f LIST\t%.2f USD to open each hourly\tunder 10 USD\n",
-			tables, usd, requests[lance.Head], requests[lance.Get], requests[lance.List], hourly)
+			tables, usd, requests[objectstore.Head], requests[objectstore.Get], requests[objectstore.List], hourly)
 		fmt.Printf("figure:\tthe longest lag on that day, with 2 failovers\t%s\t1h by the rule\twithin the rule\n", times.FormatDuration(worst))
 	})
 }

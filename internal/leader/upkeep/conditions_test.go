@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -78,7 +79,7 @@ func TestAllViewsAgreeOnConditions(t *testing.T) {
 // A table that is written always has versions within the retention. They are reclaimable space, and no problem.
 func TestVersionsThatWaitForTheRetentionAreNoProblem(t *testing.T) {
 	play(t, func(w *world) {
-		w.loss = lance.Loss{Unused: 5e9}
+		w.loss = inspect.Loss{Unused: 5e9}
 		w.write("t", 1000)
 		w.write("t", 1000)
 		w.keep(rule.Rule{Tables: "lake/t"})

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -127,7 +128,7 @@ func TestDemandOfTablesWithoutARuleGrowsAsBuildsProveLong(t *testing.T) {
 		for i := range 4 * slots {
 			name := fmt.Sprint("t", i)
 			w.write(name, hugeRows)
-			build := job.Submission{Actor: "ann", Table: "lake/" + name, Mutation: mutation.Create, IndexName: "id_idx", Column: "id", IndexType: "BTREE"}
+			build := intake.Submission{Actor: "ann", Table: "lake/" + name, Mutation: mutation.Create, IndexName: "id_idx", Column: "id", IndexType: "BTREE"}
 			if _, err := w.submit(t.Context(), build); err != nil {
 				t.Fatal(err)
 			}

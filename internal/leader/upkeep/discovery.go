@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -93,7 +94,7 @@ func (r *run) doubt(locator string) {
 // effort is that of one listing. It looks into the folders that are new on a disk. In an object store each costs a request,
 // so it looks only into a few that a rule is about. Of the others, what is no table shows at its first poll, and a
 // deregistered one when a job is submitted.
-func (r *run) effort(folder job.Target) lance.Effort {
+func (r *run) effort(folder job.Target) discover.Effort {
 	spare := newInStores
 	trust := func(locator string) bool {
 		r.mu.Lock()
@@ -115,7 +116,7 @@ func (r *run) effort(folder job.Target) lance.Effort {
 		}
 		return rule == nil
 	}
-	return lance.Effort{Turn: func() error { return r.turn(folder.Locator) }, Trust: trust}
+	return discover.Effort{Turn: func() error { return r.turn(folder.Locator) }, Trust: trust}
 }
 
 func listPause(folder string) time.Duration {

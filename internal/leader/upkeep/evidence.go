@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -56,7 +57,7 @@ func (v *visit) indexReplaced() bool {
 // inspect lists the table's files, or reads its history, or both.
 func (v *visit) inspect(files, history bool) (err error) {
 	if files {
-		v.Loss, err = paid(v, func(ctx context.Context) (lance.Loss, error) { return v.cfg.Tables.Missing(ctx, v.target) })
+		v.Loss, err = paid(v, func(ctx context.Context) (inspect.Loss, error) { return v.cfg.Tables.Missing(ctx, v.target) })
 		v.Audited = v.began
 		v.unused = v.Loss.Unused
 		if d := v.input.Manifest; d != nil && d.UnsizedRows() > 0 {
@@ -64,7 +65,7 @@ func (v *visit) inspect(files, history bool) (err error) {
 		}
 	}
 	if history && err == nil {
-		v.History, err = paid(v, func(ctx context.Context) (lance.History, error) { return v.cfg.Tables.History(ctx, v.target) })
+		v.History, err = paid(v, func(ctx context.Context) (inspect.History, error) { return v.cfg.Tables.History(ctx, v.target) })
 		v.inspected = v.began
 	}
 	return err

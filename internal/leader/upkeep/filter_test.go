@@ -8,6 +8,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -48,7 +49,7 @@ func TestFilteredRecallBindsOnlyWithAFilter(t *testing.T) {
 			t.Errorf("after the rebuild and %d checks: %+v", e.checks, q)
 		}
 
-		w.ask(job.Submission{Mutation: mutation.Replace, Column: "vec"})
+		w.ask(intake.Submission{Mutation: mutation.Replace, Column: "vec"})
 		if w.keep(filtering()); len(w.quality().Filters) > 0 {
 			t.Errorf("the filter of a rule has outlasted it: %+v", w.quality())
 		}
@@ -61,9 +62,9 @@ func TestAPersonsFilterStaysWithTheIndex(t *testing.T) {
 		e.filtered = 0.6
 		e.drift = 0.2
 		w.fill(20)
-		w.ask(job.Submission{Column: "vec", Filters: []string{"id"}})
-		w.ask(job.Submission{Mutation: mutation.Replace, Column: "vec"})
-		w.ask(job.Submission{Mutation: mutation.Replace, Column: "vec", Recall: 0.96})
+		w.ask(intake.Submission{Column: "vec", Filters: []string{"id"}})
+		w.ask(intake.Submission{Mutation: mutation.Replace, Column: "vec"})
+		w.ask(intake.Submission{Mutation: mutation.Replace, Column: "vec", Recall: 0.96})
 		w.keep(filtering())
 		w.roll(20)
 		w.edit(func(d *lance.Dataset) { d.Indexes = nil })
@@ -80,7 +81,7 @@ func TestAPersonsFilterStaysWithTheIndex(t *testing.T) {
 		if !seen[mutation.Check] || !seen[mutation.Replace] || !seen[mutation.Create] {
 			t.Errorf("maintenance has done %v", seen)
 		}
-		w.ask(job.Submission{Mutation: mutation.Replace, Column: "vec", Filters: []string{}})
+		w.ask(intake.Submission{Mutation: mutation.Replace, Column: "vec", Filters: []string{}})
 		if q := w.quality(); len(q.Filters) > 0 || q.Low != "" || q.Target != 0.96 {
 			t.Errorf("after an empty list: %+v", q)
 		}
@@ -129,7 +130,7 @@ func TestRecallOfHarderQueries(t *testing.T) {
 		play(t, func(w *world) {
 			e := measuring(w)
 			w.fill(20)
-			w.ask(job.Submission{Column: "vec", IndexType: "ivf_sq", Recall: target})
+			w.ask(intake.Submission{Column: "vec", IndexType: "ivf_sq", Recall: target})
 			w.keep(aiming(0, "vec"))
 			e.fetches = true
 			e.recall["vec_idx"] = 0.91
@@ -162,7 +163,7 @@ func TestAnEmptiedIndexIsNoGain(t *testing.T) {
 		play(t, func(w *world) {
 			measuring(w)
 			w.fill(20)
-			w.ask(job.Submission{Column: "vec"})
+			w.ask(intake.Submission{Column: "vec"})
 			if ruled {
 				w.keep(rule.Rule{Tables: "lake/t", Never: []string{"OPTIMIZE"}})
 			}
@@ -204,19 +205,19 @@ func TestACheckInheritsOnlyFiltersThatAllItsIndexesHave(t *testing.T) {
 		id := []string{"id"}
 		expect := func(index string, want []string) {
 			w.t.Helper()
-			out, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Mutation: mutation.Check, IndexName: index, DryRun: true})
+			out, err := w.submit(w.t.Context(), intake.Submission{Actor: "ann", Table: "lake/t", Mutation: mutation.Check, IndexName: index, DryRun: true})
 			if err != nil || !slices.Equal(out.Job.Spec.Goal.Filters, want) {
 				t.Errorf("the check of %q is %+v, %v", index, out.Job, err)
 			}
 		}
-		w.ask(job.Submission{Column: "vec", Filters: id})
-		w.ask(job.Submission{Column: "id"})
+		w.ask(intake.Submission{Column: "vec", Filters: id})
+		w.ask(intake.Submission{Column: "id"})
 		expect("", id)
-		w.ask(job.Submission{Column: "vec", IndexName: "other"})
+		w.ask(intake.Submission{Column: "vec", IndexName: "other"})
 		expect("", nil)
 		expect("vec_idx", id)
 		expect("other", nil)
-		w.ask(job.Submission{Mutation: mutation.Replace, Column: "vec", IndexName: "other", Filters: id})
+		w.ask(intake.Submission{Mutation: mutation.Replace, Column: "vec", IndexName: "other", Filters: id})
 		expect("", id)
 	})
 }
@@ -225,8 +226,8 @@ func TestAnEmptyListEndsTheFiltersOfAnIndexThatKeepsItsType(t *testing.T) {
 	play(t, func(w *world) {
 		measuring(w)
 		w.fill(20)
-		w.ask(job.Submission{Column: "vec", IndexType: "ivf_sq", Filters: []string{"id"}})
-		again := job.Submission{Mutation: mutation.Replace, Column: "vec", IndexType: "ivf_sq"}
+		w.ask(intake.Submission{Column: "vec", IndexType: "ivf_sq", Filters: []string{"id"}})
+		again := intake.Submission{Mutation: mutation.Replace, Column: "vec", IndexType: "ivf_sq"}
 		if w.ask(again); len(w.quality().Filters) != 1 {
 			t.Errorf("without a list: %+v", w.quality())
 		}
@@ -241,7 +242,7 @@ func TestGainsDoNotReadAnUnwatchedTableEachTime(t *testing.T) {
 	playEveryRound(t, func(w *world) {
 		measuring(w)
 		w.fill(20)
-		w.ask(job.Submission{Column: "vec"})
+		w.ask(intake.Submission{Column: "vec"})
 		expect := func(when string, reads, indexes int) {
 			w.t.Helper()
 			w.locked(func() { w.reads = 0 })
@@ -256,7 +257,7 @@ func TestGainsDoNotReadAnUnwatchedTableEachTime(t *testing.T) {
 		w.wait(verdictTTL)
 		expect("later", 1, 0)
 		expect("later again", 0, 0)
-		w.ask(job.Submission{Column: "vec"})
+		w.ask(intake.Submission{Column: "vec"})
 		expect("after a build", 1, 1)
 	})
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 )
 
 // A namespace gives a table that is created again another folder, and so another locator. It inherits the status of its
@@ -17,11 +17,11 @@ import (
 type lineages struct {
 	mu      sync.Mutex
 	loaded  bool
-	folders map[job.TableKey][]string // by [lance.Lineage]
+	folders map[job.TableKey][]string // by [discover.Lineage]
 }
 
 func (l *lineages) add(key job.TableKey) {
-	lineage := job.TableKey{Store: key.Store, Locator: lance.Lineage(key.Locator)}
+	lineage := job.TableKey{Store: key.Store, Locator: discover.Lineage(key.Locator)}
 	if known := l.folders[lineage]; lineage.Locator != "" && !slices.Contains(known, key.Locator) {
 		put(&l.folders, lineage, append(known, key.Locator))
 	}
@@ -46,7 +46,7 @@ func (l *lineages) load(state State) error {
 
 // inherit returns a table's own status, or that of its latest predecessor if it has none.
 func (r *run) inherit(key job.TableKey, own *job.PlannerStatus) (*job.PlannerStatus, error) {
-	lineage := job.TableKey{Store: key.Store, Locator: lance.Lineage(key.Locator)}
+	lineage := job.TableKey{Store: key.Store, Locator: discover.Lineage(key.Locator)}
 	if lineage.Locator == "" {
 		return own, nil
 	}

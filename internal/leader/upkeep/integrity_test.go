@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -15,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -55,7 +57,7 @@ func TestRoutineVerificationsReadAllDataInTurn(t *testing.T) {
 		w.fill(2)
 		w.keep(rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}, VerifyBytes: 100})
 		w.expectOrder(6*day, "")
-		w.ask(job.Submission{Mutation: mutation.Verify}) // it decodes nothing, so it takes no turn
+		w.ask(intake.Submission{Mutation: mutation.Verify}) // it decodes nothing, so it takes no turn
 		w.restart()
 		w.expectOrder(16*day, "verify verify verify verify")
 		for turn, asked := range v.asked[1:] {
@@ -106,7 +108,7 @@ func TestOlderClustersAndWorkersVerifyNothing(t *testing.T) {
 			w.withOldHistory()
 			w.keep(rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(day)})
 			w.expectOrder(10*day, "cleanup")
-			w.loss = lance.Loss{Files: 1, Example: missingData.File}
+			w.loss = inspect.Loss{Files: 1, Example: missingData.File}
 			w.expectOrder(10*day, "")
 			w.expectTrouble("is missing or truncated")
 		})
@@ -121,7 +123,7 @@ func TestDamageStopsMaintenanceUntilItsFilesAreWhole(t *testing.T) {
 		w.keep(rule.Rule{Tables: "lake/t", Repair: true, Never: []string{"CLEANUP"}})
 		w.expectOrder(12*hour, "compact verify")
 		w.expectTrouble(corruptData.File, "without your decision", "lancemaster repair lake/t")
-		w.ask(job.Submission{Mutation: mutation.Verify})
+		w.ask(intake.Submission{Mutation: mutation.Verify})
 		w.restart()
 		w.expectOrder(25*hour, "verify verify")
 		w.expectTrouble(corruptData.File)
@@ -140,12 +142,12 @@ func TestMissingFilesAreVerifiedAtOnceAndWhenTheyAreBack(t *testing.T) {
 		w.fill(2)
 		w.keep(indexing("lake/t"))
 		w.wait(hour)
-		v.damage, w.loss = []integrity.Finding{missingData}, lance.Loss{Files: 1, Example: missingData.File}
+		v.damage, w.loss = []integrity.Finding{missingData}, inspect.Loss{Files: 1, Example: missingData.File}
 		w.show("t")
 		w.expectOrder(time.Minute, "verify")
 		w.expectOrder(hour, "")
 		w.expectTrouble(missingData.File, "lancemaster repair lake/t")
-		v.damage, w.loss = nil, lance.Loss{}
+		v.damage, w.loss = nil, inspect.Loss{}
 		w.expectOrder(2*hour, "verify")
 		w.expectHealthy()
 	})
@@ -157,7 +159,7 @@ func TestARestoredFileCallsForAVerificationAndNoRepair(t *testing.T) {
 		v := verifying(w)
 		w.fill(2)
 		v.damage = []integrity.Finding{missingData}
-		w.ask(job.Submission{Mutation: mutation.Verify})
+		w.ask(intake.Submission{Mutation: mutation.Verify})
 		w.expectOrder(time.Minute, "verify")
 		v.damage = nil
 
@@ -230,13 +232,13 @@ func TestARuleDoesNotRedoAnUndoneRepair(t *testing.T) {
 		v.damage, v.automatic = []integrity.Finding{corruptData}, true
 		w.fill(2)
 		w.keep(rule.Rule{Tables: "lake/t", Repair: true, Never: []string{"CLEANUP"}})
-		w.ask(job.Submission{Mutation: mutation.Verify, Options: job.Options{Integrity: integrity.Options{ReadShare: 1}}})
+		w.ask(intake.Submission{Mutation: mutation.Verify, Options: job.Options{Integrity: integrity.Options{ReadShare: 1}}})
 		repair := w.expectOrder(hour, "verify repair")
 		w.expectHealthy()
-		w.ask(job.Submission{Mutation: mutation.Undo, Undo: repair})
+		w.ask(intake.Submission{Mutation: mutation.Undo, Undo: repair})
 		w.expectOrder(36*hour, "undo verify verify")
 		w.expectTrouble(corruptData.File, "was undone")
-		w.ask(job.Submission{Mutation: mutation.Repair})
+		w.ask(intake.Submission{Mutation: mutation.Repair})
 		w.expectOrder(hour, "repair")
 		w.expectHealthy()
 		v.damage = []integrity.Finding{emptyManifest}
@@ -247,7 +249,7 @@ func TestARuleDoesNotRedoAnUndoneRepair(t *testing.T) {
 
 func TestARuleDoesNotRedoAnUndoneBuild(t *testing.T) {
 	for name, end := range map[string]func(w *world, r rule.Rule){
-		"a person builds it": func(w *world, _ rule.Rule) { w.ask(job.Submission{Column: "id"}) },
+		"a person builds it": func(w *world, _ rule.Rule) { w.ask(intake.Submission{Column: "id"}) },
 		"the rule changes": func(w *world, r rule.Rule) {
 			r.AskFor([]string{"id:bitmap"})
 			w.keep(r)
@@ -259,7 +261,7 @@ func TestARuleDoesNotRedoAnUndoneBuild(t *testing.T) {
 				w.fill(2)
 				r := indexing("lake/t", "id")
 				w.keep(r)
-				w.ask(job.Submission{Mutation: mutation.Undo, Undo: w.expectOrder(hour, "create")})
+				w.ask(intake.Submission{Mutation: mutation.Undo, Undo: w.expectOrder(hour, "create")})
 				r.Lag = times.Duration(2 * hour) // which says nothing of the index
 				w.keep(r)
 				w.restart()
@@ -283,7 +285,7 @@ func TestALookForTheKeyIsNoVerification(t *testing.T) {
 		w.fill(2)
 		w.keep(rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
 
-		w.ask(job.Submission{Mutation: mutation.Verify, Options: job.Options{Integrity: integrity.Options{KeyOnly: true}}})
+		w.ask(intake.Submission{Mutation: mutation.Verify, Options: job.Options{Integrity: integrity.Options{KeyOnly: true}}})
 
 		w.expectOrder(time.Hour, "verify")
 		if verified := w.show("t").Verified; verified != nil {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -38,7 +38,7 @@ func TestTheOrderOfEvidenceForAMetric(t *testing.T) {
 	}
 	guessed := func(w *world) { w.keep(vectorRule()) }
 	requested := func(w *world) {
-		w.ask(job.Submission{Column: "vector", Properties: map[string]string{"metric": "dot"}})
+		w.ask(intake.Submission{Column: "vector", Properties: map[string]string{"metric": "dot"}})
 	}
 	for name, c := range map[string]struct {
 		writer   readers.LanceVersion

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
@@ -55,8 +55,8 @@ func TestAPersonsJobsGetTheLearnedQueries(t *testing.T) {
 		w.keep(using(rule.Use{Limits: []int64{50, 3}, ExactDistances: true}))
 		w.wait(day)
 
-		w.ask(job.Submission{Mutation: mutation.Replace, Column: "vec"})
-		w.ask(job.Submission{Mutation: mutation.Check, IndexName: "vec_idx"})
+		w.ask(intake.Submission{Mutation: mutation.Replace, Column: "vec"})
+		w.ask(intake.Submission{Mutation: mutation.Check, IndexName: "vec_idx"})
 
 		for _, r := range w.done {
 			m := r.Spec.Mutation

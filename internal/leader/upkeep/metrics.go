@@ -9,7 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
 type metrics struct {
@@ -41,7 +41,7 @@ func newMetrics() *metrics {
 			m.jobs.WithLabelValues(kind.Name, "stopped")
 		}
 	}
-	for _, kind := range []lance.Request{lance.Head, lance.Get, lance.List} {
+	for _, kind := range []objectstore.Request{objectstore.Head, objectstore.Get, objectstore.List} {
 		m.storeRequests.WithLabelValues(string(kind))
 	}
 	return m

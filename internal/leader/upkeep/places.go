@@ -26,7 +26,7 @@ func placesOf(l *job.Live) places {
 	return places{l.Rules(), l.Catalogs(), l.Settings(), l.Cluster().Level, l.Cluster().Hold}
 }
 
-// ruled returns a table's name and the rule that counts for it, or nil. For the alias, see [lance.Table].
+// ruled returns a table's name and the rule that counts for it, or nil. For the alias, see [discover.Table].
 func (p places) ruled(locator, alias string) (target job.Target, name string, rule *rule.Rule) {
 	target = job.TargetAs(p.catalogs, locator, alias)
 	if name = target.FullName(p.catalogs); name != locator {

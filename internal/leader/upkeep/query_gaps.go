@@ -12,7 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -96,8 +96,8 @@ func (r *run) emptyFolders(folder string) (empty []report.Skipped) {
 	r.mu.Unlock()
 	slices.Sort(missing)
 	for _, locator := range slices.Compact(missing) {
-		if len(empty) < mostWork && uri.Within(locator, folder) && lance.IsEmptyFolder(locator) {
-			empty = append(empty, report.Skip(catalog.TableName(catalogs, locator), locator, lance.EmptyFolderAdvice(locator)))
+		if len(empty) < mostWork && uri.Within(locator, folder) && discover.IsEmptyFolder(locator) {
+			empty = append(empty, report.Skip(catalog.TableName(catalogs, locator), locator, discover.EmptyFolderAdvice(locator)))
 		}
 	}
 	return empty

@@ -11,18 +11,19 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // A namespace changes between two listings. No job follows from the name that a table had.
 func TestTablesFollowTheirNamespace(t *testing.T) {
 	play(t, func(w *world) {
-		register := func(folder string, t lance.Table) {
+		register := func(folder string, t discover.Table) {
 			w.locked(func() { put(&w.registry, "s3://lake/"+folder+".lance", t) })
 		}
 		for _, name := range []string{"stays", "leaves", "gone"} {
 			w.write(name, 100_000)
-			register(name, lance.Table{Alias: "s3://lake/shop/" + name + ".lance"})
+			register(name, discover.Table{Alias: "s3://lake/shop/" + name + ".lance"})
 		}
 		w.set("upkeep.paused", "true")
 		w.keep(indexing("lake/*/*", "id", "colour"))
@@ -34,8 +35,8 @@ func TestTablesFollowTheirNamespace(t *testing.T) {
 			t.Errorf("there are %d tables, and the warnings %q", len(l.Tables), l.Warnings)
 		}
 
-		register("leaves", lance.Table{Alias: "s3://lake/a/b/leaves.lance"})
-		register("gone", lance.Table{Aside: reason.TableSkipped.With("it is deregistered")})
+		register("leaves", discover.Table{Alias: "s3://lake/a/b/leaves.lance"})
+		register("gone", discover.Table{Aside: reason.TableSkipped.With("it is deregistered")})
 		w.set("upkeep.paused", "false")
 		w.wait(2 * time.Minute)
 		l = w.service.List(report.Query{Limit: 10})
@@ -62,7 +63,7 @@ func TestATableThatIsCreatedAgainInAnotherFolderGetsItsIndexesBack(t *testing.T)
 					w.tables[to], w.added[to], w.stored[to] = w.tables[from], w.added[from], w.stored[from]
 					w.tables[to].ManifestPath = to
 					delete(w.tables, from)
-					put(&w.registry, to, lance.Table{Alias: "s3://lake/shop/t.lance"})
+					put(&w.registry, to, discover.Table{Alias: "s3://lake/shop/t.lance"})
 				})
 			}
 			create("0123abcd_shop$t")

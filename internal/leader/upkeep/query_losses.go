@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -61,7 +61,7 @@ func (s *Service) count(ctx context.Context, list []report.PlannedCleanup) []rep
 				c.Expiry, err = forecast(ctx, c.Target, c.At.Time(), c.Spec)
 			}
 			if err != nil {
-				c.Expiry = lance.Expiry{}
+				c.Expiry = liveness.Expiry{}
 				c.Error = cmp.Or(context.Cause(ctx), err).Error()
 			}
 			return nil
@@ -71,11 +71,11 @@ func (s *Service) count(ctx context.Context, list []report.PlannedCleanup) []rep
 	slices.SortFunc(list, func(a, b report.PlannedCleanup) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Table, b.Table))
 	})
-	return slices.DeleteFunc(list, func(c report.PlannedCleanup) bool { return c.Expiry == lance.Expiry{} && c.Error == "" })
+	return slices.DeleteFunc(list, func(c report.PlannedCleanup) bool { return c.Expiry == liveness.Expiry{} && c.Error == "" })
 }
 
 // Expiring says what a cleanup would remove now.
-func (s *Service) Expiring(ctx context.Context, rec *job.Record) (lance.Expiry, error) {
+func (s *Service) Expiring(ctx context.Context, rec *job.Record) (liveness.Expiry, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, countTime, errNoTime)
 	defer cancel()
 	spec := rec.Spec
@@ -88,7 +88,7 @@ func (s *Service) Expiring(ctx context.Context, rec *job.Record) (lance.Expiry, 
 }
 
 // Space says what would hold the files of a table after a cleanup.
-func (s *Service) Space(ctx context.Context, rec *job.Record) (lance.Space, error) {
+func (s *Service) Space(ctx context.Context, rec *job.Record) (liveness.Space, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, countTime, errNoTime)
 	defer cancel()
 	space, err := s.cfg.Space(ctx, rec)

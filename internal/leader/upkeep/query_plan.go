@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
@@ -103,7 +104,7 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 func (s *Service) gather(ctx context.Context, p places, given []*rule.Rule, out *report.Plan) (found []tables.Found) {
 	unmatched := slices.Clone(given)
 	for _, place := range p.folders(given) {
-		below, err := s.cfg.Tables.List(ctx, place, lance.Thorough())
+		below, err := s.cfg.Tables.List(ctx, place, discover.Thorough())
 		if err != nil && (lance.CodeOf(err) != lance.DatasetMissing || place.Locator == p.catalog(place.Catalog).Root) {
 			out.Failed = append(out.Failed, report.Unread(place.Locator, "", report.ReasonOf(err)))
 			unmatched = slices.DeleteFunc(unmatched, func(r *rule.Rule) bool { return p.folder(r).Catalog == place.Catalog })
@@ -140,7 +141,7 @@ func (s *Service) gather(ctx context.Context, p places, given []*rule.Rule, out 
 
 // namesIn returns those of a catalog's tables, as far as they can be found cheaply.
 func (s *Service) namesIn(ctx context.Context, p places, c *catalog.Catalog) (names []string) {
-	all, _ := s.cfg.Tables.List(ctx, job.Target{Catalog: c.Name, Locator: c.Root}, lance.Effort{Trust: func(at string) bool { return !local(at) }})
+	all, _ := s.cfg.Tables.List(ctx, job.Target{Catalog: c.Name, Locator: c.Root}, discover.Effort{Trust: func(at string) bool { return !local(at) }})
 	for _, f := range all {
 		if f.Aside.Code == "" {
 			names = append(names, f.FullName(p.catalogs))

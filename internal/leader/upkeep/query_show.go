@@ -10,7 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -76,7 +76,7 @@ func (s *Service) Show(ctx context.Context, found tables.Found) (report.TableHea
 	out.Timeline = new(v.input.Record.RecordedTimeline().With(v.point(plan.Report)))
 	out.MemWAL = s.cfg.Tables.MemWAL(ctx, target, v.input.Manifest)
 	if !v.rule.FreshHandles {
-		held, err := paid(v, func(ctx context.Context) (lance.Handles, error) { return s.cfg.Tables.Held(ctx, target) })
+		held, err := paid(v, func(ctx context.Context) (liveness.Handles, error) { return s.cfg.Tables.Held(ctx, target) })
 		if err != nil {
 			out = out.WithNote(reason.Unreadable.With("what is kept for open handles is not known: " + err.Error()).Then(remedy.Step{}))
 		} else if held.Bytes > 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -76,7 +76,7 @@ func (s *Service) takeCensus(ctx context.Context) (c census, _ error) {
 		if catalog.Root == "" {
 			continue
 		}
-		all, err := s.cfg.Tables.List(ctx, job.Target{Catalog: catalog.Name, Locator: catalog.Root}, lance.Effort{Trust: func(at string) bool { return !local(at) }})
+		all, err := s.cfg.Tables.List(ctx, job.Target{Catalog: catalog.Name, Locator: catalog.Root}, discover.Effort{Trust: func(at string) bool { return !local(at) }})
 		if err != nil {
 			why := report.ReasonOf(err)
 			why.Detail = "not all tables of the catalog " + catalog.Name + " could be found: " + why.Detail

@@ -12,10 +12,12 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -29,7 +31,7 @@ func aiming(recall float64, columns ...string) rule.Rule {
 }
 
 // ask has a person's job done on the table t.
-func (w *world) ask(s job.Submission) {
+func (w *world) ask(s intake.Submission) {
 	w.t.Helper()
 	s.Actor, s.Table = "ann", "lake/t"
 	if _, err := w.submit(w.t.Context(), s); err != nil {
@@ -87,16 +89,16 @@ func TestADriftingTableKeepsItsTarget(t *testing.T) {
 		t.Skip("it plays weeks of virtual time; make test-full runs it")
 	}
 	for name, c := range map[string]struct {
-		asked  *job.Submission
+		asked  *intake.Submission
 		rule   rule.Rule
 		target float64
 		chosen bool
 	}{
 		"of the rule":          {rule: aiming(0.9, "vec"), target: 0.9, chosen: true},
 		"by default":           {rule: aiming(0, "vec"), target: 0.95, chosen: true},
-		"of a person":          {asked: &job.Submission{Recall: 0.92}, rule: aiming(0), target: 0.92, chosen: true},
-		"of a person's type":   {asked: &job.Submission{Recall: 0.92, IndexType: "ivf_sq"}, rule: aiming(0, "vec"), target: 0.92},
-		"of the rule and more": {asked: &job.Submission{Recall: 0.8}, rule: aiming(0.93, "vec"), target: 0.93, chosen: true},
+		"of a person":          {asked: &intake.Submission{Recall: 0.92}, rule: aiming(0), target: 0.92, chosen: true},
+		"of a person's type":   {asked: &intake.Submission{Recall: 0.92, IndexType: "ivf_sq"}, rule: aiming(0, "vec"), target: 0.92},
+		"of the rule and more": {asked: &intake.Submission{Recall: 0.8}, rule: aiming(0.93, "vec"), target: 0.93, chosen: true},
 	} {
 		play(t, func(w *world) {
 			measuring(w).drift = 0.2
@@ -201,9 +203,9 @@ func TestAnIndexThatOptimizeRuinsGetsNone(t *testing.T) {
 		play(t, func(w *world) {
 			measuring(w)
 			w.fill(30)
-			w.ask(job.Submission{Column: "vec", IndexType: "ivf_pq", Recall: target, Properties: map[string]string{"metric": "dot"}})
-			w.ask(job.Submission{Column: "id"})
-			w.ask(job.Submission{Column: "id", IndexName: "second"})
+			w.ask(intake.Submission{Column: "vec", IndexType: "ivf_pq", Recall: target, Properties: map[string]string{"metric": "dot"}})
+			w.ask(intake.Submission{Column: "id"})
+			w.ask(intake.Submission{Column: "id", IndexName: "second"})
 			w.keep(aiming(0))
 			for step, wrong := range []int{0, 1, 1} { // 3 % of the rows are unindexed, then 6 %
 				w.fill(1)
@@ -238,7 +240,7 @@ func TestAPreviewNamesWhatBlocksATable(t *testing.T) {
 	play(t, func(w *world) {
 		w.fill(20)
 		w.foreign(indextype.IVFSQ)
-		for says, loss := range map[string]lance.Loss{
+		for says, loss := range map[string]inspect.Loss{
 			"lancemaster repair lake/t":                                      {Files: 1, Example: "data/a.lance"},
 			"rebuild it with: lancemaster index create lake/t vec --replace": {Indexes: []string{"vec_idx"}},
 		} {
@@ -353,14 +355,14 @@ func TestAPersonsTargetLastsUntilTheyBuildAnotherIndex(t *testing.T) {
 		measuring(w)
 		w.fill(20)
 		for _, step := range []struct {
-			asked job.Submission
+			asked intake.Submission
 			want  float64
 		}{
-			{job.Submission{Recall: 0.9}, 0.9},
-			{job.Submission{}, 0.9},
-			{job.Submission{Properties: map[string]string{"num_bits": "1"}}, 0},
-			{job.Submission{Recall: 0.8}, 0.8},
-			{job.Submission{IndexType: "ivf_sq"}, 0},
+			{intake.Submission{Recall: 0.9}, 0.9},
+			{intake.Submission{}, 0.9},
+			{intake.Submission{Properties: map[string]string{"num_bits": "1"}}, 0},
+			{intake.Submission{Recall: 0.8}, 0.8},
+			{intake.Submission{IndexType: "ivf_sq"}, 0},
 		} {
 			step.asked.Mutation, step.asked.Column = mutation.Replace, "vec"
 			if w.ask(step.asked); w.quality().Target != step.want {
@@ -373,17 +375,17 @@ func TestAPersonsTargetLastsUntilTheyBuildAnotherIndex(t *testing.T) {
 func TestAPersonsRebuildMustMeetTheTarget(t *testing.T) {
 	dot := map[string]string{"metric": "dot"}
 	for name, c := range map[string]struct {
-		first, again job.Submission
+		first, again intake.Submission
 		rule         float64
 		want         indextype.Goal
 	}{
-		"plain":            {first: job.Submission{Recall: 0.97}, want: indextype.Goal{Recall: 0.97}},
+		"plain":            {first: intake.Submission{Recall: 0.97}, want: indextype.Goal{Recall: 0.97}},
 		"by default":       {want: indextype.Goal{Recall: 0.95}},
 		"of the rule":      {rule: 0.96, want: indextype.Goal{Recall: 0.96}},
-		"the same metric":  {again: job.Submission{Properties: map[string]string{"metric": "L2"}}, want: indextype.Goal{Recall: 0.95}},
-		"another metric":   {job.Submission{Recall: 0.97, MaxSize: 9}, job.Submission{Properties: dot}, 0, indextype.Goal{Choose: true, Recall: 0.97, MaxSize: 9}},
-		"of a named type":  {job.Submission{Recall: 0.97, IndexType: "ivf_sq"}, job.Submission{Properties: dot}, 0, indextype.Goal{Recall: 0.97}},
-		"only a new bound": {job.Submission{Recall: 0.97}, job.Submission{MaxSize: 9}, 0, indextype.Goal{Choose: true, Recall: 0.97, MaxSize: 9}},
+		"the same metric":  {again: intake.Submission{Properties: map[string]string{"metric": "L2"}}, want: indextype.Goal{Recall: 0.95}},
+		"another metric":   {intake.Submission{Recall: 0.97, MaxSize: 9}, intake.Submission{Properties: dot}, 0, indextype.Goal{Choose: true, Recall: 0.97, MaxSize: 9}},
+		"of a named type":  {intake.Submission{Recall: 0.97, IndexType: "ivf_sq"}, intake.Submission{Properties: dot}, 0, indextype.Goal{Recall: 0.97}},
+		"only a new bound": {intake.Submission{Recall: 0.97}, intake.Submission{MaxSize: 9}, 0, indextype.Goal{Choose: true, Recall: 0.97, MaxSize: 9}},
 	} {
 		play(t, func(w *world) {
 			measuring(w)
@@ -400,7 +402,7 @@ func TestAPersonsRebuildMustMeetTheTarget(t *testing.T) {
 			if w.keep(aiming(0, "vec")); c.rule != 0 && w.quality().Target != indextype.DefaultRecall {
 				t.Errorf("the target of a rule has outlasted it: %+v", w.quality())
 			}
-			named := job.Submission{Actor: "ann", Table: "lake/t", Mutation: mutation.Replace, Column: "vec", IndexType: "ivf_pq", DryRun: true}
+			named := intake.Submission{Actor: "ann", Table: "lake/t", Mutation: mutation.Replace, Column: "vec", IndexType: "ivf_pq", DryRun: true}
 			if out, err := w.submit(w.t.Context(), named); err != nil || out.Job.Spec.Goal.Binding() || !strings.Contains(out.Detail, "need not meet") {
 				t.Errorf("%s: with a type got %+v, %v", name, out, err)
 			}
@@ -434,7 +436,7 @@ func TestAChosenIndexIsChosenAgainAfterAnOverwrite(t *testing.T) {
 	play(t, func(w *world) {
 		measuring(w)
 		w.fill(1)
-		w.ask(job.Submission{Column: "vec", IndexName: "mine", Recall: 0.9, Properties: map[string]string{"metric": "dot"}})
+		w.ask(intake.Submission{Column: "vec", IndexName: "mine", Recall: 0.9, Properties: map[string]string{"metric": "dot"}})
 		w.keep(aiming(0, "vec"))
 		w.wait(day)
 		w.edit(func(d *lance.Dataset) { d.Indexes = nil })
@@ -489,7 +491,7 @@ func TestACallersQueriesSteerNothing(t *testing.T) {
 		w.fill(20)
 		w.keep(aiming(0.95, "vec"))
 		w.wait(hour)
-		w.ask(job.Submission{Mutation: mutation.Check, Queries: [][]float32{make([]float32, 32)}})
+		w.ask(intake.Submission{Mutation: mutation.Check, Queries: [][]float32{make([]float32, 32)}})
 		w.expect(day, "replace t", 0)
 		if q := w.quality(); *q.Current.Recall != 0.98 || *q.OwnQueries.Recall != 0.5 || q.Low != "" {
 			t.Errorf("the quality is %+v", q)
@@ -506,13 +508,13 @@ func TestAMeasurementEndsWithItsIndex(t *testing.T) {
 			play(t, func(w *world) {
 				measuring(w)
 				w.fill(20)
-				if w.ask(job.Submission{Column: "vec", Recall: 0.9}); ruled {
+				if w.ask(intake.Submission{Column: "vec", Recall: 0.9}); ruled {
 					w.keep(aiming(0))
 				}
 				w.wait(90 * day)
 				w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: times.MillisOf(time.Now()), Limit: 100})
 				w.write("t", 10)
-				w.ask(job.Submission{Mutation: mutation.Optimize})
+				w.ask(intake.Submission{Mutation: mutation.Optimize})
 				if q := w.quality(); q.Current == nil || q.Target != 0.9 {
 					t.Errorf("after an optimize the quality is %+v", q)
 				}
@@ -560,7 +562,7 @@ func TestAnEmptyTableLacksOneRow(t *testing.T) {
 	play(t, func(w *world) {
 		measuring(w)
 		w.write("t", 0)
-		_, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "vec"})
+		_, err := w.submit(w.t.Context(), intake.Submission{Actor: "ann", Table: "lake/t", Column: "vec"})
 		if err == nil || !strings.Contains(err.Error(), "needs at least one") {
 			t.Errorf("got %v", err)
 		}

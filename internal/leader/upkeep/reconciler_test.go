@@ -19,8 +19,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
@@ -449,7 +451,7 @@ func TestWhatABusyTableCosts(t *testing.T) {
 		if jobs < 100 || w.notes > jobs+2 {
 			t.Errorf("%d jobs, and %d notes", jobs, w.notes)
 		}
-		polled := w.requests[lance.List] - 5*int64(jobs) // admission lists twice to find the table and twice to read it, and the worker once
+		polled := w.requests[objectstore.List] - 5*int64(jobs) // admission lists twice to find the table and twice to read it, and the worker once
 		if estimated := said.List; polled > estimated*11/10 || polled < estimated*9/10 || polled > 450 {
 			t.Errorf("polling took %d LIST requests, and the estimate is %d", polled, estimated)
 		}
@@ -487,7 +489,7 @@ func TestAnIndexWithoutItsFilesHoldsUpNoOther(t *testing.T) {
 		r := indexing("lake/t", "id", "vec")
 		w.keep(r)
 		w.expect(hour, "create t", 2)
-		w.loss = lance.Loss{Indexes: []string{"vec_idx"}}
+		w.loss = inspect.Loss{Indexes: []string{"vec_idx"}}
 		w.write("t", 1000)
 		r.Never, r.KeepVersions = nil, times.Duration(hour)
 		if plan, err := w.service.Plan(w.t.Context(), []rule.Rule{r}, false); err != nil || len(plan.Work) != 1 || plan.Work[0].Index != "id_idx" {

@@ -10,11 +10,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -45,7 +47,7 @@ func TestTroublesSurviveAFailoverDuringAnOutage(t *testing.T) {
 		w.index(lance.Index{Name: "a", Covers: roaring.BitmapOf(0)})
 		w.write("t", 1000)
 		w.write("x1_u", 1000)
-		w.registry = map[string]lance.Table{"s3://lake/x1_u.lance": {Alias: "s3://lake/u.lance"}}
+		w.registry = map[string]discover.Table{"s3://lake/x1_u.lance": {Alias: "s3://lake/u.lance"}}
 		w.keep(rule.Rule{Tables: "lake/*"})
 		w.keep(rule.Rule{Tables: "lake/u", Indexes: misfit})
 		w.expectTroubles(day, "lake/u COLUMN", "lake/t INDEX_LAG")
@@ -75,7 +77,7 @@ func TestTroublesSurviveAFailoverDuringAnOutage(t *testing.T) {
 
 func TestDamageIsReportedWithoutARule(t *testing.T) {
 	for name, cure := range map[string]func(*world){
-		"repaired": func(w *world) { w.ask(job.Submission{Mutation: mutation.Repair}) },
+		"repaired": func(w *world) { w.ask(intake.Submission{Mutation: mutation.Repair}) },
 		"deleted":  func(w *world) { clear(w.tables) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -84,7 +86,7 @@ func TestDamageIsReportedWithoutARule(t *testing.T) {
 				w.fill(2)
 				v.damage = []integrity.Finding{missingData}
 				v.automatic = true
-				w.ask(job.Submission{Mutation: mutation.Verify})
+				w.ask(intake.Submission{Mutation: mutation.Verify})
 				w.expectTroubles(time.Minute, "lake/t TABLE_DAMAGED")
 				w.restart()
 				w.expectTroubles(keepGone+3*day, "lake/t TABLE_DAMAGED")
@@ -119,14 +121,14 @@ func TestDamageThatNoVerificationOfARuleFinds(t *testing.T) {
 	playEveryRound(t, func(w *world) {
 		v := verifying(w)
 		w.fill(2)
-		w.registry = map[string]lance.Table{"s3://lake/t.lance": {Aside: reason.TableSkipped.With("its versions are managed")}}
+		w.registry = map[string]discover.Table{"s3://lake/t.lance": {Aside: reason.TableSkipped.With("its versions are managed")}}
 		w.keep(rule.Rule{Tables: "lake/*"})
 		w.wait(time.Minute)
 		v.damage = []integrity.Finding{corruptData}
 		v.automatic = true
-		w.ask(job.Submission{Mutation: mutation.Compact})
+		w.ask(intake.Submission{Mutation: mutation.Compact})
 		w.expectTroubles(time.Minute, "lake/t TABLE_DAMAGED")
-		w.ask(job.Submission{Mutation: mutation.Repair, Options: job.Options{Integrity: integrity.Options{ReadShare: 1}}})
+		w.ask(intake.Submission{Mutation: mutation.Repair, Options: job.Options{Integrity: integrity.Options{ReadShare: 1}}})
 		w.expectTroubles(time.Minute)
 	})
 }

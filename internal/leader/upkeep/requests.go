@@ -8,8 +8,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/lancemaster/lancemaster/internal/job/settings"
-	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
 // meter counts the requests of one operation.
@@ -17,7 +17,7 @@ type meter struct{ atomic.Int64 }
 
 // metered returns a context whose requests to object stores are counted.
 func (r *run) metered(m *meter) context.Context {
-	return lance.WithMeter(r.ctx, func(kind lance.Request) {
+	return objectstore.WithMeter(r.ctx, func(kind objectstore.Request) {
 		m.Add(1)
 		r.metrics.requests.Inc()
 		r.metrics.storeRequests.WithLabelValues(string(kind)).Inc()
@@ -84,6 +84,6 @@ func (e *estimate) poll(t *table, s settings.Settings, tables int, now time.Time
 }
 
 func (e *estimate) requests() report.Requests {
-	usd := e.head*lance.Head.Price() + e.get*lance.Get.Price() + e.list*lance.List.Price()
+	usd := e.head*objectstore.Head.Price() + e.get*objectstore.Get.Price() + e.list*objectstore.List.Price()
 	return report.Requests{Head: int64(e.head), Get: int64(e.get), List: int64(e.list), USD: float64(int64(usd*1e4)) / 1e4}
 }

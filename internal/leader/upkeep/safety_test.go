@@ -11,12 +11,15 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -71,13 +74,13 @@ func TestAChosenRetentionAppliesAtOnce(t *testing.T) {
 func TestATableWithMissingFilesIsLeftAlone(t *testing.T) {
 	play(t, func(w *world) {
 		w.withOldHistory()
-		w.loss = lance.Loss{Files: 1, Example: "data/a.lance"}
+		w.loss = inspect.Loss{Files: 1, Example: "data/a.lance"}
 		w.keep(rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(hour)})
 		w.expect(hour, "cleanup t", 0)
 		if v := w.worst(); !strings.Contains(v.Blocked, "data/a.lance") {
 			t.Errorf("the table is %+v", v)
 		}
-		w.loss = lance.Loss{}
+		w.loss = inspect.Loss{}
 		w.expect(hour, "cleanup t", 1)
 	})
 }
@@ -85,13 +88,13 @@ func TestATableWithMissingFilesIsLeftAlone(t *testing.T) {
 // A table without work is audited, too: soon after it is found, each day, and when somebody lists.
 func TestAQuietTableShowsItsMissingFiles(t *testing.T) {
 	playEveryRound(t, func(w *world) {
-		lost := lance.Loss{Files: 1, Example: "data/a.lance"}
-		expect := func(when string, loss lance.Loss) {
+		lost := inspect.Loss{Files: 1, Example: "data/a.lance"}
+		expect := func(when string, loss inspect.Loss) {
 			t.Helper()
 			if v := w.worst(); v.Blocked != loss.String()+"; repair it with: lancemaster repair lake/t" {
 				t.Errorf("%s the table is %+v", when, v)
 			}
-			w.locked(func() { w.loss = lance.Loss{} })
+			w.locked(func() { w.loss = inspect.Loss{} })
 			w.wait(2 * hour)
 			w.locked(func() { w.loss = lost })
 		}
@@ -105,12 +108,12 @@ func TestAQuietTableShowsItsMissingFiles(t *testing.T) {
 		w.service.Audit(w.t.Context(), "")
 		expect("in a list", lost)
 
-		w.locked(func() { w.loss, w.requests = lance.Loss{}, nil })
+		w.locked(func() { w.loss, w.requests = inspect.Loss{}, nil })
 		for range 3600 {
 			w.service.Audit(w.t.Context(), "")
 			w.wait(time.Second)
 		}
-		if audits := w.requests[lance.Get]; audits < 60 || audits > 60+askedAudits+1 {
+		if audits := w.requests[objectstore.Get]; audits < 60 || audits > 60+askedAudits+1 {
 			t.Errorf("a list each second caused %d audits in an hour", audits)
 		}
 	})
@@ -168,7 +171,7 @@ func TestAnOldWriterCountsUntilANewerOneHasReplacedIt(t *testing.T) {
 		if why := undone(w.worst()); !strings.Contains(why, "needs Lance 8.0 (lancedb 0.34.0, Node client 0.31.0)") {
 			t.Errorf("the table says %q", why)
 		}
-		w.history = lance.History{} // a cleanup took its versions
+		w.history = inspect.History{} // a cleanup took its versions
 		away := w.tables
 		w.tables = nil // for a while
 		w.wait(hour)
@@ -190,7 +193,7 @@ func TestWhatAManifestDoesNotSayIsLeftToTheWorker(t *testing.T) {
 		w.index(lance.Index{Name: "id_idx", TypeURL: "/lance.index.pb.ListElementIndexDetails", FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
 		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec", Type: indextype.IVFPQ, Set: []string{"metric=cosine"}}}})
 		w.expect(hour, "replace t", 0)
-		replace := job.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: mutation.Replace, DryRun: true}
+		replace := intake.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: mutation.Replace, DryRun: true}
 		if out, err := w.submit(w.t.Context(), replace); err != nil || out.Job.Spec.PropertiesJSON != "{}" || !out.Job.Spec.NeedsProtocol() {
 			t.Errorf("the rebuild of the vector index is %+v, %v", out.Job, err)
 		}
@@ -226,7 +229,7 @@ func TestSearchIndexesAreNeitherShadowedNorTurnedIntoOthers(t *testing.T) {
 		if why := undone(w.worst()); !strings.Contains(why, "a name of its own") {
 			t.Errorf("the table says %q", why)
 		}
-		out, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: mutation.Replace, DryRun: true})
+		out, err := w.submit(w.t.Context(), intake.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: mutation.Replace, DryRun: true})
 		if err != nil || out.Job.Target.IndexName != "mine" {
 			t.Errorf("the rebuild is %+v, %v", out.Job, err)
 		}
@@ -263,7 +266,7 @@ func TestARebuildOfAnIndexThatIsGoneKeepsItsMetric(t *testing.T) {
 		w.write("t", 1000)
 		w.index(lance.Index{Name: "vec_idx", Type: indextype.IVFFlat, Metric: "cosine", FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)})
 		submit := w.submit
-		w.submit = func(ctx context.Context, s job.Submission) (job.SubmissionOutcome, error) {
+		w.submit = func(ctx context.Context, s intake.Submission) (intake.SubmissionOutcome, error) {
 			if s.Mutation == mutation.Replace {
 				w.edit(func(d *lance.Dataset) { d.Indexes = nil })
 			}
@@ -298,9 +301,9 @@ func TestAWritersClockEndsNoBackoff(t *testing.T) {
 func TestASubmissionThatKeepsFailingSlowsDown(t *testing.T) {
 	play(t, func(w *world) {
 		var tries int
-		w.submit = func(context.Context, job.Submission) (job.SubmissionOutcome, error) {
+		w.submit = func(context.Context, intake.Submission) (intake.SubmissionOutcome, error) {
 			w.locked(func() { tries++ })
-			return job.SubmissionOutcome{}, &refuse.Refusal{Code: refuse.CodeDatasetUnreadable}
+			return intake.SubmissionOutcome{}, &refuse.Refusal{Code: refuse.CodeDatasetUnreadable}
 		}
 		w.restart()
 		w.write("t", 1000)
@@ -320,7 +323,7 @@ func TestARebuildEndsTheBackoffOfItsIndex(t *testing.T) {
 		w.write("t", 1000)
 		w.wait(day)
 		w.outcome = nil
-		if _, err := w.submit(t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "id", Mutation: mutation.Replace}); err != nil {
+		if _, err := w.submit(t.Context(), intake.Submission{Actor: "ann", Table: "lake/t", Column: "id", Mutation: mutation.Replace}); err != nil {
 			t.Fatal(err)
 		}
 		w.expect(time.Minute, "replace t", 1)
@@ -338,7 +341,7 @@ func TestManyIndexNamesFitATablesRecord(t *testing.T) {
 		w.write("t", 1000)
 		w.expect(hour, "optimize t", 1)
 		for n := range 300 {
-			s := job.Submission{Actor: "ann", Table: "lake/t", Column: "id", IndexName: fmt.Sprint("day", n), Mutation: mutation.Create}
+			s := intake.Submission{Actor: "ann", Table: "lake/t", Column: "id", IndexName: fmt.Sprint("day", n), Mutation: mutation.Create}
 			if _, err := w.submit(t.Context(), s); err != nil {
 				t.Fatal(err)
 			}

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -29,8 +29,8 @@ func (w *world) oldCosine(kind indextype.Type, r rule.Rule) {
 func (w *world) ourOldCosine(r rule.Rule) {
 	measuring(w).scale = 2
 	w.fill(20)
-	w.ask(job.Submission{Column: "vec", IndexType: string(indextype.IVFSQ), Properties: map[string]string{"metric": "cosine"}})
-	w.ask(job.Submission{Mutation: mutation.Check, IndexName: "vec_idx"})
+	w.ask(intake.Submission{Column: "vec", IndexType: string(indextype.IVFSQ), Properties: map[string]string{"metric": "cosine"}})
+	w.ask(intake.Submission{Mutation: mutation.Check, IndexName: "vec_idx"})
 	r.OldestReader = readers.Lance(13, 0)
 	w.keep(r)
 	w.wait(day)
@@ -55,7 +55,7 @@ func TestDistancesOfAnotherScaleAreLeftToAPerson(t *testing.T) {
 			t.Errorf("after %d builds the table is %s: %+v", len(w.builds()), v.Condition, q)
 		}
 		advice, flags, _ := strings.Cut(undone(v), "run: lancemaster index create lake/t vec ")
-		printed := job.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: mutation.Replace}
+		printed := intake.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: mutation.Replace}
 		_, err := fmt.Sscanf(flags, "--replace --recall %g", &printed.Recall)
 		if err != nil || printed.Recall != 0.96 || !strings.Contains(advice, "changes the application's scores") || !strings.Contains(advice, "upgrade LanceDB") {
 			w.t.Fatalf("the table says %q", undone(v))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
@@ -189,7 +190,7 @@ const (
 )
 
 // submit makes a task a job. One that admission refuses backs off like one that failed.
-func (v *visit) submit(s job.Submission) verdict {
+func (v *visit) submit(s intake.Submission) verdict {
 	status := v.volatile
 	if v.places.level >= 2 {
 		stored, err := v.cfg.State.TableRecord(v.target.TableKey())
@@ -206,7 +207,7 @@ func (v *visit) submit(s job.Submission) verdict {
 	outcome, err := v.cfg.Submit(ctx, s)
 	b := job.Backoff{Mutation: s.Mutation, Index: s.IndexName, TriedAt: times.MillisOf(v.began), Cause: job.CauseFailed}
 	switch refusal, refused := refuse.As(err); {
-	case err == nil && outcome.Kind != job.SubmissionNoop:
+	case err == nil && outcome.Kind != intake.SubmissionNoop:
 		return admitted
 	case err == nil:
 		b.Message = "nothing to do: " + outcome.Detail

@@ -9,6 +9,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -79,7 +80,7 @@ func TestACleanupThatSparedVersionsIsRepeated(t *testing.T) {
 		play(t, func(w *world) {
 			w.idle = func(r *job.Record) bool { return r.Spec.Mutation == mutation.Create }
 			w.write("t", 1000)
-			open, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Mutation: mutation.Create, Column: "id"})
+			open, err := w.submit(w.t.Context(), intake.Submission{Actor: "ann", Table: "lake/t", Mutation: mutation.Create, Column: "id"})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -28,7 +29,7 @@ type catalogQueue struct {
 // table is a table under a rule. run.mu guards it. states.go explains the states.
 type table struct {
 	report.Table
-	alias   string // see lance.Table
+	alias   string // see discover.Table
 	catalog *catalogQueue
 	absent  bool // it is not known to exist, and is not shown
 
@@ -78,7 +79,7 @@ func (t *table) lost() reason.Reason {
 }
 
 // place is where its name puts it, and so where its rule looks for it.
-func (t *table) place() string { return lance.Table{Locator: t.Locator, Alias: t.alias}.Place() }
+func (t *table) place() string { return discover.Table{Locator: t.Locator, Alias: t.alias}.Place() }
 
 func (t *table) local() bool { return local(t.Locator) }
 

@@ -11,10 +11,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/spare"
@@ -35,21 +39,21 @@ type Tables interface {
 	Written(ctx context.Context, table job.Target, version int64, scheme lance.NamingScheme) (time.Time, error)
 	SegmentBytes(ctx context.Context, table job.Target, uuid string) (int64, error)
 	VectorDefinition(ctx context.Context, table job.Target, uuid string) (lance.Definition, error)
-	List(ctx context.Context, below job.Target, effort lance.Effort) ([]tables.Found, error)
-	History(ctx context.Context, table job.Target) (lance.History, error)
-	Missing(ctx context.Context, table job.Target) (lance.Loss, error)
-	Held(ctx context.Context, table job.Target) (lance.Handles, error)
-	MemWAL(ctx context.Context, table job.Target, d *lance.Dataset) *lance.MemWAL
+	List(ctx context.Context, below job.Target, effort discover.Effort) ([]tables.Found, error)
+	History(ctx context.Context, table job.Target) (inspect.History, error)
+	Missing(ctx context.Context, table job.Target) (inspect.Loss, error)
+	Held(ctx context.Context, table job.Target) (liveness.Handles, error)
+	MemWAL(ctx context.Context, table job.Target, d *lance.Dataset) *inspect.MemWAL
 }
 
 // Config is what a Service needs. Logger and Registerer may be nil.
 type Config struct {
 	State      State
 	Tables     Tables
-	Submit     func(context.Context, job.Submission) (job.SubmissionOutcome, error)
+	Submit     func(context.Context, intake.Submission) (intake.SubmissionOutcome, error)
 	Propose    func(context.Context, job.Command) (job.Answer, error)
 	Forecaster func() spare.Forecast
-	Space      func(context.Context, *job.Record) (lance.Space, error) // see [spare.Guard.Space]
+	Space      func(context.Context, *job.Record) (liveness.Space, error) // see [spare.Guard.Space]
 	Heartbeats func(job.BackendID) (backends.Status, bool)
 	Now        func() time.Time // the cluster's time
 	// OnDemand has jobs ordered only for a catch-up.

@@ -12,6 +12,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -152,8 +153,8 @@ func TestPeopleGoFirst(t *testing.T) {
 			t.Fatalf("running: %+v", running)
 		}
 		w.took = time.Minute
-		out, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "id", Mutation: mutation.Replace})
-		if err != nil || out.Kind != job.SubmissionAdmitted {
+		out, err := w.submit(w.t.Context(), intake.Submission{Actor: "ann", Table: "lake/t", Column: "id", Mutation: mutation.Replace})
+		if err != nil || out.Kind != intake.SubmissionAdmitted {
 			t.Fatalf("ann is answered %+v, %v", out, err)
 		}
 		w.wait(30 * time.Minute)
@@ -296,7 +297,7 @@ func TestWhatWaitsStopsNothing(t *testing.T) {
 	play(t, func(w *world) {
 		w.idle = func(r *job.Record) bool { return r.Creator == "ann" }
 		w.write("other", 1000)
-		if _, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/other", Column: "id"}); err != nil {
+		if _, err := w.submit(w.t.Context(), intake.Submission{Actor: "ann", Table: "lake/other", Column: "id"}); err != nil {
 			t.Fatal(err)
 		}
 		w.unrefreshed = true
@@ -310,7 +311,7 @@ func TestWhatWaitsStopsNothing(t *testing.T) {
 		}
 		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "admission.max_unresolved_per_catalog", Value: "2"}}})
 		for i, want := range []bool{true, false} { // ann has one job, and those of maintenance do not count
-			_, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/other", Column: "id", IndexName: fmt.Sprint("x", i)})
+			_, err := w.submit(w.t.Context(), intake.Submission{Actor: "ann", Table: "lake/other", Column: "id", IndexName: fmt.Sprint("x", i)})
 			if want != (err == nil) {
 				t.Errorf("submission %d ends with %v", i, err)
 			}
@@ -430,7 +431,7 @@ func TestAnIndexThatCoversNothing(t *testing.T) {
 			t.Errorf("the jobs were %v, and a person is told %q", jobs, undone(w.worst()))
 		}
 		w.hollow = "" // somebody cures it
-		if _, err := w.submit(t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "id", Mutation: mutation.Replace}); err != nil {
+		if _, err := w.submit(t.Context(), intake.Submission{Actor: "ann", Table: "lake/t", Column: "id", Mutation: mutation.Replace}); err != nil {
 			t.Fatal(err)
 		}
 		w.wait(time.Minute)
@@ -454,7 +455,7 @@ func TestAnIndexThatSomebodyElseLeftOut(t *testing.T) {
 			w.added["s3://lake/t.lance"][7] = time.Now()
 			w.commit(d)
 		})
-		if _, err := w.submit(w.t.Context(), job.Submission{Table: "lake/t", Mutation: mutation.Optimize, IndexName: "id_idx", Actor: "ann"}); err != nil {
+		if _, err := w.submit(w.t.Context(), intake.Submission{Table: "lake/t", Mutation: mutation.Optimize, IndexName: "id_idx", Actor: "ann"}); err != nil {
 			t.Fatal(err)
 		}
 		w.wait(2 * hour)

@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 )
 
 // verifier is the part of a worker that verifies, repairs and undoes. The world's lock guards it.
@@ -59,7 +60,7 @@ func (v *verifier) do(w *world, rec *job.Record, end *job.Complete) bool {
 			outcome = job.OutcomeDamaged
 			break
 		}
-		v.aside, v.damage, w.loss = found, nil, lance.Loss{}
+		v.aside, v.damage, w.loss = found, nil, inspect.Loss{}
 	case m == mutation.Undo && rec.Spec.Undoes.Mutation == mutation.Repair:
 		v.damage = v.aside
 	case m == mutation.Undo:

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -21,11 +22,15 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/spare"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
@@ -33,7 +38,7 @@ import (
 type world struct {
 	t                 *testing.T
 	service           *Service
-	submit            func(context.Context, job.Submission) (job.SubmissionOutcome, error)
+	submit            func(context.Context, intake.Submission) (intake.SubmissionOutcome, error)
 	slots, shortSlots chan struct{}
 	took              time.Duration              // that each job takes
 	short             int32                      // slots that the worker offers for short jobs; 0: all jobs share the others
@@ -62,14 +67,14 @@ type world struct {
 	tables     map[string]*lance.Dataset
 	added      map[string]map[uint32]time.Time // when each fragment was written
 	done       []*job.Record
-	history    lance.History // of all tables
-	loss       lance.Loss
+	history    inspect.History // of all tables
+	loss       inspect.Loss
 	inFile     lance.Definition
 	parameters []string               // of vector indexes, besides the metric
 	stored     map[string][]time.Time // when each version was written
 	cloned     bool
-	registry   map[string]lance.Table // what a namespace says of tables, by locator
-	requests   map[lance.Request]int64
+	registry   map[string]discover.Table // what a namespace says of tables, by locator
+	requests   map[objectstore.Request]int64
 	notes      int
 	probes     int
 	reads      int
@@ -249,9 +254,9 @@ func (w *world) TableRecordsAfter(after job.TableKey, limit int) ([]*job.TableRe
 }
 
 // request is one to the store, which may fail or hang.
-func (w *world) request(ctx context.Context, locator string, kinds ...lance.Request) error {
+func (w *world) request(ctx context.Context, locator string, kinds ...objectstore.Request) error {
 	for _, kind := range kinds {
-		lance.Count(ctx, kind)
+		objectstore.Count(ctx, kind)
 		w.locked(func() { put(&w.requests, kind, w.requests[kind]+1) })
 	}
 	var down func(string) error
@@ -269,7 +274,7 @@ func (w *world) VectorDefinition(context.Context, job.Target, string) (x lance.D
 
 // Examine reads a table.
 func (w *world) Examine(ctx context.Context, t job.Target) (*lance.Dataset, error) {
-	if err := w.request(ctx, t.Locator, lance.List, lance.Get); err != nil {
+	if err := w.request(ctx, t.Locator, objectstore.List, objectstore.Get); err != nil {
 		return nil, err
 	}
 	w.mu.Lock()
@@ -300,26 +305,28 @@ func (w *world) Open(ctx context.Context, t job.Target) (*lance.Dataset, error) 
 }
 
 // History says who wrote the tables.
-func (w *world) History(ctx context.Context, t job.Target) (h lance.History, _ error) {
+func (w *world) History(ctx context.Context, t job.Target) (h inspect.History, _ error) {
 	w.locked(func() {
 		h = w.history
 		if d := w.tables[t.Locator]; d != nil {
 			h.Version = d.Version
 		}
 	})
-	return h, w.request(ctx, t.Locator, lance.List, lance.Get)
+	return h, w.request(ctx, t.Locator, objectstore.List, objectstore.Get)
 }
 
 // Missing says which files the tables have lost.
-func (w *world) Missing(ctx context.Context, t job.Target) (l lance.Loss, _ error) {
+func (w *world) Missing(ctx context.Context, t job.Target) (l inspect.Loss, _ error) {
 	w.locked(func() { l = w.loss })
-	return l, w.request(ctx, t.Locator, lance.List, lance.Get, lance.List, lance.List, lance.List)
+	return l, w.request(ctx, t.Locator, objectstore.List, objectstore.Get, objectstore.List, objectstore.List, objectstore.List)
 }
 
 // Held finds nothing that is kept for open handles.
-func (w *world) MemWAL(context.Context, job.Target, *lance.Dataset) *lance.MemWAL { return nil }
+func (w *world) MemWAL(context.Context, job.Target, *lance.Dataset) *inspect.MemWAL { return nil }
 
-func (w *world) Held(context.Context, job.Target) (lance.Handles, error) { return lance.Handles{}, nil }
+func (w *world) Held(context.Context, job.Target) (liveness.Handles, error) {
+	return liveness.Handles{}, nil
+}
 
 // CheckCommit refuses all jobs on tables that clean themselves, if they are cloned.
 func (w *world) CheckCommit(context.Context, job.Target, bool) (err error) {
@@ -331,13 +338,13 @@ func (w *world) CheckCommit(context.Context, job.Target, bool) (err error) {
 	return err
 }
 
-func (w *world) forecast(context.Context, job.Target, time.Time, job.Spec) (lance.Expiry, error) {
-	return lance.Expiry{}, nil
+func (w *world) forecast(context.Context, job.Target, time.Time, job.Spec) (liveness.Expiry, error) {
+	return liveness.Expiry{}, nil
 }
 
 // Written looks for a version.
 func (w *world) Written(ctx context.Context, t job.Target, version int64, _ lance.NamingScheme) (at time.Time, err error) {
-	if err := w.request(ctx, t.Locator, lance.Head); err != nil {
+	if err := w.request(ctx, t.Locator, objectstore.Head); err != nil {
 		return at, err
 	}
 	w.mu.Lock()
@@ -355,11 +362,11 @@ func (w *world) SegmentBytes(context.Context, job.Target, string) (int64, error)
 }
 
 // List finds tables.
-func (w *world) List(ctx context.Context, below job.Target, effort lance.Effort) (found []tables.Found, err error) {
+func (w *world) List(ctx context.Context, below job.Target, effort discover.Effort) (found []tables.Found, err error) {
 	if effort.Turn != nil {
 		err = effort.Turn()
 	}
-	if err := cmp.Or(err, w.request(ctx, "", lance.List)); err != nil {
+	if err := cmp.Or(err, w.request(ctx, "", objectstore.List)); err != nil {
 		return nil, err
 	}
 	w.mu.Lock()
@@ -369,7 +376,7 @@ func (w *world) List(ctx context.Context, below job.Target, effort lance.Effort)
 	for locator := range w.tables {
 		if locator == below.Locator || strings.HasPrefix(locator, below.Locator+"/") {
 			if found = append(found, w.registered(catalogs, locator)); len(found)%1000 == 0 { // a page
-				lance.Count(ctx, lance.List)
+				objectstore.Count(ctx, objectstore.List)
 			}
 		}
 	}
@@ -390,7 +397,7 @@ func (w *world) Find(ctx context.Context, table, in string) (found tables.Found,
 	}); refusal != nil {
 		return found, refusal
 	}
-	return found, w.request(ctx, found.Locator, lance.List, lance.List)
+	return found, w.request(ctx, found.Locator, objectstore.List, objectstore.List)
 }
 
 // write appends a fragment to a table, which may be new.

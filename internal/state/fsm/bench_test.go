@@ -10,6 +10,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -102,7 +103,7 @@ func BenchmarkApply(b *testing.B) {
 func BenchmarkList(b *testing.B) {
 	m, _, _ := openBench(b, 50_000)
 	no := false
-	for name, q := range map[string]job.Query{
+	for name, q := range map[string]joblist.Query{
 		"all":            {},
 		"state":          {States: []job.State{job.StateNotCommitted}},
 		"three filters":  {States: []job.State{job.StateNotCommitted}, IndexKey: "i3", Catalog: "c", Database: "db", Table: "t5"},

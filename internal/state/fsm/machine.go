@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/store"
@@ -360,7 +361,7 @@ func (m *Machine) Closed(before times.Millis, limit int) (ids []job.ID, err erro
 
 // List returns one page of the jobs that q selects. A query that makes no sense is
 // a *refuse.Refusal.
-func (m *Machine) List(q job.Query) (page job.Page, err error) {
+func (m *Machine) List(q joblist.Query) (page joblist.Page, err error) {
 	err = m.read(func(r *store.Reader) (err error) {
 		page, err = r.List(q)
 		return err

@@ -19,6 +19,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -172,7 +173,7 @@ func wantResult(t fataler, w written, r *Result) {
 func wantModel(t fataler, m *Machine, a *author) {
 	t.Helper()
 	listed := 0
-	for q := (job.Query{Limit: 9}); ; {
+	for q := (joblist.Query{Limit: 9}); ; {
 		page, err := m.List(q)
 		if err != nil {
 			t.Fatal(err)
@@ -430,7 +431,7 @@ func TestClosedMachine(t *testing.T) {
 	if r := apply(m, entries[5:]...); !errors.Is(r[0].Err, ErrClosed) {
 		t.Errorf("ApplyBatch answers %+v", r[0])
 	}
-	if _, err := m.List(job.Query{}); !errors.Is(err, ErrClosed) {
+	if _, err := m.List(joblist.Query{}); !errors.Is(err, ErrClosed) {
 		t.Errorf("List answers %v", err)
 	}
 	if _, err := m.Snapshot(); !errors.Is(err, ErrClosed) {
@@ -475,7 +476,7 @@ func TestReadersSeeOnlyWhatIsCommitted(t *testing.T) {
 				} else {
 					last = at
 				}
-				if _, err := m.List(job.Query{Limit: 20}); err != nil {
+				if _, err := m.List(joblist.Query{Limit: 20}); err != nil {
 					t.Error(err)
 					return
 				}

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
@@ -201,7 +202,7 @@ func (a *author) aboutRegistry(n int) job.Command {
 	case n < 25:
 		return job.RemoveMember{Header: a.head(), NodeID: node}
 	case n < 27:
-		return job.PutToken{Header: a.head(), Token: name, Role: job.Role(a.choose.below(4) + 1), Hash: job.Hash{byte(a.choose.below(9) + 1)}}
+		return job.PutToken{Header: a.head(), Token: name, Role: authz.Role(a.choose.below(4) + 1), Hash: job.Hash{byte(a.choose.below(9) + 1)}}
 	case n < 28 && a.choose.below(2) == 0:
 		return job.RemoveToken{Header: a.head(), Token: name}
 	case n < 28 && a.choose.below(3) == 0:

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
@@ -46,7 +47,7 @@ func init() {
 	enum(job.Proof.Valid)
 	enum(job.SnapshotSource.Valid)
 	enum(job.BackendState.Valid)
-	enum(job.Role.Valid)
+	enum(authz.Role.Valid)
 }
 
 // words are the values of the enums that are texts.

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -91,7 +92,7 @@ func wantSame(t *testing.T, s *Store, want job.Hash) {
 	if got := read(t, s, (*Reader).Hash); got != want {
 		t.Errorf("its sum is %x, not %x", got, want)
 	}
-	token := &job.Token{Name: "t", Role: job.RoleRead}
+	token := &job.Token{Name: "t", Role: authz.RoleRead}
 	tx, err := s.Begin()
 	if err != nil {
 		t.Fatal(err)

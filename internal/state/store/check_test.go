@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -119,7 +120,7 @@ func TestCheckFindsDamage(t *testing.T) {
 		}, `member "b" is not stored under its node id`},
 		{"token", func(tx *Tx) { tx.put(bucketTokens, []byte("t"), []byte("junk")) }, "tokens"},
 		{"token elsewhere", func(tx *Tx) {
-			putEntry(tx, bucketTokens, []byte("t"), "t", &job.Token{Name: "u", Role: job.RoleRead})
+			putEntry(tx, bucketTokens, []byte("t"), "t", &job.Token{Name: "u", Role: authz.RoleRead})
 		}, `token "u" is not stored under its name`},
 		{"setting", func(tx *Tx) {
 			data, err := journal.EncodeRecord(job.SettingChange{Name: "s", New: "other"})

@@ -5,7 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -19,16 +19,16 @@ const recordSteps = 4
 
 // List returns one page of the jobs that q selects, newest first. Of jobs created in the same millisecond, the greater
 // id is the newer. A page that has a token may be shorter than its limit. An invalid query is a *refuse.Refusal.
-func (r *Reader) List(q job.Query) (job.Page, error) { return r.list(q, maxSteps) }
+func (r *Reader) List(q joblist.Query) (joblist.Page, error) { return r.list(q, maxSteps) }
 
-func (r *Reader) list(q job.Query, steps int) (job.Page, error) {
+func (r *Reader) list(q joblist.Query, steps int) (joblist.Page, error) {
 	limit, start, some, err := begin(q)
 	if err != nil || !some {
-		return job.Page{}, err
+		return joblist.Page{}, err
 	}
 	m := r.merge(q)
 	m.steps = steps
-	var page job.Page
+	var page joblist.Page
 	for at, ok := start, true; ok; at, ok = at.before() {
 		at, ok = m.next(at)
 		if !ok || at.created() < q.Since {
@@ -40,10 +40,10 @@ func (r *Reader) list(q job.Query, steps int) (job.Page, error) {
 		}
 		rec, err := r.Job(at.id())
 		if err != nil {
-			return job.Page{}, err
+			return joblist.Page{}, err
 		}
 		if rec == nil {
-			return job.Page{}, fmt.Errorf("job %d is indexed but not stored", at.id())
+			return joblist.Page{}, fmt.Errorf("job %d is indexed but not stored", at.id())
 		}
 		if q.Accepts(rec) {
 			page.Jobs = append(page.Jobs, rec)
@@ -56,16 +56,16 @@ func (r *Reader) list(q job.Query, steps int) (job.Page, error) {
 
 // begin checks the query and finds the position the page begins at. ok is false
 // where nothing can be selected.
-func begin(q job.Query) (limit int, start position, ok bool, err error) {
+func begin(q joblist.Query) (limit int, start position, ok bool, err error) {
 	refuse := func(format string, args ...any) (int, position, bool, error) {
 		return 0, position{}, false, &refuse.Refusal{Code: refuse.CodeInvalid, Message: fmt.Sprintf(format, args...)}
 	}
 	limit = q.Limit
 	if limit == 0 {
-		limit = job.DefaultPageLimit
+		limit = joblist.DefaultPageLimit
 	}
-	if limit < 1 || limit > job.MaxPageLimit {
-		return refuse("a page of %d jobs is out of bounds, 1 to %d", q.Limit, job.MaxPageLimit)
+	if limit < 1 || limit > joblist.MaxPageLimit {
+		return refuse("a page of %d jobs is out of bounds, 1 to %d", q.Limit, joblist.MaxPageLimit)
 	}
 	for _, s := range q.States {
 		if !s.Valid() {
@@ -118,7 +118,7 @@ func decodeToken(token string) (position, bool) {
 }
 
 // merge makes the intersection that q asks for.
-func (r *Reader) merge(q job.Query) *intersection {
+func (r *Reader) merge(q joblist.Query) *intersection {
 	m := &intersection{}
 	var states, refreshes []posting
 	for _, s := range q.IndexedStates() {

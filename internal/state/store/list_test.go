@@ -12,12 +12,13 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // selects is the naive reading of a query.
-func selects(q job.Query, r *job.Record) bool {
+func selects(q joblist.Query, r *job.Record) bool {
 	return (len(q.States) == 0 && !q.Failed || slices.Contains(q.States, r.State) || q.Failed && r.Failed()) &&
 		strings.Contains(strings.ToUpper(r.Target.DisplayName()+" "+r.Target.IndexName), q.Search) &&
 		(len(q.RefreshStates) == 0 || slices.Contains(q.RefreshStates, r.Refresh.State)) &&
@@ -31,7 +32,7 @@ func selects(q job.Query, r *job.Record) bool {
 		r.CreatedAt >= q.Since && (q.Until == 0 || r.CreatedAt < q.Until)
 }
 
-func naive(q job.Query, all map[job.ID]*job.Record) []job.ID {
+func naive(q joblist.Query, all map[job.ID]*job.Record) []job.ID {
 	var found []*job.Record
 	for _, r := range all {
 		if selects(q, r) {
@@ -67,8 +68,8 @@ func maybe[V any](t *rapid.T, label string, g *rapid.Generator[V]) (v V) {
 	return v
 }
 
-func drawQuery(t *rapid.T) job.Query {
-	q := job.Query{
+func drawQuery(t *rapid.T) joblist.Query {
+	q := joblist.Query{
 		States:        rapid.SliceOfN(someState, 0, 3).Draw(t, "states"),
 		RefreshStates: rapid.SliceOfN(someRefresh, 0, 2).Draw(t, "refresh states"),
 		Catalog:       maybe(t, "catalog", someText),
@@ -155,11 +156,11 @@ func TestListAgainstNaive(t *testing.T) {
 }
 
 // listAll follows the tokens to the end.
-func listAll(t fataler, s *Store, q job.Query, steps int) []job.ID {
+func listAll(t fataler, s *Store, q joblist.Query, steps int) []job.ID {
 	t.Helper()
 	var found []job.ID
 	for range 10_000 {
-		page := read(t, s, func(r *Reader) (job.Page, error) { return r.list(q, steps) })
+		page := read(t, s, func(r *Reader) (joblist.Page, error) { return r.list(q, steps) })
 		if len(page.Jobs) > q.Limit {
 			t.Fatalf("a page of %d jobs for a limit of %d", len(page.Jobs), q.Limit)
 		}
@@ -193,9 +194,9 @@ func TestPagingIsStable(t *testing.T) {
 		admit(times.Millis(1000 + n/3)) // several in one millisecond
 	}
 	var seen []job.ID
-	q := job.Query{Limit: 7, Catalog: "c"}
+	q := joblist.Query{Limit: 7, Catalog: "c"}
 	for {
-		page := read(t, w.s, func(r *Reader) (job.Page, error) { return r.List(q) })
+		page := read(t, w.s, func(r *Reader) (joblist.Page, error) { return r.List(q) })
 		seen = append(seen, ids(page.Jobs)...)
 		if page.Next == "" {
 			break
@@ -220,8 +221,8 @@ func TestPagingIsStable(t *testing.T) {
 
 func TestListRefuses(t *testing.T) {
 	s := open(t)
-	for name, q := range map[string]job.Query{
-		"limit":            {Limit: job.MaxPageLimit + 1},
+	for name, q := range map[string]joblist.Query{
+		"limit":            {Limit: joblist.MaxPageLimit + 1},
 		"negative limit":   {Limit: -1},
 		"state":            {States: []job.State{9}},
 		"refresh state":    {RefreshStates: []job.RefreshState{9}},
@@ -238,7 +239,7 @@ func TestListRefuses(t *testing.T) {
 			t.Errorf("%s is answered by %v", name, err)
 		}
 	}
-	page := read(t, s, func(r *Reader) (job.Page, error) { return r.List(job.Query{Until: -1 << 63}) })
+	page := read(t, s, func(r *Reader) (joblist.Page, error) { return r.List(joblist.Query{Until: -1 << 63}) })
 	if len(page.Jobs) != 0 || page.Next != "" {
 		t.Errorf("nothing comes before the first moment, but %+v does", page)
 	}
@@ -247,12 +248,12 @@ func TestListRefuses(t *testing.T) {
 func TestListDefaultLimit(t *testing.T) {
 	w := &writer{s: open(t)}
 	var changes []job.Change
-	for id := job.ID(1); id <= job.DefaultPageLimit+1; id++ {
+	for id := job.ID(1); id <= joblist.DefaultPageLimit+1; id++ {
 		changes = append(changes, admission(pending(id)))
 	}
 	w.write(t, changes...)
-	page := read(t, w.s, func(r *Reader) (job.Page, error) { return r.List(job.Query{}) })
-	if len(page.Jobs) != job.DefaultPageLimit || page.Next == "" || page.Jobs[0].ID != job.DefaultPageLimit+1 {
+	page := read(t, w.s, func(r *Reader) (joblist.Page, error) { return r.List(joblist.Query{}) })
+	if len(page.Jobs) != joblist.DefaultPageLimit || page.Next == "" || page.Jobs[0].ID != joblist.DefaultPageLimit+1 {
 		t.Errorf("a page of %d jobs, token %q", len(page.Jobs), page.Next)
 	}
 }
@@ -271,7 +272,7 @@ func TestListCost(t *testing.T) {
 	}
 	w.write(t, changes...)
 	err := w.s.Read(func(r *Reader) error {
-		m := r.merge(job.Query{States: []job.State{job.StatePending}, Catalog: "c", IndexKey: "rare"})
+		m := r.merge(joblist.Query{States: []job.State{job.StatePending}, Catalog: "c", IndexKey: "rare"})
 		m.steps = maxSteps
 		at, found := position{0xFF}, 0
 		for i := range at {
@@ -298,7 +299,7 @@ func TestListFindsDamage(t *testing.T) {
 	w := &writer{s: open(t)}
 	w.write(t, admission(pending(1)))
 	damage(t, w.s, func(tx *Tx) { tx.delete(bucketJobs, jobKey(1)) })
-	err := w.s.Read(func(r *Reader) error { _, err := r.List(job.Query{}); return err })
+	err := w.s.Read(func(r *Reader) error { _, err := r.List(joblist.Query{}); return err })
 	if _, refused := refuse.As(err); err == nil || refused {
 		t.Errorf("List answers %v", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -330,7 +331,7 @@ func TestTablesComeBack(t *testing.T) {
 	cluster := &job.Cluster{ClusterID: 7, Incarnation: 1, Level: 1, NextJob: 1, NextBackend: 4, LastTerm: 1<<64 - 1}
 	a := &job.Member{NodeID: "a", InstanceID: "ia", Address: "a:1", RegisteredAt: 1<<64 - 1, AddedAt: 5, AddedBy: "ann"}
 	b := &job.Member{NodeID: "b", InstanceID: "ib", Address: "b:1"}
-	token := &job.Token{Name: "t", Role: job.RoleAdmin, Hash: job.Hash{1, 2}, CreatedAt: 6, CreatedBy: "ann"}
+	token := &job.Token{Name: "t", Role: authz.RoleAdmin, Hash: job.Hash{1, 2}, CreatedAt: 6, CreatedBy: "ann"}
 	w.write(t, job.Change{
 		Cluster: cluster,
 		Catalog: &job.CatalogChange{Name: "c", New: catalog}, Backend: &job.BackendChange{ID: 3, New: backend},

@@ -32,8 +32,15 @@ func floorOf(dir string) int {
 
 // mayEnter tells whether the order of the rooms allows an import.
 func mayEnter(dir, target string) bool {
-	allowed, isRoom := rooms[strings.TrimPrefix(dir, "internal/")]
-	return !isRoom || !within(target, []string{"cli"}) || within(target, allowed)
+	room := strings.TrimPrefix(dir, "internal/")
+	folder, _, _ := strings.Cut(room, "/")
+	allowed, isRoom := rooms[room]
+	return !isRoom || !within(target, []string{folder}) || slices.Contains(allowed, strings.TrimPrefix(target, "internal/"))
+}
+
+// isAmong tells whether an import path is one of these, or is below one.
+func isAmong(imported string, paths []string) bool {
+	return slices.ContainsFunc(paths, func(p string) bool { return strings.HasPrefix(imported+"/", p+"/") })
 }
 
 // forTests tells whether only tests may use a package.
@@ -41,7 +48,7 @@ func forTests(dir string) bool {
 	return within(dir, []string{"test"}) || strings.HasSuffix(dir, "test")
 }
 
-// checkImports finds forbidden imports between packages of this module.
+// checkImports finds forbidden imports.
 func checkImports(s source) []string {
 	const genGo = "gen-go"
 	var faults []string
@@ -52,6 +59,10 @@ func checkImports(s source) []string {
 	for _, imported := range s.imports {
 		target, ours := strings.CutPrefix(imported, module+"/")
 		switch {
+		case !isTest && slices.Contains(systemAccess, imported) && slices.Contains(decoders, strings.TrimPrefix(s.dir, "internal/")):
+			refuse("imports %s, but only decodes; let its caller pass it the bytes", imported)
+		case !isTest && isAmong(imported, cloudSDKs) && !within(s.dir, []string{"objectstore"}):
+			refuse("imports %s; only objectstore talks to the clouds", imported)
 		case !ours || target == s.dir || strings.HasPrefix(s.dir, genGo) && strings.HasPrefix(target, genGo):
 		case strings.HasPrefix(target, genGo):
 			if !isTest && !within(s.dir, generated) {
@@ -65,7 +76,7 @@ func checkImports(s source) []string {
 		case floorOf(target) > floorOf(s.dir):
 			refuse("imports %s, which is on a floor above", target)
 		case !mayEnter(s.dir, target):
-			refuse("imports %s, which comes after it in the order of the command line", target)
+			refuse("imports %s, which comes after it in the order of their folder", target)
 		}
 	}
 	return faults
@@ -84,7 +95,7 @@ func TestImportDirections(t *testing.T) {
 func TestPackagesAreSmall(t *testing.T) {
 	for _, p := range packages(t) {
 		files := slices.DeleteFunc(p.sources(t), func(s source) bool { return strings.HasSuffix(s.name, "_test.go") })
-		if within(p.rel, []string{"cli"}) && len(files) > mostFiles {
+		if len(files) > mostFiles {
 			t.Errorf("%s has %d source files; split it", p.rel, len(files))
 		}
 	}
@@ -115,6 +126,12 @@ func TestCheckImports(t *testing.T) {
 		{"beside", "internal/state/store/a.go", "internal/state/journal", ""},
 		{"up", "internal/job/a.go", "internal/state/journal", "on a floor above"},
 		{"a flow that prints", "internal/cli/flow/a.go", "internal/cli/output", "comes after it"},
+		{"a store that knows tables", "internal/objectstore/a.go", "internal/lance", "on a floor above"},
+		{"a search that forecasts", "internal/lance/discover/a.go", "internal/lance/liveness", "comes after it"},
+		{"a forecast that searches", "internal/lance/liveness/a.go", "internal/lance/discover", ""},
+		{"a decoder that reads", "internal/lance/a.go", "internal/objectstore", "only decodes"},
+		{"a decoder that supervises", "internal/lance/planlog/a.go", "os/exec", "only decodes"},
+		{"a cloud client elsewhere", "internal/lance/tablefs/a.go", "github.com/aws/aws-sdk-go-v2/service/s3", "only objectstore"},
 		{"a test may", "internal/job/a_test.go", "internal/app", ""},
 		{"for tests only", "internal/app/a.go", "internal/test/oracle", "only for tests"},
 		{"a fake", "internal/cli/a.go", "internal/job/jobtest", "only for tests"},

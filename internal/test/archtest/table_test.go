@@ -6,23 +6,35 @@ const module = "github.com/lancemaster/lancemaster"
 // floors are the folders under internal/, from the ground up. A package uses packages of its own floor and of those
 // below it, never one above. To add a package, put it into the folder that says what happens there.
 var floors = [][]string{
-	{"value"},   // reads what people type
-	{"job"},     // the rules: records, transitions, settings, names; pure functions
-	{"lance"},   // reads tables
-	{"thrift"},  // the boundary with backends
-	{"cluster"}, // Raft and who belongs to it
-	{"state"},   // commands as bytes, the state file, applying the log
-	{"leader"},  // what only the leader does with jobs
-	{"api"},     // who may call, TLS, the client
-	{"worker"},  // runs jobs
-	{"web"},     // the pages for browsers
-	{"compat"},  // the data and the programs of the first release
+	{"value"},       // reads what people type
+	{"job"},         // the rules: records, transitions, settings, names; pure functions
+	{"objectstore"}, // the clients of S3, Google and Azure
+	{"lance"},       // reads tables
+	{"thrift"},      // the boundary with backends
+	{"cluster"},     // Raft and who belongs to it
+	{"state"},       // commands as bytes, the state file, applying the log
+	{"leader"},      // what only the leader does with jobs
+	{"api"},         // who may call, TLS, the client
+	{"worker"},      // runs jobs
+	{"web"},         // the pages for browsers
+	{"compat"},      // the data and the programs of the first release
 	{"cli", "app", "config", "metrics"},
 	{"test"}, // clusters, oracles and faults; imported by tests alone
 }
 
-// rooms are the packages of the command line, each with those of the others that it may import.
+// rooms are the packages that have an order within their folder, each with those of that folder that it may import.
 var rooms = map[string][]string{
+	"lance/datafile": {},
+	"lance/planlog":  {},
+	"lance":          {"lance/datafile"},
+	"lance/rest":     {"lance"},
+	"lance/tablefs":  {"lance"},
+	"lance/inspect":  {"lance", "lance/datafile", "lance/tablefs"},
+	"lance/discover": {"lance", "lance/datafile", "lance/tablefs", "lance/inspect"},
+	"lance/liveness": {"lance", "lance/tablefs", "lance/inspect", "lance/discover"},
+	"lance/health":   {"lance", "lance/inspect", "lance/liveness"},
+
+	"cli/watch":   {},
 	"cli/exit":    {},
 	"cli/learn":   {},
 	"cli/repeats": {},
@@ -32,7 +44,18 @@ var rooms = map[string][]string{
 	"cli/view":    {"cli/exit", "cli/learn", "cli/local", "cli/output", "cli/flow"},
 }
 
-// mostFiles bounds the source files of a package of the command line.
+// decoders are the packages that only decode what they are given. They import nothing of systemAccess.
+var decoders = []string{"lance", "lance/datafile", "lance/planlog"}
+
+// systemAccess leads to files, processes or the network.
+var systemAccess = []string{
+	"os", "os/exec", "os/signal", "net", "net/http", "syscall", "path/filepath", "golang.org/x/sys/unix", module + "/internal/objectstore",
+}
+
+// cloudSDKs are for objectstore alone.
+var cloudSDKs = []string{"github.com/aws/aws-sdk-go-v2/service", "github.com/Azure", "golang.org/x/oauth2/google"}
+
+// mostFiles bounds the source files of a package, without its tests.
 const mostFiles = 45
 
 // deterministic are the folders that decide what each command does to the state. They may use no clock, randomness,

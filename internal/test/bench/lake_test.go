@@ -12,7 +12,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 	"github.com/lancemaster/lancemaster/internal/test/simworker"
 )
 
@@ -34,7 +34,7 @@ type lake struct {
 	mu       sync.Mutex
 	tables   map[string]*table // by folder
 	unread   map[*table]bool   // of which no manifest was fetched since forgetReads
-	requests map[lance.Request]int
+	requests map[objectstore.Request]int
 	jobs     map[string]int
 	indexed  []indexing
 }
@@ -45,7 +45,7 @@ type indexing struct{ written, indexed time.Time }
 // newLake makes tables whose rows are all indexed. One in a hundred is busy. Those start at different distances from their
 // next compaction.
 func newLake(tables int) *lake {
-	l := &lake{tables: map[string]*table{}, requests: map[lance.Request]int{}, jobs: map[string]int{}}
+	l := &lake{tables: map[string]*table{}, requests: map[objectstore.Request]int{}, jobs: map[string]int{}}
 	for n := range tables {
 		t, folder, at := &table{}, fmt.Sprintf("quiet/t%06d.lance/", n), time.Now().Add(-quietFor)
 		t.append(1_000_000, at)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
 // ServeHTTP answers what masters ask of S3: ListObjectsV2, HEAD and ranged GET. It checks no signature.
@@ -41,7 +42,7 @@ func (l *lake) tableOf(key string) (t *table, folder string) {
 func (l *lake) object(key, method string) (object, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.requests[lance.Request(strings.ToLower(method))]++
+	l.requests[objectstore.Request(strings.ToLower(method))]++
 	t, folder := l.tableOf(key)
 	if t == nil {
 		return object{}, false
@@ -60,7 +61,7 @@ func (l *lake) object(key, method string) (object, bool) {
 func (l *lake) list(q url.Values) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.requests[lance.List]++
+	l.requests[objectstore.List]++
 	prefix := q.Get("prefix")
 	from := cmp.Or(q.Get("continuation-token"), prefix)
 	left, _ := strconv.Atoi(cmp.Or(q.Get("max-keys"), "1000")) // the client sends a number

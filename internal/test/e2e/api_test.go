@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -34,7 +35,7 @@ func (m *master) need(err error, what string, args ...any) {
 	}
 }
 
-func (m *master) submit(s job.Submission) api.Submitted {
+func (m *master) submit(s intake.Submission) api.Submitted {
 	m.t.Helper()
 	answer, err := m.client.Submit(m.t.Context(), s)
 	m.need(err, "submitting %s", s.IndexName)
@@ -42,17 +43,17 @@ func (m *master) submit(s job.Submission) api.Submitted {
 }
 
 // admit submits a request that must become a new job, and returns the id.
-func (m *master) admit(s job.Submission) job.ID {
+func (m *master) admit(s intake.Submission) job.ID {
 	m.t.Helper()
 	answer := m.submit(s)
-	if answer.Outcome != job.SubmissionAdmitted || answer.Job == nil {
+	if answer.Outcome != intake.SubmissionAdmitted || answer.Job == nil {
 		m.t.Fatalf("submitting %s: %s, want ADMITTED", s.IndexName, answer.Outcome)
 	}
 	return answer.Job.ID
 }
 
 // refuse submits a request that must be refused with this code and these words. It returns the job that is in the way.
-func (m *master) refuse(s job.Submission, code refuse.Code, words ...string) (holder job.ID) {
+func (m *master) refuse(s intake.Submission, code refuse.Code, words ...string) (holder job.ID) {
 	m.t.Helper()
 	answer, err := m.client.Submit(m.t.Context(), s)
 	p, ok := errors.AsType[*api.Problem](err)
@@ -211,9 +212,9 @@ func fixture(t *testing.T, name string) string {
 }
 
 // createLocal asks for an IVF_PQ index on a fixture.
-func createLocal(t *testing.T, dataset, index string) job.Submission {
+func createLocal(t *testing.T, dataset, index string) intake.Submission {
 	t.Helper()
-	return job.Submission{
+	return intake.Submission{
 		Catalog: "local", Database: "db", Name: "t", Table: fixture(t, dataset), IndexName: index, Mutation: mutation.Create,
 		IndexType: "ivf_pq", Column: "vec", Properties: properties("num_partitions", "2", "num_sub_vectors", "2"),
 	}
@@ -228,14 +229,14 @@ func properties(keyValues ...string) map[string]string {
 }
 
 // createRemote asks for a BTREE index on a dataset that the master cannot read.
-func createRemote(catalog, uri, index string) job.Submission {
+func createRemote(catalog, uri, index string) intake.Submission {
 	return jobtest.Submission(mutation.Create, catalog, uri, index)
 }
 
 // dropLocal asks for a DROP on a fixture.
-func dropLocal(t *testing.T, dataset, index string) job.Submission {
+func dropLocal(t *testing.T, dataset, index string) intake.Submission {
 	t.Helper()
-	return job.Submission{Catalog: "local", Database: "db", Name: "t", Table: fixture(t, dataset), IndexName: index, Mutation: mutation.Drop}
+	return intake.Submission{Catalog: "local", Database: "db", Name: "t", Table: fixture(t, dataset), IndexName: index, Mutation: mutation.Drop}
 }
 
 // none returns a refresher that does nothing.

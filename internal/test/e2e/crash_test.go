@@ -23,6 +23,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/test/await"
@@ -89,7 +90,7 @@ func TestKillUnderLoad(t *testing.T) {
 
 // submission is one request with its request id and its outcome.
 type submission struct {
-	request      job.Submission
+	request      intake.Submission
 	acknowledged *api.Job // nil: the answer was lost
 }
 
@@ -272,7 +273,7 @@ func (c *crash) resubmit(batch []*submission) {
 		case s.acknowledged == nil:
 			s.acknowledged = j
 			c.observe(j, c.seen[j.ID])
-		case answer.Outcome != job.SubmissionExisting || j.ID != s.acknowledged.ID:
+		case answer.Outcome != intake.SubmissionExisting || j.ID != s.acknowledged.ID:
 			c.t.Errorf("request %s was job %d and is %s, job %d, when repeated", s.request.RequestID,
 				s.acknowledged.ID, answer.Outcome, j.ID)
 		default:

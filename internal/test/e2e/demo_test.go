@@ -10,6 +10,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -35,7 +36,7 @@ func TestDemoPath(t *testing.T) {
 	m := startUp(t, filepath.Join(t.TempDir(), "data"))
 	var submitted api.Submitted
 	m.cliJSON(&submitted, createArgs(t, "demo", "--request-id", "demo-1")...)
-	if submitted.Outcome != job.SubmissionAdmitted || submitted.Job == nil || submitted.Job.ID != 1 || submitted.Job.RequestID != "demo-1" {
+	if submitted.Outcome != intake.SubmissionAdmitted || submitted.Job == nil || submitted.Job.ID != 1 || submitted.Job.RequestID != "demo-1" {
 		t.Fatalf("index create answered %+v", submitted)
 	}
 	if r := m.cli("job", "wait", "1", "--timeout", "30s"); r.Code != 3 {
@@ -45,11 +46,11 @@ func TestDemoPath(t *testing.T) {
 
 	var again, repeated api.Submitted
 	m.cliJSON(&again, createArgs(t, "demo", "--dry-run")...)
-	if again.Outcome != job.SubmissionDryRun || again.Job == nil || len(again.Advice) != 0 {
+	if again.Outcome != intake.SubmissionDryRun || again.Job == nil || len(again.Advice) != 0 {
 		t.Errorf("the name is not free again: %+v", again)
 	}
 	m.cliJSON(&repeated, createArgs(t, "demo", "--request-id", "demo-1")...)
-	if repeated.Outcome != job.SubmissionExisting || repeated.Job.ID != 1 {
+	if repeated.Outcome != intake.SubmissionExisting || repeated.Job.ID != 1 {
 		t.Errorf("the same request again: %+v", repeated)
 	}
 	if r := m.cli(createArgs(t, "demo", "--wait")...); r.Code != 3 {

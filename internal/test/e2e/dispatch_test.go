@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
@@ -36,7 +37,7 @@ func withRemote(t *testing.T, more ...string) *master {
 	return m
 }
 
-func remote(n int) job.Submission {
+func remote(n int) intake.Submission {
 	return createRemote("remote", "s3://bucket/t", fmt.Sprintf("idx_%d", n))
 }
 
@@ -55,7 +56,7 @@ func TestAtOnce(t *testing.T) {
 	t.Parallel()
 	m := withRemote(t)
 	const callers = 16
-	ask16 := func(request func(int) job.Submission) (ids map[job.ID]int, refused int) {
+	ask16 := func(request func(int) intake.Submission) (ids map[job.ID]int, refused int) {
 		ids = map[job.ID]int{}
 		var mu sync.Mutex
 		var running sync.WaitGroup
@@ -77,12 +78,12 @@ func TestAtOnce(t *testing.T) {
 		running.Wait()
 		return ids, refused
 	}
-	if ids, refused := ask16(func(n int) job.Submission {
+	if ids, refused := ask16(func(n int) intake.Submission {
 		return createRemote("remote", "s3://bucket/t", []string{"Name", "NAME", "name"}[n%3])
 	}); len(ids) != 1 || refused != callers-1 {
 		t.Errorf("one name was given to jobs %v, and refused %d times", ids, refused)
 	}
-	if ids, refused := ask16(func(int) job.Submission {
+	if ids, refused := ask16(func(int) intake.Submission {
 		r := remote(1)
 		r.RequestID = "the same"
 		return r

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -44,24 +45,24 @@ func damaged(t *testing.T) string {
 // refusedCase is a submission that must be refused with this code and these words.
 type refusedCase struct {
 	name string
-	s    job.Submission
+	s    intake.Submission
 	code refuse.Code
 	says []string
 }
 
 func refusedCases(t *testing.T) []refusedCase {
-	named := func(name string) job.Submission { return createLocal(t, typed, name) }
-	with := func(change func(*job.Submission)) job.Submission {
+	named := func(name string) intake.Submission { return createLocal(t, typed, name) }
+	with := func(change func(*intake.Submission)) intake.Submission {
 		s := named("i")
 		change(&s)
 		return s
 	}
-	parameters := func(keyValues ...string) job.Submission {
-		return with(func(s *job.Submission) { s.Properties = properties(keyValues...) })
+	parameters := func(keyValues ...string) intake.Submission {
+		return with(func(s *intake.Submission) { s.Properties = properties(keyValues...) })
 	}
-	at := func(uri string) job.Submission { return with(func(s *job.Submission) { s.Table = uri }) }
-	on := func(indexType, column string) job.Submission {
-		return with(func(s *job.Submission) { s.IndexType, s.Column, s.Properties = indexType, column, nil })
+	at := func(uri string) intake.Submission { return with(func(s *intake.Submission) { s.Table = uri }) }
+	on := func(indexType, column string) intake.Submission {
+		return with(func(s *intake.Submission) { s.IndexType, s.Column, s.Properties = indexType, column, nil })
 	}
 	existing := createLocal(t, indexed, "vec_ivfpq")
 	otherwise := existing
@@ -90,21 +91,21 @@ func refusedCases(t *testing.T) []refusedCase {
 		{"missing nested column", on("btree", "meta.nope"), refuse.CodeColumn, []string{"meta.nope", "userId"}},
 		{"nested column by its own name", on("btree", "userId"), refuse.CodeColumn, []string{"userId"}},
 		{"nullable column", on("btree", "note"), refuse.CodeColumn, []string{"nullable", "admission.nullable_columns"}},
-		{"vector index on a number", with(func(s *job.Submission) { s.Column = "id" }), refuse.CodeColumn, []string{"id"}},
+		{"vector index on a number", with(func(s *intake.Submission) { s.Column = "id" }), refuse.CodeColumn, []string{"id"}},
 		{"BTREE on a flag", on("btree", "flag"), refuse.CodeColumn, []string{"flag"}},
 		{"BTREE on a vector", on("btree", "vec"), refuse.CodeColumn, []string{"vec"}},
 		{"BITMAP on a timestamp", on("bitmap", "ts"), refuse.CodeColumn, []string{"ts"}},
 		{"BITMAP on a decimal", on("bitmap", "price"), refuse.CodeColumn, []string{"price"}},
-		{"properties on BTREE", with(func(s *job.Submission) { s.IndexType, s.Column = "btree", "id" }), refuse.CodeInvalid, nil},
+		{"properties on BTREE", with(func(s *intake.Submission) { s.IndexType, s.Column = "btree", "id" }), refuse.CodeInvalid, nil},
 		{"missing dataset", at(filepath.Join(t.TempDir(), "none.lance")), refuse.CodeDatasetMissing, []string{"none.lance"}},
 		{"damaged dataset", at(damaged(t)), refuse.CodeDatasetDamaged, []string{"manifest"}},
-		{"no such catalog", with(func(s *job.Submission) { s.Catalog = "nope" }), refuse.CodeNotFound, []string{"nope", "catalog"}},
+		{"no such catalog", with(func(s *intake.Submission) { s.Catalog = "nope" }), refuse.CodeNotFound, []string{"nope", "catalog"}},
 		{"case twins", dropLocal(t, casetwins, "twin_IDX"), refuse.CodeIndexExists, []string{"Twin_Idx", "twin_idx"}},
 		{"existing name", existing, refuse.CodeIndexExists, []string{"Vec_IvfPq", "--replace"}},
 		{"existing name, another definition", otherwise, refuse.CodeIndexExists, []string{"num_sub_vectors"}},
 		{"DROP of a missing name", dropLocal(t, indexed, "nope"), refuse.CodeIndexMissing, []string{"nope"}},
 		{"object store without a snapshot", at("az://b/x"), refuse.CodeDatasetUnreadable, nil},
-		{"deadline over the limit", with(func(s *job.Submission) { s.ExecuteDeadline = times.Duration(25 * time.Hour) }), refuse.CodeInvalid, []string{"dispatch.max_execute_deadline"}},
+		{"deadline over the limit", with(func(s *intake.Submission) { s.ExecuteDeadline = times.Duration(25 * time.Hour) }), refuse.CodeInvalid, []string{"dispatch.max_execute_deadline"}},
 	}
 }
 
@@ -171,7 +172,7 @@ func TestClosedGate(t *testing.T) {
 	m.admit(createLocal(t, typed, "i"))
 }
 
-func dryRun(s job.Submission) job.Submission {
+func dryRun(s intake.Submission) intake.Submission {
 	s.DryRun = true
 	return s
 }
@@ -190,7 +191,7 @@ func TestRefusedByAnotherJob(t *testing.T) {
 	other := createLocal(t, typed, "other")
 	other.RequestID = "r1"
 	m.refuse(other, refuse.CodeRequestConflict, "job 1", "new request id")
-	if again := m.submit(wanted); again.Outcome != job.SubmissionExisting || again.Job.ID != first {
+	if again := m.submit(wanted); again.Outcome != intake.SubmissionExisting || again.Job.ID != first {
 		t.Errorf("the same request again: %+v; want job %d", again, first)
 	}
 	for setting, code := range map[string]refuse.Code{
@@ -235,13 +236,13 @@ func TestNoJobNeeded(t *testing.T) {
 	exists.IfNotExists = true
 	gone := dropLocal(t, indexed, "nope")
 	gone.IfExists = true
-	for _, r := range []job.Submission{exists, gone} {
-		if answer := m.submit(r); answer.Outcome != job.SubmissionNoop || answer.Job != nil || answer.Detail == "" {
+	for _, r := range []intake.Submission{exists, gone} {
+		if answer := m.submit(r); answer.Outcome != intake.SubmissionNoop || answer.Job != nil || answer.Detail == "" {
 			t.Errorf("%s of %s: %+v; want NOOP, no job and a reason", r.Mutation, r.IndexName, answer)
 		}
 	}
 	would := m.submit(dryRun(createLocal(t, typed, "New")))
-	if would.Outcome != job.SubmissionDryRun || would.Job == nil || would.Job.ID != 0 || len(would.Advice) != 0 ||
+	if would.Outcome != intake.SubmissionDryRun || would.Job == nil || would.Job.ID != 0 || len(would.Advice) != 0 ||
 		would.Job.Target.IndexKey != "new" || would.Job.Snapshot.DatasetVersion != 1 {
 		t.Errorf("the dry run answered %+v", would)
 	}
@@ -268,7 +269,7 @@ func TestStoredSpelling(t *testing.T) {
 	m, b := withLocal(t)
 	replace := createLocal(t, indexed, "VEC_ivfpq")
 	replace.Mutation = mutation.Replace
-	for _, r := range []job.Submission{dropLocal(t, indexed, "vec_IVFPQ"), replace} {
+	for _, r := range []intake.Submission{dropLocal(t, indexed, "vec_IVFPQ"), replace} {
 		id := m.admit(r)
 		d := b.expectSend(id)
 		if d.IndexName != "Vec_IvfPq" || d.MutationType != shared.TLanceIndexMutationType(r.Mutation) {

@@ -26,6 +26,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
@@ -138,7 +139,7 @@ func TestSecondSignal(t *testing.T) {
 // request is one call of the API, made once.
 type request struct {
 	path   string
-	submit *job.Submission
+	submit *intake.Submission
 }
 
 // client makes calls until one gets no answer. Unlike package client, it repeats none.

@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -55,7 +56,7 @@ type load struct {
 }
 
 type submission struct {
-	job.Submission
+	intake.Submission
 	fence oracle.Fence
 	from  oracle.Moment
 }
@@ -154,8 +155,8 @@ func (l *load) next(r *rand.Rand) *submission {
 }
 
 // submissionOf asks for an index on a table that no master can read.
-func submissionOf(table, index string) job.Submission {
-	return job.Submission{
+func submissionOf(table, index string) intake.Submission {
+	return intake.Submission{
 		RequestID: "request-" + index, Catalog: catalogName, Database: "db", Table: "s3://bucket/" + table, Column: "id", IndexName: index,
 		Mutation: mutation.Create, IndexType: "btree", DatasetVersion: 7, SchemaContract: idContract,
 	}

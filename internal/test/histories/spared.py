@@ -1,4 +1,4 @@
-"""Works out the versions that a master tells a job to keep, as Pinned does in internal/lance/inventory.go."""
+"""Works out the versions that a master tells a job to keep, as Pinned does in internal/lance/liveness/inventory.go."""
 
 from __future__ import annotations
 

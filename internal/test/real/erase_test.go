@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
@@ -36,7 +36,7 @@ func TestDeadBytesOfALoneFragment(t *testing.T) {
 		Space struct {
 			Tables []struct {
 				Table string
-				lance.Space
+				liveness.Space
 			}
 		}
 	}

@@ -26,6 +26,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -141,7 +142,7 @@ func compare(t *testing.T, p pylance, draw func(*testing.T, *setup)) {
 				name, value, _ := strings.Cut(pair, "=")
 				t.Setenv(name, value)
 			}
-			var reader lance.Reader
+			var reader inspect.Reader
 			d, err := reader.Open(t.Context(), s.uri, s.options)
 			if err != nil {
 				if failure == "" || lance.NextOf(err).Next == "" || strings.Contains(err.Error(), "of-the-gate") {
@@ -150,11 +151,11 @@ func compare(t *testing.T, p pylance, draw func(*testing.T, *setup)) {
 				return
 			}
 			for version, there := range map[int64]bool{d.Version: true, d.Version + 1: false} {
-				if at, err := new(lance.Reader).Written(t.Context(), s.uri, s.options, version, lance.V2); err != nil || at.IsZero() == there {
+				if at, err := new(inspect.Reader).Written(t.Context(), s.uri, s.options, version, lance.V2); err != nil || at.IsZero() == there {
 					t.Errorf("version %d of %d was written at %v: %v", version, d.Version, at, err)
 				}
 			}
-			s.checkWorker(t, p, reader.ForWorker(t.Context(), s.uri, s.options, true))
+			s.checkWorker(t, p, reader.FS.ForWorker(t.Context(), s.uri, s.options, true))
 		})
 	}
 	if opened < *setups/3 {

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -92,10 +92,10 @@ func TestReclaim(t *testing.T) {
 	}
 
 	var scanned struct {
-		Space struct{ Tables []struct{ lance.Space } }
+		Space struct{ Tables []struct{ liveness.Space } }
 	}
 	must(t, json.Unmarshal([]byte(d.says(3, "lancemaster reclaim "+db, "scan", db, "-o", "json")), &scanned))
-	if !slices.ContainsFunc(scanned.Space.Tables, func(s struct{ lance.Space }) bool { return min(s.Tags, s.Branches, s.Clones, s.Retention) > 500_000 }) {
+	if !slices.ContainsFunc(scanned.Space.Tables, func(s struct{ liveness.Space }) bool { return min(s.Tags, s.Branches, s.Clones, s.Retention) > 500_000 }) {
 		t.Errorf("scan does not say what holds the versions: %+v", scanned)
 	}
 	if said := d.says(0, `"protected_by_rule": true`, "run", kept, "--never", "cleanup,compact", "-o", "json"); strings.Contains(said, "lancemaster reclaim") {
@@ -157,7 +157,7 @@ func TestReclaimPlansNothingThatALostTagHolds(t *testing.T) {
 	if after := sizeOf(t, table); after != before || !strings.Contains(out, "(prod) named one of them; create the tag again") {
 		t.Errorf("it had %d bytes, has %d, and reclaim says: %s", before, after, out)
 	}
-	must(t, os.RemoveAll(table+"/"+lance.RepairsFolder))
+	must(t, os.RemoveAll(table+"/"+liveness.RepairsFolder))
 	d.says(0, "Freed", "reclaim", table, "--yes")
 	if after := sizeOf(t, table); after >= before {
 		t.Errorf("without the record, it has gone from %d to %d bytes", before, after)

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -128,8 +128,8 @@ store.delete_file(files("items", "_transactions")[-1])`)
 		name, value, _ := strings.Cut(variable, "=")
 		options[strings.ToLower(name)] = value
 	}
-	late := lance.NewObject{Table: tb.address, File: "_versions/18446744073709551612.manifest", Content: []byte("late")}
-	if err := new(lance.Reader).Create(t.Context(), late, options); !errors.Is(err, fs.ErrExist) {
+	late := objectstore.NewObject{Folder: tb.address, File: "_versions/18446744073709551612.manifest", Content: []byte("late")}
+	if err := new(objectstore.Client).Create(t.Context(), late, options); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("a second writer of version 3: %v", err)
 	}
 	tb.ends(0, "no damage found", "verify", db)

@@ -20,7 +20,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -169,7 +169,7 @@ func (tr *trials) setBegan(lane int, at time.Time) {
 func (tr *trials) lane(lane int, dice *rand.Rand) {
 	name := fmt.Sprintf("t%d", lane)
 	for tr.left.Add(-1) >= 0 && !tr.t.Failed() {
-		s := job.Submission{
+		s := intake.Submission{
 			RequestID: fmt.Sprintf("%s-%d", name, dice.Uint64()), Table: "lake/" + name, Column: "id", IndexName: fmt.Sprintf("i%d", dice.IntN(2)),
 			Mutation:  []mutation.Kind{mutation.Create, mutation.Replace, mutation.Replace, mutation.Drop}[dice.IntN(4)],
 			IndexType: "btree", ExecuteDeadline: times.Duration([]time.Duration{time.Minute, time.Minute, 2 * time.Second}[dice.IntN(3)]),
@@ -196,7 +196,7 @@ func (tr *trials) lane(lane int, dice *rand.Rand) {
 }
 
 // one submits a job and waits until its name is free.
-func (tr *trials) one(s job.Submission, cancel bool, after time.Duration) (ended api.Job, err error) {
+func (tr *trials) one(s intake.Submission, cancel bool, after time.Duration) (ended api.Job, err error) {
 	ctx, end := context.WithTimeout(tr.t.Context(), patience)
 	defer end()
 	var made api.Submitted

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -54,7 +55,7 @@ type Load struct {
 
 // request is a submission with its request id, and what is known about its outcome.
 type request struct {
-	job.Submission
+	intake.Submission
 	from oracle.Moment
 	lost bool // an attempt may have been carried out
 }

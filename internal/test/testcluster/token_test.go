@@ -13,7 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -42,7 +42,7 @@ func TestANewTokenIsKnownEverywhere(t *testing.T) {
 		admin := c.clientOf(t, 0, leader, root)
 		c.Net.Slow(leader.Addr, follower.Addr, 200*time.Millisecond)
 		for i := range 30 {
-			made, err := admin.CreateToken(t.Context(), api.NewToken{Name: fmt.Sprint("t-", i), Role: job.RoleRead})
+			made, err := admin.CreateToken(t.Context(), api.NewToken{Name: fmt.Sprint("t-", i), Role: authz.RoleRead})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -65,7 +65,7 @@ func TestARevokedTokenIsWorthlessEverywhere(t *testing.T) {
 		for _, m := range c.Masters {
 			// Each call follows its revocation at once, so the slow follower still knows the token.
 			revoked := func(name string) *client.Client {
-				token, err := admin.CreateToken(ctx, api.NewToken{Name: name, Role: job.RoleAdmin})
+				token, err := admin.CreateToken(ctx, api.NewToken{Name: name, Role: authz.RoleAdmin})
 				check(t, err)
 				holder := c.caller(t, token.Text, m)
 				_, err = holder.Tokens(ctx)
@@ -74,7 +74,7 @@ func TestARevokedTokenIsWorthlessEverywhere(t *testing.T) {
 				check(t, err)
 				return holder
 			}
-			_, err := revoked("writer-"+m.Name).CreateToken(ctx, api.NewToken{Name: "new", Role: job.RoleAdmin})
+			_, err := revoked("writer-"+m.Name).CreateToken(ctx, api.NewToken{Name: "new", Role: authz.RoleAdmin})
 			refusedAs(t, err, refuse.CodeUnauthenticated, "a change through "+m.Name)
 			_, err = revoked("reader-" + m.Name).Tokens(ctx)
 			refusedAs(t, err, refuse.CodeUnauthenticated, "a read through "+m.Name)
@@ -92,7 +92,7 @@ func TestANewTokenAndAMasterThatIsCutOff(t *testing.T) {
 		ctx, alone := t.Context(), c.Masters[0]
 		c.awaitVoters(t, root, alone, masters)
 		check(t, alone.Stop())
-		token, err := c.caller(t, root, c.others(alone)...).CreateToken(ctx, api.NewToken{Name: "new", Role: job.RoleAdmin})
+		token, err := c.caller(t, root, c.others(alone)...).CreateToken(ctx, api.NewToken{Name: "new", Role: authz.RoleAdmin})
 		check(t, err)
 		for _, m := range c.others(alone) {
 			c.Net.Cut(alone.Addr, m.Addr)

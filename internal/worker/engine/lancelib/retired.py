@@ -1,7 +1,7 @@
 """Names the manifests that a cleanup has taken from Lance's sight, and whose files it has yet to delete.
 
 They stay in _versions, where a rename needs neither room nor more rights than a delete. No Lance takes the name for a
-manifest, and it sorts after all of them. internal/lance/retired.go reads the same.
+manifest, and it sorts after all of them. internal/lance/inspect/retired.go reads the same.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Keeps the files whose rows a repair has dropped, once somebody has restored them.
 
-internal/lance/recoverable.go predicts the same, without decoding.
+internal/lance/liveness/recoverable.go predicts the same, without decoding.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Finds the dead bytes in data files: deleted rows, and columns that were dropped or rewritten.
 
-The master predicts this in internal/lance/waste.go.
+The master predicts this in internal/lance/inspect/waste.go.
 """
 
 from __future__ import annotations

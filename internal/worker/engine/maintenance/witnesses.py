@@ -2,7 +2,7 @@
 
 A witness is a version that would go, and whose conflicts no later version has. A barrier can replace all of them, but
 like a compaction it fails the next add_columns or optimize() of a handle that does not refresh. So a few witnesses stay
-instead, if they hold no files of their own. internal/lance/witnesses.go predicts the same.
+instead, if they hold no files of their own. internal/lance/liveness/witnesses.go predicts the same.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The one answer to which files of a table are alive. Each deletion is checked against it.
 
 A file is alive if a root names it. Each manifest in the table's folder is a root, unless its version was chosen to go.
-The master names the versions that hold the files of clones. internal/lance/liveness.go predicts the same.
+The master names the versions that hold the files of clones. internal/lance/liveness/liveness.go predicts the same.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Chooses which of the files that no version names may go.
 
 A write or a copy that is still in flight has just such files, so only their age tells them apart. In any doubt, all
-stay. internal/lance/liveness.go predicts the same.
+stay. internal/lance/liveness/liveness.go predicts the same.
 """
 
 from __future__ import annotations

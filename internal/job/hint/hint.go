@@ -1,0 +1,63 @@
+// Package hint builds the commands on tables and indexes that messages suggest.
+package hint
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+)
+
+// columnWord is a column as an argument. Lance's backticks keep it from being taken for a flag.
+func columnWord(column string) string {
+	if top, _, _ := strings.Cut(column, "."); strings.HasPrefix(top, "-") {
+		column = "`" + top + "`" + column[len(top):]
+	}
+	return column
+}
+
+// CreateCommand is the command that builds an index. Without a name, it gets the usual one.
+func CreateCommand(table, column, index string) remedy.Command {
+	command := remedy.Lancemaster("index", "create", table, columnWord(column))
+	if index != "" && indextype.NormalizeName(index) != indextype.NormalizeName(column+"_idx") {
+		command = command.With("--name", index)
+	}
+	return command
+}
+
+// RebuildCommand is the command that builds an index again. With a recall, the worker chooses the type.
+func RebuildCommand(table, column, index string, recall float64) remedy.Command {
+	command := CreateCommand(table, column, index).With("--replace")
+	if recall != 0 {
+		command = command.With("--recall", fmt.Sprint(recall))
+	}
+	return command
+}
+
+// KeepCommand is the command that puts one table under a rule.
+func KeepCommand(table string) remedy.Command {
+	return remedy.Lancemaster("keep", rule.OnlyTable(table))
+}
+
+// DropCommand is the command that drops an index.
+func DropCommand(table, index string) remedy.Command {
+	return remedy.Lancemaster("index", "drop", table, index)
+}
+
+// RepairCommand is the command that plans a table's repair, and asks before it changes anything.
+func RepairCommand(table string) remedy.Command { return remedy.Lancemaster("repair", table) }
+
+// SeeIndexes is the step of listing the indexes of a table.
+func SeeIndexes(table string) remedy.Step {
+	return remedy.Run("see the indexes with", remedy.Lancemaster("index", "list", table))
+}
+
+// TableArgs are the arguments that name a table. The catalog may be empty.
+func TableArgs(table, catalog string) []string {
+	if catalog == "" {
+		return []string{table}
+	}
+	return []string{table, "--catalog", catalog}
+}

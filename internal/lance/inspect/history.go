@@ -1,0 +1,201 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
+)
+
+// History is what the versions of a table say of the applications that write it.
+type History struct {
+	Writers     []job.Writer
+	Created     times.Millis // 0: version 1 was not seen
+	Overwritten times.Millis // when its content was last replaced, which drops all indexes
+	AutoCleanup bool         // the table has Lance clean up within commits
+	// Builds are the application's recent builds of indexes. DoubtfulBuilds may be an optimize of ours instead.
+	Builds, DoubtfulBuilds []job.AppBuild
+	Version                int64                // the newest one that was considered
+	marked                 readers.LanceVersion // the oldest reader at the last cleanup, if no version shows a writer
+	through                time.Time            // manifests that were stored earlier have been considered
+}
+
+// Of the newest historyDepth versions, up to historySamples are read at a time.
+const historyDepth, historySamples = 5000, 256
+
+// History adds the versions that are new to a table's history. It skips damaged manifests.
+func (r *Reader) History(ctx context.Context, locator string, options map[string]string, h History) (History, error) {
+	return tablefs.InDataset(ctx, &r.FS, locator, options, func(ctx context.Context, in tablefs.Folder) (History, error) {
+		all, err := ListManifests(ctx, in, historyDepth)
+		if err != nil || len(all) == 0 {
+			return h, err
+		}
+		newest := all[len(all)-1]
+		if newest.Modified.Before(h.through) { // another table was moved here
+			h = History{}
+		}
+		list := slices.DeleteFunc(slices.Clone(all), func(m Manifest) bool { return m.Modified.Before(h.through) })
+		finder := newBuildFinder()
+		for _, m := range list {
+			finder.known[m.Version] = m.Version <= h.Version && m.Modified.Equal(h.through)
+		}
+		firstRead := h.through.IsZero()
+		h.Writers, h.through = slices.Clone(h.Writers), newest.Modified
+		h.Version = newest.Version
+		opens := false
+		err = EachOutline(ctx, in, Sample(list, historySamples), false, func(o *lance.Outline) {
+			finder.add(o)
+			addCommit(o, &h)
+			if o.Version == newest.Version {
+				h.AutoCleanup = o.AutoCleanup
+				opens = true
+			}
+		})
+		if err == nil && !opens {
+			err = addNewestWhole(ctx, in, all, &h)
+		}
+		if err == nil {
+			err = EachOutline(ctx, in, finder.skipped(list), false, finder.add)
+		}
+		if err == nil && firstRead && len(h.Writers) == 0 {
+			h.marked, err = MarkedReader(ctx, in)
+		}
+		h.Writers = job.WriterSteps(h.with(nil))
+		certain, doubtful := finder.builds()
+		h.Builds = h.recentBuilds(h.Builds, certain)
+		h.DoubtfulBuilds = h.recentBuilds(h.DoubtfulBuilds, doubtful)
+		return h, err
+	})
+}
+
+// LastWriter reads as much history as shows a lock-out. The table was read, so a failure only leaves that open.
+func LastWriter(ctx context.Context, in tablefs.Folder, locator string, d *lance.Dataset) (h History) {
+	if !d.HasNewFlags() {
+		return h
+	}
+	last, _ := tablefs.InTime(ctx, tablefs.HistoryTime, locator, func(ctx context.Context) (*lance.Outline, error) {
+		list, err := ListManifests(ctx, in, historySamples)
+		if err != nil {
+			return nil, err
+		}
+		return LastForeign(ctx, in, list)
+	})
+	if last != nil {
+		addCommit(last, &h)
+	}
+	return h
+}
+
+// MarkedReader reads the marker of the engine's maintenance/marker.py. It returns 0 if there is none.
+func MarkedReader(ctx context.Context, in tablefs.Folder) (oldest readers.LanceVersion, _ error) {
+	const markers = "_lancemaster/oldest-reader/"
+	err := in.Walk(ctx, markers, func(f tablefs.Entry) bool {
+		var named readers.LanceVersion
+		if named.UnmarshalText([]byte(strings.TrimPrefix(f.Path, markers))) == nil {
+			oldest = readers.Older(oldest, named)
+		}
+		return true
+	})
+	return oldest, err
+}
+
+func addCommit(o *lance.Outline, h *History) {
+	if o.Guarded() { // a repair may commit any operation, and says nothing of the application
+		return
+	}
+	at := o.Millis()
+	if o.Version == 1 {
+		h.Created = at
+	}
+	if o.Version == 1 || o.Operation == lance.OpOverwrite {
+		h.Overwritten = max(h.Overwritten, at)
+	}
+	if o.Writer != 0 && !o.MayBeOurs() {
+		h.Writers = append(h.Writers, job.Writer{Version: o.Writer, At: at})
+	}
+}
+
+// addNewestWhole takes in the last version before the damaged manifests, from which a repair goes on.
+func addNewestWhole(ctx context.Context, in tablefs.Folder, list []Manifest, h *History) error {
+	for _, m := range slices.Backward(list) {
+		o, err := ReadOutline(ctx, in, m.Entry, false)
+		if err != nil && lance.CodeOf(err) != lance.ManifestDamaged {
+			return err
+		}
+		if o != nil {
+			addCommit(o, h)
+			h.AutoCleanup = o.AutoCleanup
+			break
+		}
+	}
+	return nil
+}
+
+// AppBuilds returns the application's builds that count now, of these and the remembered ones. Doubtful ones count if they
+// came after a time.
+func (h History) AppBuilds(remembered []job.AppBuild, after time.Time) []job.AppBuild {
+	later := slices.DeleteFunc(slices.Clone(h.DoubtfulBuilds), func(b job.AppBuild) bool { return !b.At.Time().After(after) })
+	return h.recentBuilds(remembered, h.Builds, later)
+}
+
+func (h History) recentBuilds(lists ...[]job.AppBuild) []job.AppBuild {
+	return job.RecentAppBuilds(slices.Concat(lists...), h.Overwritten, h.LastWrite())
+}
+
+// LastWrite is when an application was last seen to commit, or 0.
+func (h History) LastWrite() (at times.Millis) {
+	for _, w := range h.Writers {
+		at = max(at, w.At)
+	}
+	return at
+}
+
+// LastWriter returns the application that has committed last, of these and the remembered ones, or the zero value.
+func (h History) LastWriter(remembered []job.Writer) job.Writer {
+	steps := job.WriterSteps(h.with(remembered))
+	if len(steps) == 0 {
+		return job.Writer{}
+	}
+	return steps[len(steps)-1]
+}
+
+// Recent returns the writers that count now, of these and the remembered ones.
+func (h History) Recent(remembered []job.Writer, now time.Time) []job.Writer {
+	writers := h.with(remembered)
+	if len(writers) == 0 && h.marked != 0 {
+		writers = []job.Writer{{Version: h.marked, At: 1}} // so long ago that any other writer replaces it
+	}
+	return job.RecentWriters(writers, times.Millis(now.UnixMilli()))
+}
+
+// with adds writers, and leaves out those of an earlier table of the same name.
+func (h History) with(more []job.Writer) []job.Writer {
+	return slices.DeleteFunc(slices.Concat(h.Writers, more), func(w job.Writer) bool { return w.At < h.Created })
+}
+
+// LastForeign reads backwards to the newest version that no job can have made, or else to the oldest. It is nil if none is whole.
+func LastForeign(ctx context.Context, in tablefs.Folder, list []Manifest) (last *lance.Outline, _ error) {
+	for batch := 1; len(list) > 0; batch = min(2*batch, manifestsAtOnce) {
+		var read []*lance.Outline
+		rest := max(len(list)-batch, 0)
+		if err := EachOutline(ctx, in, list[rest:], false, func(o *lance.Outline) { read = append(read, o) }); err != nil {
+			return nil, err
+		}
+		slices.SortFunc(read, func(a, b *lance.Outline) int { return cmp.Compare(b.Version, a.Version) })
+		for _, o := range read {
+			last = o
+			if !o.MayBeOurs() {
+				return last, nil
+			}
+		}
+		list = list[:rest]
+	}
+	return last, nil
+}

@@ -1,0 +1,48 @@
+package tablefs
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// Links returns the subfolders of a dataset that are symbolic links.
+func (d Dir) Links() (subs []string) {
+	for _, sub := range []string{lance.DataDir, lance.DeletionsDir, lance.IndicesDir, lance.ManagedBlobsDir, lance.TransactionsDir, lance.VersionsDir + "/", lance.BranchesDir} {
+		if info, err := os.Lstat(filepath.Join(string(d), sub)); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+			subs = append(subs, sub)
+		}
+	}
+	return subs
+}
+
+// OutsideLinks returns the folders of rows and indexes that are links to a place outside of the dataset.
+func (d Dir) OutsideLinks() (subs []string) {
+	own, _ := filepath.EvalSymlinks(string(d)) // without it, every link leads outside
+	for _, sub := range d.Links() {
+		target, err := filepath.EvalSymlinks(filepath.Join(string(d), sub))
+		inside := err == nil && own != "" && strings.HasPrefix(target, own+string(filepath.Separator))
+		if !inside && (lance.Rewritable(sub) || sub == lance.DeletionsDir) {
+			subs = append(subs, sub)
+		}
+	}
+	return subs
+}
+
+// LinkedFolders returns where the links of a dataset lead, and whether it has any. One may lead nowhere yet.
+func LinkedFolders(in Folder) (targets []string, linked bool) {
+	local, onDisk := in.(Dir)
+	if !onDisk {
+		return nil, false
+	}
+	subs := local.Links()
+	for _, sub := range subs {
+		if target, err := filepath.EvalSymlinks(filepath.Join(string(local), sub)); err == nil {
+			targets = append(targets, target)
+		}
+	}
+	return targets, len(subs) > 0
+}
