@@ -108,7 +108,7 @@ class Vectordb extends Application {
   }
 
   async search({ near, distance_type: metric, distance_range: range, where, prefilter = true, select, limit, offset }) {
-    if (typeof near === "string" || range || offset) throw new Error("it has no such query");
+    if (typeof near === "string" || Array.isArray(near?.[0]) || range || offset) throw new Error("it has no such query");
     let query = await this.use((table) => table.search(near));
     if (near) query = query.metricType(metric).prefilter(prefilter);
     if (where) query = query.where(where);
