@@ -87,7 +87,7 @@ ci: ## Run the gate: lint, test and smoke; STEPS=regexp (root on Debian 12)
 
 # All that the gate downloads and builds, so that it can do so at once.
 .PHONY: gate-tools
-gate-tools: build python-linters hypothesis $(BIN)/tools/golangci-lint $(BIN)/tools/actionlint $(BIN)/jslint/done $(HISTORY_CLIENTS:=/done)
+gate-tools: build python-linters $(BIN)/tools/golangci-lint $(BIN)/tools/actionlint $(BIN)/jslint/done $(HISTORY_CLIENTS:=/done)
 
 .PHONY: nightly
 nightly: ## Run the suites of .ci/suites in turn; STEPS=regexp (root on Debian 12)

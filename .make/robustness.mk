@@ -1,40 +1,45 @@
 ##@ Robustness of tables
 
 HISTORY_CLIENTS := $(addprefix $(BIN)/twins/lancedb-,$(LANCEDB_PYTHON) 0.41.0 0.33.0 0.30.0)
-
-# The versions of LanceDB that the applications of the twins use.
+NODE_CLIENT := $(BIN)/twins/node-$(LANCEDB_NODE)
 TWINS := $(addprefix $(BIN)/twins/lancedb-,$(LANCEDB_PYTHON) 0.30.0 $(if $(LONG),0.33.0 0.25.3 0.21.2))
 
-.PHONY: twins
+# A mix is played with the releases among its prerequisites. docs/contributing/robustness.md has the options.
+MIX = $(call MODULE,$(LANCEMASTER_PYTHON)) robustness $(1) $(patsubst $(BIN)/twins/%/done,%,$(filter %/done,$^))
+MIX_OPTIONS = $(if $(N),--count $(N)) $(if $(MASTERS),--masters $(MASTERS)) $(if $(SEED),--seed $(SEED)) --only '$(ONLY)' \
+	--engine '$(ENGINE)' --replay '$(REPLAY)' $(if $(KEEP_GOING),--keep-going) $(if $(VERBOSE),--verbose)
+PROGRAMS := $(if $(MASTERS)$(REPLAY),build $(BIN)/tools/versitygw)
+
+.PHONY: histories erasures twins repairs pinned pinned-faults
+histories: pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) $(NODE_CLIENT)/done ## Random writes, jobs, races, damage, repair and erasure against a model; N=200, MASTERS=n, SEED=n, REPLAY=steps (npm)
+	@$(call MIX,histories) $(MIX_OPTIONS)
+
+erasures: pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) ## Erase from every type of column and index, and decode every file; N=200, SEED=n
+	@$(call MIX,erasures) $(MIX_OPTIONS)
+
 twins: build pylance $(TWINS:=/done) ## Maintained tables against untouched copies; SEED=n, EPOCHS=n, PAUSE=s, ONLY=regexp, LONG=1
-	'$(LANCEMASTER_PYTHON)' internal/test/twins/twins.py '$(BIN)/lancemaster' $(TWINS) \
-		--epochs $(or $(EPOCHS),$(if $(LONG),2,1)) --pause $(or $(PAUSE),$(if $(LONG),0.5,0)) $(if $(SEED),--seed $(SEED)) --only '$(ONLY)'
+	@$(call MIX,twins) $(MIX_OPTIONS) --keep-going --epochs $(or $(EPOCHS),$(if $(LONG),2,1)) --pause $(or $(PAUSE),$(if $(LONG),0.5,0))
 
-.PHONY: repairs
-repairs: build pylance $(TWINS:=/done) ## Repaired tables against untouched copies, in releases of LanceDB; LONG=1
-	for twin in $(TWINS); do LANCEDB_LOG=error "$$twin/bin/python3" internal/test/twins/repairs.py '$(BIN)/lancemaster' '$(LANCEMASTER_PYTHON)'; done
+repairs: build pylance $(TWINS:=/done) ## Damage and repair each kind of file, in releases of LanceDB; ONLY=regexp, LONG=1
+	@$(call MIX,repairs) $(MIX_OPTIONS) --keep-going
 
-HYPOTHESIS := 6.179.0
-HISTORIES = '$(LANCEMASTER_PYTHON)' -B internal/test/histories/histories.py
+pinned: pylance $(HISTORY_CLIENTS:=/done) ## The histories that have found faults; ENGINE=revision, ONLY=regexp
+	@$(call MIX,pinned) $(MIX_OPTIONS) --keep-going
 
-.PHONY: histories hypothesis
-histories: hypothesis $(HISTORY_CLIENTS:=/done) ## Random writes, jobs, damage, repair and undo against a model; N=200, SEED=n, ENGINE=revision, REPLAY=steps, KEEP_GOING=1, SHRINK=1, VERBOSE=1
-	@$(HISTORIES) $(HISTORY_CLIENTS) --engine '$(ENGINE)' --replay '$(REPLAY)' $(if $(N),--count $(N)) $(if $(SEED),--seed $(SEED)) \
-		$(if $(KEEP_GOING),--keep-going) $(if $(SHRINK),--shrink) $(if $(VERBOSE),--verbose)
-hypothesis: pytest
-	@'$(LANCEMASTER_PYTHON)' -c 'import hypothesis as h; assert h.__version__ == "$(HYPOTHESIS)"' 2>/dev/null || $(PIP_INSTALL) hypothesis==$(HYPOTHESIS)
-
-ERASURES = PYTHONPATH=internal/test/histories '$(LANCEMASTER_PYTHON)' -B internal/test/erasure/erasures.py $(HISTORY_CLIENTS)
-
-.PHONY: erasures
-erasures: pylance $(HISTORY_CLIENTS:=/done) ## Erase after random histories, and decode every file; N=200, SEED=n
-	$(ERASURES) $(if $(N),--count $(N)) $(if $(SEED),--seed $(SEED))
+pinned-faults: pylance $(HISTORY_CLIENTS:=/done) ## Check that each still fails on the release that had its fault (full git history)
+	for commit in $$(sed -n 's/^\[.* \(.*\)]$$/\1/p' internal/test/robustness/mixes/pinned.txt); do \
+		output=$$($(call MIX,pinned) --keep-going --only $$commit --engine $$commit 2>&1) || true; \
+		! grep 'the harness meets' <<<"$$output" && grep -E '^pinned: ([0-9]+) played, 0 excused, \1 failed' <<<"$$output" || { echo "$$output"; exit 1; }; \
+	done
 
 # Their samples in `make smoke`.
 .PHONY: smoke-twin smoke-histories smoke-erasures
 smoke-twin: build pylance $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done
-	'$(LANCEMASTER_PYTHON)' internal/test/twins/twins.py '$(BIN)/lancemaster' '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)' --seed 3 --only '^narrow-'
-smoke-histories: hypothesis $(HISTORY_CLIENTS:=/done)
-	$(HISTORIES) $(HISTORY_CLIENTS) --file internal/test/histories/smoke.txt --keep-going
+	$(call MIX,twins) --seed 3 --only '^narrow-'
+smoke-histories: pinned
 smoke-erasures: pylance $(HISTORY_CLIENTS:=/done)
-	$(ERASURES) --seed 1 --count 8
+	$(call MIX,erasures) --seed 1 --count 8
+
+# Scripts may name it to set up the histories.
+.PHONY: hypothesis
+hypothesis: pylance

@@ -74,13 +74,13 @@ def written() -> int:
     return sum(int(words[words.index("write_bytes:") + 1]) for words in [*counters("io", os.getpid()), *counters("io")])
 
 
-def sizes(folder: Path) -> dict[Path, int]:
+def sizes(folder: Path) -> dict[str, int]:
     """Return the size of each file below a folder, in which a cleanup may be at work."""
     found = {}
     for parent, _, names in os.walk(folder):
         for name in names:
             with contextlib.suppress(FileNotFoundError):
-                found[Path(parent, name)] = Path(parent, name).stat().st_size
+                found[f"{parent}/{name}"] = os.lstat(f"{parent}/{name}").st_size  # a Path costs more than this call
     return found
 
 

@@ -29,7 +29,7 @@ class Application {
   refresh = () => this.use((table) => table.checkoutLatest());
   count = ({ where }) => this.use((table) => table.countRows(where));
   indexes = () => this.use(async (table) => (await table.listIndices()).map((index) => index.name));
-  append = ({ rows }) => this.use((table) => table.add(rows));
+  append = ({ rows, mode }) => this.use((table) => table.add(rows, { mode }));
   update = ({ where, values }) => this.use((table) => table.update({ where, values }));
   delete = ({ where }) => this.use(async (table) => (await table.delete(where))?.numDeletedRows);
   restore = ({ version }) => this.use((table) => table.checkout(version).then(() => table.restore()));

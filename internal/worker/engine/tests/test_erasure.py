@@ -1,4 +1,4 @@
-"""What an erasure rewrites and what it names. internal/test/erasure plays random histories, and decodes their files."""
+"""What an erasure rewrites and what it names. `make erasures` plays random histories, and decodes their files."""
 
 from __future__ import annotations
 

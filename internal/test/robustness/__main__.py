@@ -1,0 +1,109 @@
+"""Plays the histories of a mix, or one that is given; see docs/contributing/robustness.md."""
+
+import argparse
+import os
+import random
+import re
+import shutil
+import sys
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+
+import hermetic.hermetic  # noqa: F401
+
+os.environ |= {"LANCE_LOG": "error", "LANCEDB_LOG": "error", "LANCE_INCLUDE_VECTOR_CENTROIDS": "false"}
+os.environ |= {"RUST_BACKTRACE": "0", "OPENBLAS_NUM_THREADS": "1"}  # its idle threads spin
+
+from robustness.history import History
+from robustness.mixes import MIXES
+from robustness.processes import BIN
+from robustness.runner import DRIVERS, Runner, header
+from robustness.steps import STEPS
+
+EXCUSABLE = 0.12  # the share of histories that may end at a fault of LanceDB's own, and three more
+
+
+def arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser("robustness", description=__doc__)
+    parser.add_argument("mix", choices=MIXES)
+    parser.add_argument("releases", nargs="+", help="folders in bin/twins, the current release first")
+    parser.add_argument("--count", type=int, default=200, help="the number of random histories")
+    parser.add_argument("--masters", type=int, default=0, help="how many of them go through a master, half on S3")
+    parser.add_argument("--seed", type=int, default=random.randrange(10**6), help="of the first one")
+    parser.add_argument("--epochs", type=int, default=1, help="of twins: how often retention passes")
+    parser.add_argument("--pause", type=float, default=0, help="of twins: the most seconds after a write")
+    parser.add_argument("--only", type=re.compile, default="", help="a regular expression for the names of histories")
+    parser.add_argument("--engine", default="", help="a git revision; the default is the working tree")
+    parser.add_argument("--replay", default="", help="one history, with semicolons between its steps")
+    parser.add_argument("--keep-going", action="store_true", help="go on after a failure")
+    parser.add_argument("--verbose", action="store_true", help="print every history")
+    return parser.parse_args()
+
+
+def parse(text: str) -> list[str]:
+    lines = [" ".join(line.split()) for line in text.split(";") if line.strip()]
+    if not lines or not re.fullmatch(rf"\S+ (plain|stable)( ({'|'.join(DRIVERS)}))?", lines[0]):
+        sys.exit(f"a history begins with a release, plain or stable, and optionally one of {', '.join(DRIVERS)}")
+    installed = BIN / "twins" / lines[0].split()[0] / "done"
+    if not lines[0].startswith("pylance") and not installed.exists():
+        sys.exit(f"the release is not installed; run: make {installed}")
+    for name in {line.split()[0] for line in lines[1:]} - STEPS.keys():
+        sys.exit(f"there is no step {name}; the steps are {', '.join(sorted(STEPS))}")
+    return lines
+
+
+def main() -> None:
+    args = arguments()
+    mix = MIXES[args.mix]
+    texts = {"replay": args.replay} if args.replay else dict(mix.draw(args))
+    histories = {name: parse(text) for name, text in texts.items() if args.only.search(name)}
+    if not histories:
+        sys.exit(f"no history has such a name; there are {', '.join(texts)}")
+    drivers = {header(lines[0])[2] for lines in histories.values()}
+    if "stock" not in drivers:  # the tables are tiny, so more threads would only spin
+        os.environ.update(RAYON_NUM_THREADS="1", TOKIO_WORKER_THREADS="1")
+    print(f"{args.mix}: SEED={args.seed}", flush=True)
+    outcomes: Counter[str] = Counter()
+    excused: Counter[str] = Counter()
+    failures: Counter[str] = Counter()
+
+    def judge(name: str) -> None:
+        if failures and not args.keep_going:
+            return
+        history = runner.play(*histories[name], keep=True)
+        outcomes.update(history.table.outcomes, histories=1, steps=len(history.lines))
+        if args.verbose:
+            print(f"\n=== {name}", *history.table.log, history.failure or "passed", sep="\n", flush=True)
+        if not history.failure:
+            return
+        own = mix.random and runner.twin_fails(history)
+        short = runner.shrunk(history) if mix.random and not own else history
+        if own or (short is not history and runner.twin_fails(short)):
+            excused[f"{history.lines[0]}: {history.signature()}"] += 1
+        else:
+            failures[history.signature()] += 1
+            report(f"{name}, whose table is {history.table.path}", short, args.engine)
+
+    with Runner(drivers, args.engine) as runner, ThreadPoolExecutor(mix.at_once) as pool:
+        list(pool.map(judge, histories))
+    print("\nplayed:", ", ".join(f"{name} {count}" for name, count in sorted(outcomes.items())))
+    for name, count in sorted(excused.items()):
+        print(f"{count} ended at a fault that the untouched twin has too: {name}")
+    if excused.total() > EXCUSABLE * outcomes["histories"] + 3:
+        failures["too many histories were excused"] += 1
+    if mix.proof and not args.replay and not outcomes[mix.proof]:
+        failures[f"the run proves nothing: no {mix.proof}"] += 1
+    print(f"{args.mix}: {outcomes['histories']} played, {excused.total()} excused, {failures.total()} failed")
+    if failures:
+        sys.exit("\n".join(f"{count} failed: {name}" for name, count in failures.items()))
+    for folder in runner.folders:
+        shutil.rmtree(folder)
+
+
+def report(title: str, history: History, revision: str) -> None:
+    command = f"make histories{f' ENGINE={revision}' if revision else ''} REPLAY='{'; '.join(history.lines)}'"
+    print(f"\n=== {title}", *history.table.log[-60:], f"FAILED: {history.failure}", command, sep="\n", flush=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,94 @@
+"""After an erasure no file has a removed value, unless its holder is named."""
+
+import re
+from collections.abc import Callable
+
+import lance
+
+from robustness import require
+from robustness.checks import decoding, queries
+from robustness.model import Result
+from robustness.table import Table, tag_file
+from robustness.values import MARKED, Row, marker, rows_of, vector
+
+# Their files cannot be decoded to values, so the model follows whether each was built after the last removal.
+HASHED = ("BLOOMFILTER", "MINHASHLSH", "FM")
+SHARED_BLOBS = "has managed blobs of removed rows"
+OLDER_CLIENT = "clients before Lance 15 after a change of columns"
+LOST_TAG = "a tag that a repair has set aside"
+OBSTACLES = "the table is used with Lance|somebody is preparing a commit"
+
+
+def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
+    """Erase, and return what it says of holders."""
+    model = table.model
+    if any(decoding.survivors(table.path, removed(table))):
+        table.outcomes.append("markers before an erasure")
+    before = observe(table)
+    results = erase()
+    if table.raced:
+        return ""
+    after = observe(table)
+    require(after == before, "an erasure changes hits or indexes", f"from {before} to {after}")
+    said = " ".join(result["message"] for result in results)
+    figures = results[-1]["figures"]
+    if any(result["outcome"] not in ("done", "nothing_to_do") for result in results[-2:]):
+        require(re.search(OBSTACLES, said), "nothing explains a refused erasure", said)
+        unfinished = "unwritten_since_ms" in figures or results[-1]["outcome"] == "refused"
+        require(unfinished, "a refused erasure passes for done")
+        return ""
+    model.doubtful -= {column for column in model.indexed if f"rebuilt {column}_idx" in said}
+    left = list(decoding.in_indexes(table.open(), table.path))
+    left += [column for column in model.doubtful if model.indexed.get(column) in HASHED]
+    require(not left, "the newest version has removed values", left)
+    named = [notice["detail"] for notice in results[-1].get("notices", []) if notice["code"] == "NOT_ERASED"]
+    require(bool(named) == ("unerased_since_ms" in figures), "the figures of an erasure contradict its holders")
+    for detail in named:
+        require(any(name in detail for name in holders(table)), "an erasure names a holder that is none", detail)
+    if not named:
+        nothing_left(table)
+        again = [result["outcome"] for result in table.driver.erase(table) if result["mutation"] == "COMPACT"]
+        require(table.raced or again[-1:] != ["done"], "a second erasure has found work")
+    table.outcomes += ["holders named"] if named else [f"erased {kind}" for kind in model.indexed.values()]
+    return " ".join(named)
+
+
+def holders(table: Table) -> list[str]:
+    model = table.model
+    possible = [*model.tags, *model.strays, *(fork.name for fork in model.forks)]
+    if table.missing(map(tag_file, model.tags)):
+        possible.append(LOST_TAG)
+    if table.lance != lance.__version__:
+        possible.append(OLDER_CLIENT)
+    if any(("schema", "lance.blob.managed") in version.schema for version in model.versions.values()):
+        possible.append(SHARED_BLOBS)
+    return possible
+
+
+def nothing_left(table: Table, named: str = "") -> None:
+    shared = decoding.blob_files(table.open()) if SHARED_BLOBS in named else ()  # the message lists only a few
+    left = [found for found in decoding.survivors(table.path, removed(table)) if not found.startswith(shared)]
+    require(not left, "removed values are left, and their holder is not named", left)
+
+
+def removed(table: Table) -> set[bytes]:
+    model = table.model
+    markers = {marker(Row(key, 0), "key") for key in model.named}
+    for column in MARKED & {name for version in model.versions.values() for _, name in version.schema}:
+        markers.update(marker(row, column) for row in model.written)
+        if column in model.columns():
+            markers.difference_update(marker(row, column) for row in model.rows)
+    return markers
+
+
+def observe(table: Table) -> list[object]:
+    """Return how the indexes are built, and hits of the vector index, which the model cannot tell if it is inexact."""
+    built = {}
+    for index in table.open().describe_indices():
+        if not index.name.startswith("__"):
+            # The histories name the number of partitions, so each training derives their size from its rows.
+            details = (index.details or {}) | {"runtime_hints": None, "target_partition_size": None}
+            built[index.name] = (index.index_type, index.field_names, details)
+    query = {"column": "vector", "limit": 1, "nprobes": 10, "refine_factor": 1000, "ef": 1000}
+    samples = queries.samples(table) if "vector" in table.model.columns() else []
+    return [built, *(rows_of(table.search(near=vector(row).tolist(), **query)) for row in samples)]

@@ -1,0 +1,54 @@
+"""Each index answers as a scan of the model would."""
+
+import re
+
+from robustness.checks.rows import compare
+from robustness.table import Table
+from robustness.values import DIMENSION, Row, rows_of, value, vector, word
+
+NEIGHBOURS = 40
+FIRST_KEY = 3  # that the filter on the id selects
+FILTERS = {  # for the value of one row
+    "kind": "kind = {value}",
+    "key": "key = '{value}'",
+    "number": "number = {value}",
+    "remark": "remark = '{value}'",
+    "labels": "array_has_any(labels, ['{word}'])",
+    "doc": "json_get_string(doc, 'owner') = '{word}'",
+    "meta": "meta.owner = '{word}'",
+}
+
+
+def samples(table: Table) -> list[Row]:
+    rows = sorted(table.model.rows)
+    return rows[:: max(len(rows) // 2, 1)][:2] + rows[-1:]
+
+
+def answers(table: Table) -> None:
+    rows = table.model.rows
+    for column, kind in table.model.indexed.items():
+        symptom = f"wrong hits of the index on {column}"
+        if column == "id":
+            compare(symptom, table.search(where=f"id >= {FIRST_KEY}"), (row for row in rows if row.id >= FIRST_KEY))
+        elif column in FILTERS:
+            form = "contains(remark, '{value}')" if kind in ("NGRAM", "FM") else FILTERS[column]
+            filters = {row: form.format(value=value(row, column), word=word(row, column)) for row in rows}
+            for where in {filters[row] for row in samples(table)}:
+                compare(symptom, table.search(where=where), (row for row in rows if filters[row] == where))
+        elif column == "text" and kind != "MINHASHLSH":
+            owls = [row for row in rows if "owl" in value(row, "text")]
+            # Deleted rows that the index still has show only when they take the places of real hits.
+            for limit in (len(rows) + 1000, max(len(owls), 1)):
+                compare(symptom, table.search(column=column, near="owl", limit=limit), owls)
+        elif column == "vector" and not re.search("[PSR]Q|HNSW", kind):
+            nearest(table, symptom)
+
+
+def nearest(table: Table, symptom: str) -> None:
+    rows = table.model.rows
+    query = {"column": "vector", "near": [0.0] * DIMENSION, "nprobes": 20}
+    found = table.search(**query, limit=NEIGHBOURS)
+    hits = set(rows_of(found))
+    compare(symptom, found, sorted(rows, key=lambda row: ((vector(row) ** 2).sum(), row not in hits))[:NEIGHBOURS])
+    # Otherwise a fault in a far row would be blamed on the later step that removes nearer ones.
+    compare(symptom, table.search(**query, limit=2 * len(rows) + 1), rows)

@@ -1,0 +1,136 @@
+"""The real program: commands against lancemaster up, whose tables are in a folder or on S3."""
+
+import contextlib
+import os
+import time
+from pathlib import Path
+
+from robustness.drivers.stages import Stages
+from robustness.model import Result
+from robustness.processes import PYTHON, ROOT, Master, lancemaster, s3, wait
+from robustness.table import Table
+
+STAGED = """#!/bin/sh
+export PYTHONPATH='{root}/internal/test' STAGES_PORT={port}
+case "$*" in *'-m engine'*) exec '{python}' -B -m robustness.drivers.staged "$@" ;; esac
+exec '{python}' "$@"
+"""
+ANSWERED = (0, 1, 3, 6)  # done, refused, not committed, damaged
+
+
+class Program:
+    """The kind "stock" has the engine as it is shipped. The others have staged.py, and follow a rule only in `run`."""
+
+    def __init__(self, stack: contextlib.ExitStack, folder: Path, kind: str) -> None:
+        self.folder = folder
+        self.root = "s3://" if kind == "s3" else f"{folder}/"
+        self.stages = Stages()
+        self.stock = kind == "stock"
+        self.data = f"--data={folder}/journal"
+        (folder / "tables").mkdir()
+        if kind == "s3":
+            os.environ.update(stack.enter_context(s3(folder)))
+        python = folder / "python"
+        python.write_text(STAGED.format(root=ROOT, port=self.stages.server_address[1], python=PYTHON))
+        python.chmod(0o700)
+        up = (f"{self.root}tables", folder / "up.log", self.data)
+        self.master = stack.enter_context(Master(*up) if self.stock else Master(*up, "--short-slots=1", python=python))
+        self.master("settings", "set", "upkeep.interval=1s")
+
+    def keep(self, table: Table, **flags: object) -> None:
+        self.master("keep", table.name, *(f"--{name}={value}" for name, value in flags.items()))
+        table.model.rule |= flags
+
+    def show(self, table: Table) -> Result:
+        return self.master("table", "show", table.name)
+
+    def listed(self, table: Table, *flags: str) -> list[Result]:
+        jobs = self.master("job", "list", "--table", table.name, *flags)["jobs"] or []
+        return sorted(jobs, key=lambda job: job["job_id"])
+
+    def unfinished(self, table: Table) -> list[Result]:
+        return self.listed(table, "--state=pending,running")
+
+    def results(self, table: Table) -> list[Result]:
+        """Return those of the table's jobs that the history has not seen."""
+        wait(lambda: self.unfinished(table), 0.1)
+        results = []
+        for job in self.listed(table):
+            if job["job_id"] > table.last_job:
+                table.last_job = job["job_id"]
+                result = job["result"] | {"job_id": job["job_id"], "mutation": job["intent"]["mutation"]}
+                result["figures"] = {figure["name"]: figure["value"] for figure in result.get("figures", [])}
+                results.append(table.note(result))
+        return results
+
+    def jobs(self, table: Table, *words: object) -> list[Result]:
+        """Run a command. If it starts no job, its own answer stands in for one."""
+        answer = self.master(*words, statuses=ANSWERED)
+        outcome = "refused" if "error" in answer or "damaged" in answer else "nothing_to_do"
+        return self.results(table) or [table.note({"mutation": words[0], "outcome": outcome, "message": str(answer)})]
+
+    def build(self, table: Table, column: str, kind: str, options: dict[str, object]) -> Result:
+        flags = [f"--set={name}={value}" for name, value in options.items()]
+        flags += ["--replace"] if column in table.model.indexed else []
+        return self.jobs(table, "index", "create", table.name, column, "--type", kind, *flags, "--wait")[-1]
+
+    def drop(self, table: Table, column: str) -> Result:
+        return self.jobs(table, "index", "drop", table.name, f"{column}_idx", "--wait")[-1]
+
+    def maintain(self, table: Table, job: str, *flags: str) -> Result:
+        return self.jobs(table, "table", job, table.name, *flags, "--wait")[-1]
+
+    def clean_up(self, table: Table) -> Result:
+        time.sleep(1)  # the shortest retention
+        flags = ("--older-than=1s", "--fresh-handles")
+        forecast = self.master("table", "cleanup", table.name, *flags, "--dry-run", statuses=ANSWERED)
+        return self.maintain(table, "cleanup", *flags) | {"forecast": forecast.get("removes", {})}
+
+    def reclaim(self, table: Table, *flags: str) -> list[Result]:
+        return self.jobs(table, "reclaim", table.name, "--yes", "--ignore-rules", *flags)
+
+    def erase(self, table: Table, **_: bool) -> list[Result]:
+        time.sleep(1)
+        return self.reclaim(table, "--erase", "--orphan-age=1s")
+
+    def verify(self, table: Table, **options: object) -> Result:
+        words = ["repair", "--dry-run"] if "strategy" in options else ["verify"]
+        return self.jobs(table, *words, table.name, *integrity_flags(options))[-1]
+
+    def repair(self, table: Table, **options: object) -> Result:
+        if "accept" in options:
+            results = self.jobs(table, "repair", table.name, "--yes", *integrity_flags(options))
+        else:
+            never = table.model.rule.get("never", "")
+            self.keep(table, repair=True, never="optimize,replace,compact,cleanup,check")
+            results = self.run(table)
+            self.keep(table, repair=False, never=never)
+        repairs = [result for result in results if result["mutation"] == "REPAIR"]
+        return repairs[-1] if repairs else {"outcome": "refused", "message": "no repair has run"}
+
+    def undo(self, table: Table, job: Result) -> Result:
+        return self.jobs(table, "undo", job["job_id"], "--yes")[-1]
+
+    def run(self, table: Table) -> list[Result]:
+        tables = table.name.removeprefix("local/")
+        lancemaster("run", f"{self.root}tables", self.data, "--tables", tables, "--hours=", statuses=(0, 3))
+        self.suspend(table)
+        return self.results(table)
+
+    def suspend(self, table: Table) -> None:
+        """Give the rule hours that lie half a day ahead. The harness's pylance hides who the application is."""
+        hour = (time.gmtime().tm_hour + 12) % 24
+        self.keep(table, hours=f"{hour:02}:00-{hour:02}:30", **{"oldest-reader": f"lance-{table.lance}"})
+
+    def kill(self, victim: str) -> None:
+        if victim == "engine":
+            self.stages.kill()
+        else:
+            self.master.process.kill()
+            self.master.__exit__()
+            self.master.__enter__()
+
+
+def integrity_flags(options: dict[str, object]) -> list[str]:
+    forms = {"copy": "--from={}", "strategy": "--strategy={}", "read_share": "--read-data"}
+    return [forms[name].format(value) for name, value in options.items() if name in forms]

@@ -1,0 +1,28 @@
+"""The harness's end of staged.py."""
+
+import os
+import signal
+import socket
+import socketserver
+import threading
+from collections.abc import Callable
+
+
+class Stages(socketserver.TCPServer):
+    """Calls on_stage with the words of each stage, while the job stands still."""
+
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
+        self.on_stage: Callable[[list[str]], None] = lambda _: None
+        self.waiting = 0  # the process of that job
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def finish_request(self, request: socket.socket, _: object) -> None:
+        process, *words = request.makefile().readline().split() or [0]
+        self.waiting = int(process)
+        self.on_stage(words)
+        self.waiting = 0
+
+    def kill(self) -> None:
+        if self.waiting:
+            os.kill(self.waiting, signal.SIGKILL)

@@ -1,0 +1,137 @@
+"""Plays steps on one table, and checks it after each."""
+
+import contextlib
+import importlib
+import pkgutil
+import traceback
+from typing import NamedTuple
+
+from robustness import Failed, require, steps
+from robustness.checks import roots, twins
+from robustness.model import Root, Write
+from robustness.steps import Skip, Trait, only_if, perform, traits_of
+from robustness.steps.life import Outraced
+from robustness.table import Table
+
+APPLICATION = Trait.WRITE | Trait.FORK
+LARGE = 1000  # from so many rows on, checks after each step take too long, and a twin stands in for them
+
+for module in pkgutil.iter_modules(steps.__path__):  # each registers its steps
+    importlib.import_module(f"{steps.__name__}.{module.name}")
+
+
+class Taken(NamedTuple):
+    """A step, with the counters by which it writes the same rows on a twin."""
+
+    line: str
+    writes: int
+    next_key: int
+
+
+class History:
+    def __init__(self, first: str, table: Table) -> None:
+        self.table = table
+        self.lines = [first]  # without the skipped ones
+        self.taken: list[Taken] = []  # in the order of their effects, with the steps that fell into a job
+        self.lineage: tuple[Taken, ...] = ()  # those of them that no restore or rollback has taken back
+        self.lineages: dict[int, tuple[Taken, ...]] = {}  # by version
+        self.failure: Failed | None = None
+        self.failed_step: Taken | None = None
+        table.log.append(first)
+        table.driver.stages.on_stage = self.on_stage
+
+    def signature(self) -> str:
+        return f"{self.failure.symptom}, at {self.failed_step.line.split()[0]}" if self.failure else ""
+
+    def play(self, lines: list[str | Taken]) -> None:
+        """Take steps until one breaks a promise."""
+        table = self.table
+        for entry in lines:
+            line = entry
+            if isinstance(entry, Taken):
+                line, table.model.writes, table.model.next_key = entry
+            try:
+                self.lines.append(line)
+                self.attempt(line)
+            except Skip:
+                self.lines.pop()
+                while self.lines[-1].startswith("during") and not line.startswith("during"):  # its races
+                    self.lines.pop()
+            except Outraced:
+                table.outcomes.append("ended early, after a lost compaction")
+                return
+            if self.failure:
+                return
+            if not line.startswith("during"):
+                table.races = []
+                table.raced = []
+
+    def on_stage(self, words: list[str]) -> None:
+        for race in self.table.races:
+            race.count -= race.stage in words
+            if race.stage in words and race.count == 0 and not self.failure:
+                self.table.log.append(f"    at {' '.join(words)}:")
+                self.table.raced.append(race.line.split()[0])
+                self.table.outcomes.append(f"{self.table.raced[-1]} during a job")
+                with contextlib.suppress(Skip):
+                    self.attempt(race.line)
+
+    def attempt(self, line: str) -> None:
+        taken = Taken(line, self.table.model.writes, self.table.model.next_key)
+        self.table.log.append(line)
+        try:
+            self.take(taken)
+        except (Skip, Outraced):
+            self.table.log.pop()
+            raise
+        except Exception as error:
+            if not self.failure:  # of a step within this one
+                unforeseen = Failed(f"the harness meets {type(error).__name__}", traceback.format_exc(-3))
+                self.failure = error if isinstance(error, Failed) else unforeseen
+                self.failed_step = taken
+
+    def take(self, taken: Taken) -> None:
+        table = self.table
+        traits = traits_of(taken.line)
+        if table.twin:  # jobs run at any time, so only its own steps compare it
+            perform(table, *taken.line.split())
+            twins.space(table)
+            return
+        incident = table.model.incident
+        only_if(not incident or Trait.WHILE_DAMAGED in traits)
+        only_if(not table.model.sync or Trait.WHILE_SYNCING in traits)
+        only_if(table.is_local or Trait.LOCAL not in traits)
+        main = Root(table.model.rows, table.model.schema)
+        before = set(table.files())
+        perform(table, *taken.line.split())
+        after = set(table.files())
+        model = table.model
+        if not traits & APPLICATION or before - after:  # our jobs sync, and a crash does not undo a cleanup
+            model.unsynced.clear()
+        elif Trait.WRITE in traits and after != before:
+            model.unsynced.append(Write(main, sorted(after - before)))
+        model.written |= model.rows
+        require(table.newest() >= model.version, "a version number is free again", model.version)
+        model.version = table.newest()
+        changed = after != before or incident or Trait.FORK in traits
+        if changed and not model.incident and len(model.rows) < LARGE:
+            table.log.append(f"    version {model.version}, {len(model.rows)} rows")
+            roots.every_root(table)
+            if Trait.OURS in traits:
+                roots.writable(table)
+        if not self.failure:
+            self.follow(taken, main)
+
+    def follow(self, taken: Taken, before: Root) -> None:
+        """Note what a twin must do to get here. It deletes the rows that a repair has given up."""
+        model = self.table.model
+        name = taken.line.split()[0]
+        target = model.restored if name == "restore" else 0
+        if name in ("repair", "undo") and model.rows != before.rows:
+            alike = {number for number, version in model.versions.items() if version.rows == model.rows}
+            target = max(self.lineages.keys() & alike - {model.version}, default=0)
+            if lost := sorted(before.rows - model.rows):
+                taken = taken._replace(line=" ".join(["delete-keys", *(str(row.id) for row in lost)]))
+        self.taken.append(taken)
+        self.lineage = self.lineages.get(target, (*self.lineage, taken))
+        self.lineages[model.version] = self.lineage

@@ -1,0 +1,51 @@
+"""Draws random histories from grammar.txt."""
+
+import re
+from argparse import Namespace
+from collections.abc import Iterator
+from pathlib import Path
+from random import Random
+
+
+def grammar() -> dict[str, list[str]]:
+    """Return the choices of each symbol, each as often as its weight says."""
+    symbols: dict[str, list[str]] = {}
+    for line in Path(__file__).with_name("grammar.txt").read_text().splitlines():
+        if choice := re.fullmatch(r"(\w*) +(\d+) ?(.*)", line):
+            name = choice[1] or next(reversed(symbols))
+            symbols.setdefault(name, []).extend([choice[3]] * int(choice[2]))
+    return symbols
+
+
+SYMBOLS = grammar()
+
+
+def expand(text: str, dice: Random) -> str:
+    text = re.sub(r"\[(.*?)\]", lambda optional: dice.choice(["", optional[1]]), text)
+    text = re.sub(r"[^\s;]*\|[^\s;]*", lambda word: dice.choice(word[0].split("|")), text)
+    return re.sub(r"\$(\w+)", lambda symbol: expand(dice.choice(SYMBOLS[symbol[1]]), dice), text)
+
+
+def seeded(args: Namespace) -> Iterator[tuple[str, Random, str]]:
+    """Yield the name, the dice and the driver of each history."""
+    for seed in range(args.seed, args.seed + args.count):
+        has_master = seed >= args.seed + args.count - args.masters
+        yield f"SEED={seed}", Random(seed), ("master", "s3")[seed % 2] if has_master else "engine"
+
+
+def histories(args: Namespace) -> Iterator[tuple[str, str]]:
+    current, *older = args.releases
+    for name, dice, driver in seeded(args):
+        release = dice.choice([current] * (len(older) + 1) + older)
+        last = "$EPISODE" if driver == "engine" else "$RULE"
+        yield name, expand(f"{release} plain|stable {driver}; $TABLE; {'$EPISODE; ' * 3} {last}; $EPISODE", dice)
+
+
+def erasures(args: Namespace) -> Iterator[tuple[str, str]]:
+    for name, dice, driver in seeded(args):
+        release = dice.choice(["pylance"] * 3 * len(args.releases) + args.releases)
+        own = "ANY_" if release == "pylance" else ""
+        columns = dice.sample(["doc", "meta", "place", "blob"], 2) if own else []
+        create = f"{release} plain|plain|stable {driver}; create 300 key number remark labels {' '.join(columns)}"
+        steps = [f"${own}INDEX"] * dice.randint(3, 6) + [f"${own}REMOVAL"] * dice.randint(2, 9)
+        yield name, expand("; ".join([create, *steps, "erase release"]), dice)

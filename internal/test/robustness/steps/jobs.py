@@ -1,0 +1,119 @@
+"""lancemaster builds, maintains, erases and verifies. None of that may change a row."""
+
+import re
+import shutil
+import time
+
+from robustness import require
+from robustness.checks import cleanups, erasure, roots
+from robustness.model import Result, Undoable
+from robustness.steps import Trait, only_if, step
+from robustness.table import Table, tag_file
+from robustness.values import INDEX_TYPES
+
+ORDERLY = ("done", "nothing_to_do", "refused", "stopped")  # the last by a change of the rule
+ANY_TIME = Trait.OURS | Trait.WHILE_DAMAGED | Trait.WHILE_SYNCING
+
+
+def orderly(table: Table, result: Result) -> Result:
+    postponed = "somebody is preparing a commit" in result["message"]  # a dropped file can look like that
+    outraced = table.raced and result["outcome"] in ("conflict", "stale", "killed")
+    allowed = result["outcome"] in ORDERLY or postponed or outraced or table.model.incident
+    require(allowed, f"{result['mutation']} fails on a whole table", result["message"])
+    return result
+
+
+@step(Trait.OURS)
+def build(table: Table, column: str) -> None:
+    """Create the index of a column, or replace it."""
+    model = table.model
+    only_if(model.rows and column in model.columns())
+    options = {"num_partitions": 1, "metric": "l2"} if column == "vector" else {}
+    result = orderly(table, table.driver.build(table, column, INDEX_TYPES[column], options))
+    if result["outcome"] == "done":
+        model.undoable.append(Undoable(result, column))
+        roots.indexes(table, {*model.indexed, column})
+
+
+@step(Trait.OURS)
+def drop(table: Table, column: str) -> None:
+    model = table.model
+    only_if(column in model.indexed)
+    result = orderly(table, table.driver.drop(table, column))
+    if result["outcome"] == "done":
+        model.undoable.append(Undoable(result, column))
+        roots.indexes(table, model.indexed.keys() - {column})
+
+
+@step(ANY_TIME)
+def maintain(table: Table, job: str) -> None:
+    """Optimize or compact, or remove all old versions as with --fresh-handles."""
+    orderly(table, cleanups.checked(table) if job == "cleanup" else table.driver.maintain(table, job))
+    roots.indexes(table, set(table.model.indexed))
+
+
+@step(ANY_TIME)
+def reclaim(table: Table) -> None:
+    """Reclaim, and then clean up the idle table once more."""
+    for result in table.driver.reclaim(table):
+        orderly(table, result)
+    cleaned = table.newest()
+    orderly(table, cleanups.checked(table))
+    require(table.raced or table.newest() == cleaned, "a second cleanup of an idle table commits")
+    roots.indexes(table, set(table.model.indexed))
+
+
+@step(Trait.OURS)
+def erase(table: Table, release: str = "") -> None:
+    """With "release", then remove just the holders that it has named. Nothing else may keep a value."""
+    model = table.model
+    only_if(not (table.path / "data").is_symlink())  # the values may be those of the original
+    for file in table.path.rglob("*"):
+        if file.stat().st_mtime > time.time():  # of later damage, which would never expire
+            file.touch()
+    named = erasure.checked(table, lambda: [orderly(table, result) for result in table.driver.erase(table)])
+    if not (named and release):
+        return
+    words = set(re.findall(r"\w+", named))
+    for fork in reversed(model.forks[:]):
+        if fork.name in words:
+            table.drop(fork)
+    for name in list(model.tags):
+        if name in words:
+            table.open().tags.delete(name)
+            del model.tags[name]
+        elif erasure.LOST_TAG in named and table.missing([tag_file(name)]):
+            model.tags[name] = table.record_version().version
+            table.open().tags.create(name, model.tags[name])
+            model.originals.pop(tag_file(name))
+    for file in [file for file in model.strays if file in named]:
+        (table.path / file).unlink()
+        model.strays.remove(file)
+    if erasure.OLDER_CLIENT in named:
+        shutil.rmtree(table.path / "_lancemaster/columns-replaced")
+    table.driver.erase(table, rewrite=False)
+    erasure.nothing_left(table, named)
+
+
+def examine(table: Table, **options: object) -> Result:
+    """Verify the table, and return the report."""
+    before = table.contents()
+    result = table.driver.verify(table, **options)
+    require(result["outcome"] == "done", "VERIFY fails", result["message"])
+    require(table.contents() == before, "VERIFY has changed the table")
+    return result["integrity"]
+
+
+def damaged_files(report: Result) -> list[str]:
+    return [finding["file"] for finding in report.get("findings", []) if finding["scope"] in ("current", "history")]
+
+
+@step(ANY_TIME)
+def verify(table: Table, expected: str = "") -> None:
+    """With "damaged" or "whole", the history insists on that."""
+    only_if(expected or not table.model.incident)
+    if expected == "damaged":
+        require(damaged_files(examine(table)), "VERIFY misses damage")
+    else:
+        found = damaged_files(examine(table, read_share=1))
+        require(not found, "VERIFY finds damage in a whole table", found)
