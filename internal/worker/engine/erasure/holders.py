@@ -140,7 +140,7 @@ class Holders:
         for version in sorted(versions):
             if version <= maybe_tagged:
                 who = "a tag that a repair has set aside"
-                cure = f"create it again and delete it, or remove the repair's record from {FOLDER}"
+                cure = f"create it again at the newest version, or remove the repair's record from {FOLDER}"
             elif version == self.why.for_columns:
                 who = "the protection of clients before Lance 15 after a change of columns"
                 cure = "restart the writers, and remove the table's _lancemaster/columns-replaced"
