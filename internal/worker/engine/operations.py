@@ -20,6 +20,7 @@ from engine.lancelib import disk, manifest
 from engine.maintenance.cleanup import cleanup
 from engine.maintenance.erase import compact
 from engine.maintenance.optimize import optimize
+from engine.maintenance.overtaken import caught_up
 from engine.message import Message, Reason, Severity
 from engine.outcome import Failure, LackOfMemory, Outcome, Refusal
 from engine.protocol import Request, Result, Supervisor, failure_result
@@ -109,7 +110,8 @@ def perform(job: Job, operation: Operation) -> Result:
         else:
             commit.check(job, ds, Change(commits=0))
         readers.check_maintenance(job, ds)
-        with contextlib.nullcontext() if operation.frees_space else diskwatch.watched(job.table.uri, job.admitted):
+        watched = contextlib.nullcontext() if operation.frees_space else diskwatch.watched(job.table.uri, job.admitted)
+        with watched, caught_up(job, ds):
             return operation.run(job)
 
 
