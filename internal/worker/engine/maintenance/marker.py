@@ -1,7 +1,8 @@
 """Keeps empty files in the table whose names say what only the versions that a cleanup removes would show.
 
 Without the Lance of its oldest reader, a master with another journal would take the table for a current one.
-internal/lance/inspect/history.go reads that, and internal/lance/liveness/witnesses.go reads when the columns were replaced.
+internal/lance/inspect/history.go reads that, and internal/lance/liveness/witnesses.go reads when the columns
+were replaced.
 """
 
 from __future__ import annotations
