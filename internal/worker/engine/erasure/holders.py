@@ -127,23 +127,26 @@ class Holders:
         recoveries = self.why.for_recovery
         for why in dict.fromkeys(recoveries[version] for version in sorted(holding & recoveries.keys())):
             yield replace(why, code=Reason.NOT_ERASED).after("old versions stay, since the cleanup has ")
-        yield from self.of_protections(unpinned - lent - recoveries.keys())
+        yield from self.of_protections(unpinned - lent - recoveries.keys(), holding)
         if any(version_has_values(self.live, v, self.newest) for v in old if v >= self.why.retained):
             cure = "they go when it has passed, or now with"
             what = "the retention keeps versions with removed values"
             yield passing(what, cure, "reclaim", TABLE, "--erase", "--ignore-rules")
 
-    def of_protections(self, versions: set[int]) -> Iterator[Message]:
+    def of_protections(self, unexplained: set[int], holding: set[int]) -> Iterator[Message]:
+        """Those that only a person can lift are named even behind another holder."""
         files, request = self.job.table.files, self.job.request
-        maybe_tagged = max(Past.of(files).lost_tags(files).values(), default=0) if versions else 0
+        maybe_tagged = max(Past.of(files).lost_tags(files).values(), default=0) if holding else 0
         found: dict[str, Message] = {}
-        for version in sorted(versions):
+        for version in sorted(holding):
             if version <= maybe_tagged:
                 who = "a tag that a repair has set aside"
                 cure = f"create it again at the newest version, or remove the repair's record from {FOLDER}"
             elif version == self.why.for_columns:
                 who = "the protection of clients before Lance 15 after a change of columns"
                 cure = "restart the writers, and remove the table's _lancemaster/columns-replaced"
+            elif version not in unexplained:
+                continue
             elif version >= (self.job.erasure or {}).get("handles_from", version + 1):
                 who = "the protection of open handles"
                 cure = "if the application refreshes them, give the rule --fresh-handles"
