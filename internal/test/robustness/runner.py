@@ -20,7 +20,7 @@ from robustness.table import Table
 
 DRIVERS = ("engine", "master", "s3", "stock")
 MEMORY = "/dev/shm"  # where the engine's syncs take no time
-SHRINKING = 60  # the most seconds for one failure
+SHRINKING = 0  # the most seconds for one failure
 # What an application does without us: nothing, or more and more of the same work by itself.
 EQUIVALENTS = (
     ("^build", "index"),

@@ -5,6 +5,7 @@ import os
 import time
 from pathlib import Path
 
+from robustness import require
 from robustness.drivers.stages import Stages
 from robustness.model import Result
 from robustness.processes import PYTHON, ROOT, Master, lancemaster, s3, wait
@@ -64,10 +65,14 @@ class Program:
         return results
 
     def jobs(self, table: Table, *words: object) -> list[Result]:
-        """Run a command. If it starts no job, its own answer stands in for one."""
+        """Run a command. Its own answer stands in for a job that it has not started."""
         answer = self.master(*words, statuses=ANSWERED)
-        outcome = "refused" if "error" in answer or "damaged" in answer else "nothing_to_do"
-        return self.results(table) or [table.note({"mutation": words[0], "outcome": outcome, "message": str(answer)})]
+        results = self.results(table)
+        if not results:
+            outcome = "refused" if "error" in answer or "damaged" in answer else "nothing_to_do"
+            results.append(table.note({"mutation": words[0], "outcome": outcome, "message": str(answer)}))
+        results[-1]["answer"] = answer
+        return results
 
     def build(self, table: Table, column: str, kind: str, options: dict[str, object]) -> Result:
         flags = [f"--set={name}={value}" for name, value in options.items()]
@@ -91,7 +96,14 @@ class Program:
 
     def erase(self, table: Table, **_: bool) -> list[Result]:
         time.sleep(1)
-        return self.reclaim(table, "--erase", "--orphan-age=1s")
+        results = self.reclaim(table, "--erase", "--orphan-age=1s")
+        verdict = results[-1]["answer"]["tables"][0]["erasure"]
+        right = verdict["erased"] != ("unerased_since_ms" in results[-1]["figures"])
+        require(right or table.raced, "reclaim contradicts the last cleanup", verdict)
+        for holder in verdict.get("holders", []):
+            if holder["code"] != "NOT_ERASED":  # the master itself may have refused the rewrite
+                results.insert(-1, {"mutation": "COMPACT", "outcome": "refused", "message": holder["detail"]})
+        return results
 
     def verify(self, table: Table, **options: object) -> Result:
         words = ["repair", "--dry-run"] if "strategy" in options else ["verify"]

@@ -138,6 +138,8 @@ def files_back(table: Table) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(model.incident.originals[file])
     model.incident = None
+    if table.driver.master:  # it leaves the table alone until a verification has passed
+        table.driver.verify(table)
 
 
 @step(Trait.WHILE_DAMAGED | Trait.LOCAL)

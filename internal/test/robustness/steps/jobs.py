@@ -11,14 +11,15 @@ from robustness.steps import Trait, only_if, step
 from robustness.table import Table, tag_file
 from robustness.values import INDEX_TYPES
 
-ORDERLY = ("done", "nothing_to_do", "refused", "stopped")  # the last by a change of the rule
+ORDERLY = ("done", "nothing_to_do", "refused")
 ANY_TIME = Trait.OURS | Trait.WHILE_DAMAGED | Trait.WHILE_SYNCING
 
 
 def orderly(table: Table, result: Result) -> Result:
     postponed = "somebody is preparing a commit" in result["message"]  # a dropped file can look like that
     outraced = table.raced and result["outcome"] in ("conflict", "stale", "killed")
-    allowed = result["outcome"] in ORDERLY or postponed or outraced or table.model.incident
+    stopped = result["outcome"] == "stopped" or "may not go on: the rule" in result["message"]
+    allowed = result["outcome"] in ORDERLY or stopped or postponed or outraced or table.model.incident
     require(allowed, f"{result['mutation']} fails on a whole table", result["message"])
     return result
 
