@@ -20,7 +20,7 @@ erasures: pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) ## Erase from every type
 twins: build pylance $(TWINS:=/done) ## Maintained tables against untouched copies; SEED=n, EPOCHS=n, PAUSE=s, ONLY=regexp, LONG=1
 	@$(call MIX,twins) $(MIX_OPTIONS) --keep-going --epochs $(or $(EPOCHS),$(if $(LONG),2,1)) --pause $(or $(PAUSE),$(if $(LONG),0.5,0))
 
-repairs: build pylance $(TWINS:=/done) ## Damage and repair each kind of file, in releases of LanceDB; ONLY=regexp, LONG=1
+repairs: build pylance $(BIN)/tools/versitygw $(TWINS:=/done) ## Damage and repair each kind of file, in releases of LanceDB; ONLY=regexp, LONG=1
 	@$(call MIX,repairs) $(MIX_OPTIONS) --keep-going
 
 pinned: pylance $(HISTORY_CLIENTS:=/done) ## The histories that have found faults; ENGINE=revision, ONLY=regexp

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import json
 import re
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from applications import profiles
 from applications.profiles import Profile
+from robustness.client import Client
 
 HERE = Path(__file__).parent
 PAGE = HERE.parents[2] / "docs/applications.md"
@@ -39,14 +39,10 @@ class Library:
     flag: str = ""  # that it may need, along with the recipe, to get what the cron job gives
 
     def command(self, environments: Path) -> list[str | Path]:
-        environment = environments / (self.client or self.name)
-        python = [environment / "bin/python", "-B", "-m"]
-        if not self.profile:
-            return [*python, f"applications.libraries.with_{self.name.replace('-', '_')}"]
-        profile = json.dumps(asdict(self.profile))
-        if self.client.startswith("lancedb"):
-            return [*python, "applications.libraries.with_profile", profile]
-        return ["node", HERE / "libraries/with_profile.mjs", environment, profile]
+        if self.profile:
+            return list(Client.of(environments / self.client).command)
+        adapter = f"applications.libraries.with_{self.name.replace('-', '_')}"
+        return [environments / self.name / "bin/python", "-B", "-m", adapter]
 
     def recipe(self) -> str:
         """Return the first code block below its heading."""

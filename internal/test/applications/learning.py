@@ -17,7 +17,6 @@ import lance
 from applications.cases import README_FLAGS
 from applications.layout import Layout
 from applications.lessons import Lesson
-from applications.libraries.embedding import vector
 from applications.quality import Hits, Quality
 from applications.sessions import Command, session
 from robustness import Failed
@@ -76,20 +75,16 @@ class Learning:
         queries = []
         for kind in [""] * QUERIES + [kind_of(n) for n in range(QUERIES)] * self.lesson.filters:
             text = "".join(dice.choices("jqxy", k=16))  # no document has these letters, so no keyword changes a rank
-            search = {"vector": vector(text, self.profile.unit)} if self.profile else {"text": text}
-            queries.append({"limit": LIMIT, "kind": kind, **search})
+            queries.append({"limit": LIMIT, "kind": kind, "text": text})
         return queries
 
     def document(self, number: int) -> dict[str, Any]:
         text = f"Note {number} is one of a great number of short notes on this and that."
-        document: dict[str, Any] = {"id": f"{PRIVATE}-{number}", "kind": kind_of(number), "text": text}
-        if self.profile:
-            document["vector"] = vector(text, self.profile.unit)
-        return document
+        return {"id": f"{PRIVATE}-{number}", "kind": kind_of(number), "text": text}
 
     def create(self) -> None:
         self.folder.mkdir(parents=True)
-        with session(self.command, self.twin, self.folder / "create.log", self.lesson.mcp) as app:
+        with session(self.command, self.twin, self.folder / "create.log", self.lesson) as app:
             app.create(documents=[self.document(number) for number in range(self.lesson.rows)])
         shutil.copytree(self.twin, self.kept)
         approximate = self.profile and self.profile.has_vector_index()
@@ -101,7 +96,7 @@ class Learning:
         """Start the application, and send all queries. Return their hits, and all that went to stderr."""
         log = self.folder / f"{step}.log"
         options = {"exact": True} if exact else {}
-        with session([*wrapper, *self.command], table, log, self.lesson.mcp, **variables) as app:
+        with session([*wrapper, *self.command], table, log, self.lesson, **variables) as app:
             app.open()
             hits = [app.search(**query, **options) for query in self.queries]
         return hits, log.read_text()

@@ -1,4 +1,4 @@
-"""Applications that are played by a generic client, with the schemas and the calls that their source has.
+"""Applications that are played by player.py, with the schemas and the calls that their source has.
 
 They check what lancemaster knows of these applications, so nothing here may be read from its list of them.
 """
@@ -18,7 +18,7 @@ class Profile:
     key: str = "id = '{id}'"
     required: bool = False  # the top-level columns are not nullable
     placeholder: bool = False  # it creates the table from a row that it deletes, and indexes the empty table
-    indexes: dict[str, str] = field(default_factory=dict)  # its own, by column
+    indexes: dict[str, dict] = field(default_factory=dict)  # its own, by column
     index_metric: str = "cosine"  # of its own vector index
 
     # It keeps a handle, opens one for each call, or calls checkout_latest() before each.
@@ -45,10 +45,15 @@ class Profile:
         return "vector" in self.indexes
 
 
+TEXT = {"kind": "INVERTED"}
+PHRASES = TEXT | {"with_position": True}
+COARSE_PQ = {"kind": "IVF_PQ", "num_sub_vectors": 2}
+BTREE = {"kind": "BTREE"}
+
 # The examples of LanceDB's own manual.
 PLAIN = Profile(
     row={"id": "{id}", "kind": "{kind}", "text": "{text}", "vector": None},
-    indexes={"text": "text"},
+    indexes={"text": TEXT},
     merge_on=("id",),
     filter="kind = '{kind}'",
     text_search="hybrid",
@@ -99,7 +104,7 @@ MASTRA = Profile(
         "metadata_resource_id": "somebody",
     },
     text="metadata_message_id",
-    indexes={"vector": "hnsw_pq"},
+    indexes={"vector": {"kind": "IVF_HNSW_PQ", "m": 16, "ef_construction": 100}},
     handle="each call",
     merge_on=("id",),
     adds_by_merge=True,
@@ -143,7 +148,7 @@ MEMORY_PRO = Profile(
         "metadata": "",
     },
     placeholder=True,
-    indexes={"text": "phrases"},
+    indexes={"text": PHRASES},
     consistency=0,
     optimizes_every=20,
     metric="cosine",
@@ -155,14 +160,14 @@ MEMORY_PRO = Profile(
 # Its release 1.0.32 has the same columns, names no metric and never optimizes.
 MEMORY_PRO_1_0 = replace(
     MEMORY_PRO,
-    indexes={"text": "text"},
+    indexes={"text": TEXT},
     consistency=None,
     optimizes_every=0,
     metric=None,
     filter="(scope = '{kind}') OR scope IS NULL",
 )
 MEMORY_PRO_1_0_INDEXED = replace(  # a user has given it an index of low recall
-    MEMORY_PRO_1_0, placeholder=False, indexes={"text": "text", "vector": "coarse_pq"}, index_metric="l2"
+    MEMORY_PRO_1_0, placeholder=False, indexes={"text": TEXT, "vector": COARSE_PQ}, index_metric="l2"
 )
 
 # Somebody's own table, which happens to have the columns of Agno.
@@ -231,7 +236,7 @@ HAIKU = Profile(
     text="content_fts",
     key="document_id = '{id}'",
     required=True,
-    indexes={"content_fts": "phrases", "id": "btree", "document_id": "btree"},
+    indexes={"content_fts": PHRASES | {"remove_stop_words": False}, "id": BTREE, "document_id": BTREE},
     consistency=30,
     merge_on=("document_id", "order"),
     optimizes_at_start=True,
@@ -241,7 +246,7 @@ HAIKU = Profile(
     text_search="hybrid",
     unit=False,
 )
-HAIKU_INDEXED = replace(HAIKU, indexes={**HAIKU.indexes, "vector": "ivf_pq"})  # a user has asked it for an index
+HAIKU_INDEXED = replace(HAIKU, indexes=HAIKU.indexes | {"vector": {"kind": "IVF_PQ"}})  # a user has asked for it
 
 # pr-agent 0.49.0, pr_agent/tools/pr_similar_issue.py. Each command is a process, and opens the table.
 PR_AGENT = Profile(

@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from applications.player import Player
 from applications.quality import Hits
 from robustness import Failed
 from robustness.client import Client, Handle
@@ -17,10 +18,11 @@ Command = Sequence[str | Path]
 
 
 @contextmanager
-def session(command: Command, table: Path, log: Path, mcp: bool = False, **variables: str) -> Iterator[Any]:
-    """Yield the application's create, open and search. It must then exit in order."""
+def session(command: Command, table: Path, log: Path, kind: Any, **variables: str) -> Iterator[Any]:
+    """Yield the create, open and search of a Library or a Lesson. Its process must then exit in order."""
     with Client(*command, log=log, **variables) as client:
-        yield McpSession(client, table) if mcp else Handle(client, table, "writer")
+        app = Player(kind.profile, client) if kind.profile else client
+        yield McpSession(client, table) if getattr(kind, "mcp", False) else Handle(app, table, "writer")
         client.finish()
 
 

@@ -13,7 +13,7 @@ from typing import Any
 
 from applications.cases import Case, Library
 from applications.layout import Layout
-from applications.libraries.embedding import vector
+from applications.player import Player
 from applications.quality import Hits, Quality
 from applications.sessions import session
 from robustness import Failed
@@ -33,12 +33,13 @@ class Story:
     library: Library
     case: Case
     folder: Path
-    app: Client
+    app: Client | Player
     environments: Path
 
     def __post_init__(self) -> None:
         self.name = f"{self.case.name}-{self.library.name}"
         self.profile = self.library.profile
+        self.app = Player(self.profile, self.app) if self.profile else self.app
         self.kept, self.twin, self.cron = (
             self.folder / side / self.library.name / "items.lance" for side in ("kept", "twins", "cron")
         )
@@ -114,16 +115,8 @@ class Story:
     def fault(self, what: str) -> None:
         self.faults.setdefault(self.output, []).append(f"run {self.runs} {what}")
 
-    def embedded(self, method: str, arguments: dict[str, Any]) -> dict[str, Any]:
-        """Give a profile, which has no embedder, the vector of its query."""
-        if self.profile and method in ("search", "hybrid", "uses_index"):
-            text = arguments["text"] if method == "hybrid" else arguments.pop("text", "")
-            arguments["vector"] = vector(text, self.profile.unit, arguments.pop("relevance", 1))
-        return arguments
-
     def call(self, method: str, table: Path, who: str = "writer", **arguments: Any) -> Any:
         """Call the application. The cron job may break its handle, which is no fault of ours: it restarts then."""
-        arguments = self.embedded(method, arguments)
         try:
             return self.app.call(method, table, handle=who, **arguments)
         except CallFailed as failure:
@@ -141,10 +134,7 @@ class Story:
         key = key or f"d{self.written}"
         kind = f"k{self.written % KINDS:02}"
         self.texts[key] = f"{key} {kind} w{self.written % WORDS} v{self.written}"
-        document: dict[str, Any] = {"id": key, "kind": kind, "text": self.texts[key]}
-        if self.profile:
-            document["vector"] = vector(self.texts[key], self.profile.unit)
-        return document
+        return {"id": key, "kind": kind, "text": self.texts[key]}
 
     def create(self) -> None:
         """Create one table and copy it, so that the application's own indexes are trained alike."""
@@ -156,10 +146,10 @@ class Story:
     def learn(self) -> None:
         """Start the application once more, under learn, and let it search."""
         command = [*learn_command(self.kept.parent), *self.library.command(self.environments)]
-        with session(command, self.kept, self.folder / f"learn-{self.library.name}.log") as app:
+        with session(command, self.kept, self.folder / f"learn-{self.library.name}.log", self.library) as app:
             app.open()
             for _, query in self.queries():
-                app.search(**self.embedded("search", query))
+                app.search(**query)
 
     def restart(self) -> None:
         if self.case.recipe or self.flags:

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import json
-import uuid
 from pathlib import Path
 from unittest import mock
 
@@ -25,21 +23,14 @@ from engine.outcome import Outcome
 from engine.protocol import Request, Supervisor
 from engine.safety import compatibility, readers
 from robustness import Failed
+from robustness.drivers import requests
 
 NO_FINDINGS = {"pylance": lance.__version__, "releases": [], "findings": []}
 unguarded = mock.patch.object(compatibility, "table", lambda: NO_FINDINGS)
 
 
-def request(table: Path, mutation: str) -> Request:
-    return {
-        "mutation_type": mutation,
-        "invocation_id": str(uuid.uuid4()),
-        "dataset_uri": str(table),
-        "admitted_dataset_version": lance.dataset(table).version,
-        "index_name": "",
-        "oldest_reader": lance.__version__,
-        "older_than_ms": 0,
-    }
+def request(table: Path, mutation: str, reader: str = lance.__version__) -> Request:
+    return requests.of(table, mutation, lance.dataset(table).version, reader, older_than_ms=0)
 
 
 @unguarded
@@ -48,9 +39,7 @@ def index(table: Path, case: Case) -> None:
     properties = case.parameters
     text_format = properties.pop("format_version", None)
     for column in case.indexed:
-        asked = request(table, "CREATE")
-        asked |= {"index_name": f"{column}_idx", "column_name": column, "index_type": case.type}
-        asked["properties_json"] = json.dumps(properties)
+        asked = request(table, "CREATE") | requests.building(column, case.type, properties, lance.__version__)
         if text_format:
             asked["text_format_version"] = text_format
         job = Job(asked, Supervisor())
@@ -77,9 +66,7 @@ def maintain(table: Path, job: str, split: bool) -> None:
 
 def guarded(table: Path, job: str, reader: str) -> None:
     """Run a job with the table of findings. It may be refused, but must not fail."""
-    asked = request(table, job.upper())
-    asked["oldest_reader"] = reader
-    result = operations.run(asked, Supervisor())
+    result = operations.run(request(table, job.upper(), reader), Supervisor())
     if result["outcome"] not in (Outcome.DONE, Outcome.NOTHING_TO_DO, Outcome.REFUSED):
         raise Failed(result["message"])
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import uuid
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -19,8 +18,8 @@ from engine.outcome import Outcome
 from engine.protocol import Supervisor
 from robustness import Failed
 from robustness.client import Handle
+from robustness.drivers import requests
 
-NEW_TEXT_FORMAT = 4  # the first Lance that reads it
 Result = dict[str, Any]
 
 
@@ -86,14 +85,10 @@ class Scenario:
 
     def undo_of_build(self) -> None:
         for kind, column in COMMON.items():
-            fields: Result = {"index_name": f"{column}_idx", "column_name": column, "index_type": kind}
-            if fields["index_name"] not in index_names(self.table):
+            if f"{column}_idx" not in index_names(self.table):
                 continue
-            if kind in VECTORS:
-                fields["properties_json"] = json.dumps({"num_partitions": 1, "metric": "l2"})
-            if kind == "INVERTED" and int(self.release.lance.split(".")[0]) < NEW_TEXT_FORMAT:
-                fields["text_format_version"] = 1
-            built = self._run("REPLACE", **fields)
+            options = {"num_partitions": 1, "metric": "l2"} if kind in VECTORS else {}
+            built = self._run("REPLACE", **requests.building(column, kind, options, self.release.lance))
             if built:
                 self._undo(built)
 
@@ -146,22 +141,12 @@ class Scenario:
                 self.recreated.append(kind)
 
     def _undo(self, job: Result) -> Result:
-        undone = {key: job.get(key) for key in ("job_id", "index_name", "version", "transaction")}
-        undone |= {"mutation": job["mutation_type"], "uuid": job["job_uuid"]}
-        return self._run("UNDO", undoes_json=json.dumps(undone))
+        return self._run("UNDO", **requests.undoing(job))
 
     def _run(self, mutation: str, **fields: object) -> Result:
         """Return the request with its result, or nothing if the job is refused."""
-        request: Any = {
-            "mutation_type": mutation,
-            "job_id": 1,
-            "job_uuid": str(uuid.uuid4()),
-            "invocation_id": str(uuid.uuid4()),
-            "dataset_uri": str(self.table),
-            "admitted_dataset_version": len(list(self.table.glob("_versions/*.manifest"))),
-            "index_name": "",
-            "oldest_reader": self.release.lance,
-        } | fields
+        version = len(list(self.table.glob("_versions/*.manifest")))
+        request = requests.of(self.table, mutation, version, self.release.lance, **fields)
         result = operations.run(request, Supervisor())
         if result["outcome"] == Outcome.REFUSED:
             self.notes.append(f"{mutation} refused: {result['message']}")

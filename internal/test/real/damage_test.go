@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
@@ -32,11 +31,8 @@ func runModule(t testing.TB, env []string, name string, args ...string) string {
 	return p.Out()
 }
 
-// Each kind of file is damaged in each way, beside a healthy twin. LANCEMASTER_DAMAGE_SEED repeats a run's choices.
-func TestEachDamage(t *testing.T) {
+func TestDamageThatCrashesTheDecoder(t *testing.T) {
 	t.Parallel()
-	seed := cmp.Or(os.Getenv("LANCEMASTER_DAMAGE_SEED"), strconv.FormatInt(time.Now().Unix(), 10))
-	t.Log("seed", seed)
 	for _, store := range []string{"files", "s3"} {
 		t.Run(store, func(t *testing.T) {
 			t.Parallel()
@@ -46,7 +42,7 @@ func TestEachDamage(t *testing.T) {
 				s3 := programs.LaunchS3(t)
 				address, folder, env = s3.Bucket+"/db", filepath.Join(s3.Folder, "db"), append(env, s3.Env()...)
 			}
-			t.Log(runModule(t, env, "damage", address, folder, seed))
+			runModule(t, env, "damage", address, folder)
 		})
 	}
 }

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import lance
 import pyarrow as pa
-
 from table import rows
 
 BATCH, BATCHES = 25, 240

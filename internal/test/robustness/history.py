@@ -111,8 +111,8 @@ class History:
         elif Trait.WRITE in traits and after != before:
             model.unsynced.append(Write(main, sorted(after - before)))
         model.written |= model.rows
-        require(table.newest() >= model.version, "a version number is free again", model.version)
-        model.version = table.newest()
+        require(table.newest() >= model.version or model.incident, "a version number is free again", model.version)
+        model.version = max(model.version, table.newest())
         changed = after != before or incident or Trait.FORK in traits
         if changed and not model.incident and len(model.rows) < LARGE:
             table.log.append(f"    version {model.version}, {len(model.rows)} rows")

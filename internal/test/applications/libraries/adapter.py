@@ -41,7 +41,7 @@ class Adapter:
         self.open()
         variables = {"uri": self.uri, "embedder": self.embedder, "store": self.store}
         exec(recipe, variables)
-        self.store = variables.get("table", variables["store"])
+        self.store = variables["store"]
 
     def cron(self) -> None:
         """Do what a user would put into cron instead of lancemaster."""

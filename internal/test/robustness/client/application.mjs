@@ -1,8 +1,9 @@
 // The calls of application.py, in any Node release of LanceDB. Those that a release lacks fail.
 import path from "node:path";
+import { pathToFileURL } from "node:url";
 
 import { serve } from "./protocol.mjs";
-import { arrow, isVectordb, lancedb } from "./release.mjs";
+import { arrow, isVectordb, lancedb, require } from "./release.mjs";
 
 const ALL = 2 ** 31 - 1; // as a limit
 const INDEXES = { INVERTED: "fts", IVF_HNSW_SQ: "hnswSq", IVF_HNSW_PQ: "hnswPq" }; // the others are in camel case
@@ -18,7 +19,7 @@ class Application {
 
   async use(call) {
     if (!this.table) {
-      const table = await (await lancedb.connect(this.folder)).openTable(this.name);
+      const table = await (await lancedb.connect(this.folder, this.options)).openTable(this.name);
       this.table = this.branchName ? await (await table.branches()).checkout(this.branchName) : table;
     }
     return call(this.table);
@@ -42,9 +43,17 @@ class Application {
   drop_index = ({ name }) => this.use((table) => table.dropIndex(name));
   optimize = ({ cleanup }) => this.use((table) => table.optimize(cleanup ? { cleanupOlderThan: new Date() } : {}));
 
-  open() {
+  open({ consistency }) {
+    this.options = { readConsistencyInterval: consistency ?? undefined };
     this.table = undefined;
     return this.version();
+  }
+
+  // The recipe is a module. Its import gets this release, and the comment keeps it out of Node's cache.
+  async follow({ recipe }) {
+    const code = recipe.replace("@lancedb/lancedb", (name) => pathToFileURL(require.resolve(name)));
+    const module = `const uri = ${JSON.stringify(this.folder)};\n${code}\nexport { table }; // ${Math.random()}`;
+    this.table = (await import(`data:text/javascript,${encodeURIComponent(module)}`)).table;
   }
 
   async tags() {
@@ -54,7 +63,7 @@ class Application {
 
   async create({ rows, stable, mode = "create" }) {
     const db = await lancedb.connect(this.folder, stable ? { storageOptions: { new_table_enable_stable_row_ids: "true" } } : {});
-    this.table = await (rows.numRows ? db.createTable(this.name, rows, { mode }) : db.createEmptyTable(this.name, rows.schema, { mode }));
+    this.table = await (rows.numRows !== 0 ? db.createTable(this.name, rows, { mode }) : db.createEmptyTable(this.name, rows.schema, { mode }));
   }
 
   async upsert({ rows, key, inserts = true }) {
@@ -73,15 +82,17 @@ class Application {
     return this.search({});
   }
 
-  async search({ column, near, prefilter = true, ef, distance_range: range, ...clauses }) {
+  async search({ column, near, text, plan, prefilter = true, ef, distance_range: range, ...clauses }) {
     let query = await this.use((table) => table.query());
     if (typeof near === "string") query = query.fullTextSearch(near, { columns: column });
     else if (near) query = query.nearestTo(near).column(column);
     else if (!this.table.tags) query = query.limit(ALL); // the oldest releases end a scan after ten rows
+    if (text) query = query.fullTextSearch(text).rerank(await lancedb.rerankers.RRFReranker.create());
     if (!prefilter) query = query.postfilter();
     if (ef && query.ef) query = query.ef(ef);
     if (range) query = query.distanceRange(range.lower_bound, range.upper_bound);
     for (const [name, value] of Object.entries(clauses)) query = query[camelCase(name)](value);
+    if (plan) return query.explainPlan();
     const found = await query.toArrow();
     return found.numRows ? found : tableOf([], await this.table.schema(), clauses.select, near);
   }
@@ -89,11 +100,12 @@ class Application {
 
 // The client that came before @lancedb/lancedb.
 class Vectordb extends Application {
-  optimize = () => this.use((table) => table.compactFiles());
+  optimize = () => this.use((table) => table.compactFiles().then(() => table.cleanupOldVersions()));
 
   async create({ rows, mode = "create" }) {
     const db = await lancedb.connect(this.folder);
-    this.table = await db.createTable({ name: this.name, schema: rows.schema, writeOptions: { writeMode: mode } });
+    const content = Array.isArray(rows) ? { data: rows } : { schema: rows.schema };
+    this.table = await db.createTable({ name: this.name, ...content, writeOptions: { writeMode: mode } });
     if (rows.numRows) await this.append({ rows });
   }
 
@@ -118,7 +130,7 @@ class Vectordb extends Application {
 
 // Makes an Arrow table of a result that has come without its schema.
 function tableOf(rows, schema, select, near) {
-  const fields = schema.fields.filter(({ name }) => !select || select.includes(name));
+  const fields = schema.fields.filter(({ name }) => (select ? select.includes(name) : name !== "vector"));
   if (near) fields.push({ name: typeof near === "string" ? "_score" : "_distance", type: new arrow.Float32() });
   const columns = fields.map(({ name, type }) => [name, arrow.vectorFromArray(rows.map((row) => row[name]), type)]);
   return new arrow.Table(Object.fromEntries(columns));

@@ -19,16 +19,24 @@ class Application:
 
     def __init__(self, address: str) -> None:
         self.uri, _, self.branch_name = address.partition("#")
+        self.interval: timedelta | None = None
         self.folder, _, self.name = self.uri.removesuffix(".lance").rpartition("/")
 
     @cached_property
     def table(self) -> Any:
-        table = lancedb.connect(self.folder).open_table(self.name)
+        table = lancedb.connect(self.folder, read_consistency_interval=self.interval).open_table(self.name)
         return table.branches.checkout(self.branch_name) if self.branch_name else table
 
-    def open(self) -> int:
+    def open(self, consistency: int | None = None) -> int:
+        self.interval = None if consistency is None else timedelta(seconds=consistency)
         vars(self).pop("table", None)
         return self.version()
+
+    def follow(self, recipe: str) -> None:
+        """Open the table with code from the manual."""
+        variables: dict[str, Any] = {"uri": self.folder}
+        exec(recipe, variables)
+        self.table = variables["table"]
 
     def version(self) -> int:
         return self.table.version
@@ -117,7 +125,7 @@ class Application:
         blobs = self.table.fetch_blobs("blob", rows["_rowid"].to_pylist())
         return rows.drop_columns(["blob", "_rowid"]).append_column("blob", blobs)
 
-    def search(self, column: str = "", near: Any = None, prefilter: bool = True, **clauses: Any) -> pa.Table:
+    def search(self, column: str = "", near: Any = None, prefilter: bool = True, plan: bool = False, **clauses) -> Any:
         """Query a column by a text, a "phrase" or a vector, or scan. A vector with the clause `text` is hybrid.
 
         Each clause names a method of the query, as limit does, and has its argument or a dict of them.
@@ -139,7 +147,7 @@ class Application:
                 query = query.metric(value)
             elif name != "ef" or hasattr(query, name):  # the oldest releases have a fixed beam
                 query = getattr(query, name)(**value) if isinstance(value, dict) else getattr(query, name)(value)
-        return query.to_arrow()
+        return query.explain_plan() if plan else query.to_arrow()
 
     def timed(self, function: str, **arguments: object) -> dict[str, Any]:
         """Make another call, and return the fields of its Usage, which leaves out the pipe."""

@@ -4,18 +4,16 @@ import contextlib
 import json
 import os
 import subprocess
-import uuid
 from pathlib import Path
 
 from robustness.checks import cleanups
 from robustness.client import CallFailed, Client
+from robustness.drivers import requests
 from robustness.drivers.stages import Stages
 from robustness.model import CLONE, Result
 from robustness.processes import PYTHON, ROOT
 from robustness.steps import only_if
 from robustness.table import DAY, Table
-
-NEW_TEXT_FORMAT = 4  # the first Lance that reads it
 
 
 class Engine:
@@ -34,29 +32,18 @@ class Engine:
         self.process = stack.enter_context(Client(PYTHON, "-m", "robustness.drivers.staged", **variables))
 
     def job(self, table: Table, mutation: str, **fields: object) -> Result:
-        request = {
-            "mutation_type": mutation,
-            "admitted_dataset_version": table.newest(),
-            "index_name": "",
-            "job_id": len(table.outcomes) + 1,
-            "job_uuid": str(uuid.uuid4()),
-            "invocation_id": str(uuid.uuid4()),
-            "attempt": 1,
-            "oldest_reader": table.lance,
-        } | fields
+        request = requests.of(table.uri, mutation, table.newest(), table.lance, job_id=len(table.log), **fields)
         try:
             result = self.process.call("run", table.uri, **request)
         except CallFailed as failure:
             result = {"outcome": "killed" if "kill" in table.raced else "failed", "message": str(failure)}
         if result["outcome"] == "killed" and mutation == "REPAIR":  # other jobs leave their remains to the next steps
             result = self.process.call("run", table.uri, **request | {"attempt": 2})
-        return table.note(request | result | {"mutation": mutation, "uuid": request["job_uuid"]})
+        return table.note(request | result | {"mutation": mutation})
 
     def build(self, table: Table, column: str, kind: str, options: dict[str, object]) -> Result:
-        fields = {"index_name": f"{column}_idx", "column_name": column, "properties_json": json.dumps(options)}
-        if kind == "INVERTED" and int(table.lance.split(".")[0]) < NEW_TEXT_FORMAT:
-            fields["text_format_version"] = 1
-        return self.job(table, "REPLACE" if column in table.model.indexed else "CREATE", index_type=kind, **fields)
+        fields = requests.building(column, kind, options, table.lance)
+        return self.job(table, "REPLACE" if column in table.model.indexed else "CREATE", **fields)
 
     def drop(self, table: Table, column: str) -> Result:
         return self.job(table, "DROP", index_name=f"{column}_idx")
@@ -89,8 +76,7 @@ class Engine:
         return self.job(table, "REPAIR", integrity_json=json.dumps(options), keep_versions=table.model.origins(CLONE))
 
     def undo(self, table: Table, job: Result) -> Result:
-        keys = ("job_id", "mutation", "uuid", "index_name", "version", "transaction")
-        return self.job(table, "UNDO", undoes_json=json.dumps({key: job.get(key) for key in keys}))
+        return self.job(table, "UNDO", **requests.undoing(job))
 
     def kill(self, _: str) -> None:
         self.stages.kill()

@@ -9,6 +9,7 @@ import socket
 import sys
 import threading
 from dataclasses import asdict
+from types import SimpleNamespace
 from typing import Any
 
 from engine import operations, protocol
@@ -53,13 +54,8 @@ class Staged:
             harness.recv(1)
 
 
-class Alone:
-    def __init__(self, uri: str) -> None:
-        self.uri = uri
-
-    def run(self, **request: object) -> object:
-        result = operations.run(request | {"dataset_uri": self.uri}, protocol.Supervisor())
-        return json.loads(json.dumps(result, default=asdict))
+def run_alone(**request: object) -> object:
+    return json.loads(json.dumps(operations.run(request, protocol.Supervisor()), default=asdict))
 
 
 def main() -> None:
@@ -72,7 +68,7 @@ def main() -> None:
     operations.run = lambda request, supervisor, *more: run(request, Staged(request, supervisor), *more)
     if "engine" in sys.argv:  # a worker has started it
         importlib.import_module("engine.__main__")
-    serve(Alone)
+    serve(lambda _: SimpleNamespace(run=run_alone))
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ from robustness.mixes import drawn, scenarios
 class Mix(NamedTuple):
     draw: Callable[[Namespace], Iterator[tuple[str, str]]]
     random: bool = False  # so a failure shrinks, and may be LanceDB's own
-    at_once: int = 1  # only the stock driver takes more
+    at_once: int = 1  # more only for histories without races
     proof: str = ""  # an outcome that a run must have
 
 

@@ -46,7 +46,8 @@ def damage(table: Table, kinds: str, backs: int | str, how: str, when: str) -> N
     for kind, back in zip(kinds.split("+"), map(int, str(backs).split("+")), strict=True):
         files = [file for file in candidates(table, kind) if (table.path / file).exists()]
         chosen += files[-back:][:1] if back else files
-    if kinds in ("manifest", "tag") and how == "missing":  # that looks like a deliberate delete
+    hinted = when == "now" and any(table.path.glob("_versions/*hint*"))
+    if how == "missing" and (kinds == "tag" or (kinds == "manifest" and not hinted)):  # as after a deliberate delete
         how = "empty"
     begin(table, Incident("later damage", chosen))
     modified = time.time() + (0 if when == "now" else DAY)
@@ -82,7 +83,7 @@ def damage_branch(table: Table, kind: str, how: str) -> None:
     branch = branches[-1]
     folder = f"{BRANCHES}/{branch.name}"
     if kind == "ref":
-        files = [f"_refs/branches/{branch.name}.json"]
+        files = [f"_refs/branches/{branch.name.replace('/', '%2F')}.json"]
     elif kind == "manifest":  # without the first one, which no write has made
         files = list(table.manifests(folder).values())[1:]
     else:
@@ -91,7 +92,7 @@ def damage_branch(table: Table, kind: str, how: str) -> None:
     incident = Incident("later damage", files[-1:])
     begin(table, incident)
     incident.lossless = kind != "data"
-    spoil(table.path / files[-1], how, time.time() + DAY)
+    spoil(table.path / files[-1], how.replace("missing", "empty"), time.time() + DAY)
 
 
 @step(Trait.LOCAL)

@@ -114,7 +114,11 @@ def verify(table: Table, expected: str = "") -> None:
     """With "damaged" or "whole", the history insists on that."""
     only_if(expected or not table.model.incident)
     if expected == "damaged":
-        require(damaged_files(examine(table)), "VERIFY misses damage")
+        require(table.model.incident, "the history has damaged nothing")
+        damaged = set(table.model.incident.files)
+        for options in ({}, {"read_share": 1}):
+            found = {finding["file"] for finding in examine(table, **options).get("findings", [])}
+            require(found and found <= damaged, "VERIFY misses damage, or blames a whole file", found)
     else:
         found = damaged_files(examine(table, read_share=1))
         require(not found, "VERIFY finds damage in a whole table", found)

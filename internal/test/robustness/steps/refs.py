@@ -10,8 +10,8 @@ from robustness.values import arrow
 
 
 @step(Trait.WRITE)
-def tag(table: Table, back: int = 1) -> None:
-    name = f"tag{table.model.next_write()}"
+def tag(table: Table, back: int = 1, name: str = "") -> None:
+    name = name or f"tag{table.model.next_write()}"
     number = table.whole_versions()[-back:][0]
     table.call("tag", name=name, version=number)
     table.model.tags[name] = number
@@ -28,20 +28,20 @@ def move_tag(table: Table) -> None:
     model.originals.pop(tag_file(name), None)
 
 
-def add_fork(table: Table, kind: str, own: bool = False) -> Fork:
+def add_fork(table: Table, kind: str, own: bool = False, name: str = "") -> Fork:
     model = table.model
     origin = table.record_version().version
-    name = f"{kind}{model.next_write()}"
+    name = name or f"{kind}{model.next_write()}"
     borrowed = set(model.versions[origin].files)
     model.forks.append(Fork(model.rows, model.schema, model.fields, kind, name, origin, borrowed, own))
     return model.forks[-1]
 
 
 @step(Trait.FORK)
-def branch(table: Table, nested: str = "", own: bool = False) -> None:
+def branch(table: Table, nested: str = "", own: bool = False, name: str = "") -> None:
     """Create a branch of main, or one of the newest branch."""
     parents = table.model.forks_of(BRANCH) if nested else []
-    fork = add_fork(table, BRANCH, own)
+    fork = add_fork(table, BRANCH, own, name)
     table.client_of(fork).call("branch", table.address(parents[-1]) if parents else table.uri, name=fork.name)
     if parents:
         vars(fork).update(vars(parents[-1]), name=fork.name, borrowed=set(parents[-1].borrowed))
