@@ -19,7 +19,7 @@ from applications.layout import Layout
 from applications.lessons import Lesson
 from applications.quality import Hits, Quality
 from applications.sessions import Command, session
-from robustness import Failed
+from robustness import Failed, require
 from robustness.processes import PATIENCE, PROGRAM, PYTHON, learn_command, run
 
 PLAN_LOG = "warn,lance_datafusion_exec::exec=debug,lance_datafusion::exec=debug"
@@ -126,8 +126,7 @@ class Learning:
         table = lance.dataset(self.kept)
         names = Layout.of(self.kept).vector_indexes()
         metrics = [table.stats.index_stats(name)["indices"][0]["metric_type"] for name in names]
-        if metrics != list(expected):
-            raise Failed(f"the vector indexes are for {metrics}, and not for {list(expected)}")
+        require(metrics == list(expected), f"the vector indexes are for {metrics}, and not for {list(expected)}")
 
     def index_types(self) -> dict[str, str]:
         return {index.name: index.index_type for index in lance.dataset(self.kept).describe_indices()}
@@ -136,8 +135,7 @@ class Learning:
         """Return the names of the vector index, and of those on the columns of the application's conditions."""
         names = {index.column: name for name, index in Layout.of(self.kept).indexes.items()}
         missing = [column for column in self.lesson.indexed if column not in names]
-        if missing:
-            raise Failed(f"{missing} have no index; there are {names}")
+        require(not missing, f"{missing} have no index; there are {names}")
         return [names[column] for column in ("vector", *self.lesson.indexed)]
 
     def check_report(self, report: dict[str, Any]) -> None:
@@ -148,20 +146,16 @@ class Learning:
         if searches != self.searches or not used.issuperset(needed):
             raise Failed(f"of {self.searches} searches, learn sees {searches} use {needed}: {calls}")
         scans = [scan for call in calls for scan in call.get("scans", []) if scan["column"] in self.lesson.indexed]
-        if scans:
-            raise Failed(f"calls still scan a column that has an index: {scans}; {self.index_types()}")
-        if report["changed"]:
-            raise Failed(f"the same queries change the rule again: {report['rules']}")
+        require(not scans, f"calls still scan a column that has an index: {scans}; {self.index_types()}")
+        require(not report["changed"], f"the same queries change the rule again: {report['rules']}")
 
     def check_plans(self, plans: str) -> None:
         """Read Lance's own log, so that a fault of learn cannot hide another."""
         vector_index, *scalar_indexes = self.needed_indexes()
         searches = plans.count(f"ANNSubIndex: name={vector_index},")
-        if searches != self.searches:
-            raise Failed(f"of {self.searches} searches, {searches} have {vector_index} in their plan")
+        require(searches == self.searches, f"of {self.searches} searches, {searches} have {vector_index} in their plan")
         for name in scalar_indexes:
-            if not re.search(rf"ScalarIndexQuery: .*@{re.escape(name)}\b", plans):
-                raise Failed(f"no plan uses {name}")
+            require(re.search(rf"ScalarIndexQuery: .*@{re.escape(name)}\b", plans), f"no plan uses {name}")
         if self.lesson.filters and PRIVATE not in plans:
             raise Failed("the story proves nothing about values: the plans have none")
 
@@ -180,13 +174,11 @@ class Learning:
             unchanged = quality.recall() >= RECALL and within >= WITHIN_ERROR and abs(scale - 1) <= SCALE_ERROR
         else:
             unchanged = quality.recall() == 1 and within == 1
-        if not unchanged:
-            raise Failed(f"{quality}; {within:.0%} of them are within {error:.2g}, at {scale:.2f} times the twin's")
+        require(unchanged, f"{quality}; {within:.0%} of them are within {error:.2g}, at {scale:.2f} times the twin's")
         return quality
 
     def check_private(self, what: str, text: str) -> None:
-        if PRIVATE in text:
-            raise Failed(f"{what} has the value of a filter")
+        require(PRIVATE not in text, f"{what} has the value of a filter")
 
 
 def kind_of(number: int) -> str:

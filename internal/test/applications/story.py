@@ -16,7 +16,7 @@ from applications.layout import Layout
 from applications.player import Player
 from applications.quality import Hits, Quality
 from applications.sessions import session
-from robustness import Failed
+from robustness import Failed, require
 from robustness.client import CallFailed, Client, Crashed
 from robustness.processes import learn_command
 
@@ -93,8 +93,7 @@ class Story:
         self.check_indexes()
         if not self.case.cron:
             self.check_jobs()
-        if self.faults:
-            raise Failed(f"no harm was done ({self.summary()}), but")
+        require(not self.faults, f"no harm was done ({self.summary()}), but")
 
     def summary(self) -> str:
         ours = self.quality["ours"]
@@ -179,8 +178,7 @@ class Story:
         for text in next(iter(self.texts.values())), next(reversed(self.texts.values())):
             twin, kept, *_ = self.everywhere("hybrid", text=text.split()[-1], limit=LIMIT)
             self.check_hits("hybrid", twin, kept)
-            if text not in dict(kept):
-                raise Failed(f"a hybrid search misses {text!r}: {kept}, and {twin} on the twin")
+            require(text in dict(kept), f"a hybrid search misses {text!r}: {kept}, and {twin} on the twin")
 
     def compare(self) -> None:
         for fresh in False, True:

@@ -20,6 +20,7 @@ from powercut.cuts import PATIENCE, Cuts
 from robustness import require
 from robustness.client import CallFailed, Client, Handle
 from robustness.processes import PYTHON, lancemaster
+from robustness.values import DIMENSION, Row, arrow, schema
 
 TABLES = ("first", "second", "third")
 ROWS, BATCH = 300, 20
@@ -27,9 +28,8 @@ BOOT_EVERY = 4  # cuts
 STAGE = {".txn": 1, ".manifest": 2}  # a commit writes these last, often within one tick of the file system's clock
 
 
-def rows(keys: range | list[int], text: str = "old") -> pa.Table:
-    vectors = pa.array([[key % 7, key % 11, key % 13, key] for key in keys], pa.list_(pa.float32(), 4))
-    return pa.table({"id": pa.array(keys, pa.int64()), "text": [f"{text} w{key}" for key in keys], "vector": vectors})
+def rows(keys: range | list[int], write: int = 0) -> pa.Table:
+    return arrow([Row(key, write) for key in keys], schema([]))
 
 
 class Traffic:
@@ -52,7 +52,7 @@ class Traffic:
             table.append(rows=rows(new))
             keys.update(new)
         elif kind == "upsert":
-            table.upsert(rows=rows([*old, *new], "new"), key="id")
+            table.upsert(rows=rows([*old, *new], self.steps), key="id")
             keys.update(new)
         elif kind == "delete":
             keys.difference_update(old)
@@ -101,13 +101,11 @@ def crash(
 def check(table: Handle, keys: set[int]) -> None:
     found = table.scan()["id"].to_pylist()
     assert keys <= set(found), f"{table.table} lacks the synced rows {sorted(keys - set(found))[:10]}"
-    assert len(found) == len(set(found)) == table.count(where="id >= 0"), (
-        f"{table.table} has rows twice, or a bad index"
-    )
-    assert table.search(column="vector", near=[0, 0, 0, 0], limit=3).num_rows
+    assert len(found) == len(set(found)) == table.count(where="id >= 0"), f"{table.table}: duplicates, or a bad index"
+    assert table.search(column="vector", near=[0] * DIMENSION, limit=3).num_rows
     assert table.versions() and all(version <= table.version() for version in table.tags().values())
     table.append(rows=rows([-1]))
-    table.upsert(rows=rows([min(keys)], "again"), key="id", inserts=False)
+    table.upsert(rows=rows([min(keys)], -1), key="id", inserts=False)
     table.optimize()
     assert table.scan().num_rows == len(found) + 1
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import random
 import re
 from pathlib import Path
 
@@ -11,6 +10,7 @@ import pyarrow as pa
 from lance import LanceDataset
 
 from robustness import require
+from robustness.values import Row, arrow, schema, vector, word
 
 # The first is wholly on disk, and has a tag, a branch and a clone. The last writes to the second are not synced.
 SETTLED, FRESH = "settled", "fresh"
@@ -20,19 +20,13 @@ SYNCED = set(range(ROWS + APPENDED))
 WRITTEN = set(range(10, ROWS + 2 * APPENDED))
 
 
-def vector(key: int) -> list[float]:
-    dice = random.Random(key)
-    return [dice.random() for _ in range(8)]
-
-
 def blob(key: int) -> bytes:
     return str(key).encode() * (1 if key % 250 else 40_000)  # a large one gets a file
 
 
 def rows(start: int, count: int, blobs: bool = False) -> pa.Table:
     keys = range(start, start + count)
-    vectors = pa.array(map(vector, keys), pa.list_(pa.float32(), 8))
-    table = pa.table({"id": keys, "text": [f"word{key} lance" for key in keys], "vector": vectors})
+    table = arrow([Row(key, key) for key in keys], schema([]))
     return table.append_column(lance.blob_field("blob"), lance.blob_array(list(map(blob, keys)))) if blobs else table
 
 
@@ -67,7 +61,7 @@ def manifests(db: Path, name: str) -> set[Path]:
 
 def check_rows(ds: LanceDataset, keys: set[int]) -> None:
     """Read all rows, and query each index."""
-    found = ds.to_table(["id", "text", "vector"]).sort_by("id")
+    found = ds.to_table(schema([]).names).sort_by("id")
     require(found.equals(rows(min(keys), len(keys))), f"version {ds.version} has other rows")
     if "blob" in ds.schema.names:
         large = ds.to_table(["id"], filter="id % 250 = 0", with_row_id=True)
@@ -77,8 +71,8 @@ def check_rows(ds: LanceDataset, keys: set[int]) -> None:
     for key in (min(keys), max(keys)):
         queries = {
             "id_idx": {"filter": f"id = {key}"},
-            "text_idx": {"full_text_query": f"word{key}"},
-            "vector_idx": {"nearest": {"column": "vector", "q": vector(key), "k": 1}},
+            "text_idx": {"full_text_query": word(Row(key, key), "text")},
+            "vector_idx": {"nearest": {"column": "vector", "q": vector(Row(key, key)), "k": 1}},
         }
         for name in indexes:
             require(ds.to_table(**queries[name])["id"].to_pylist() == [key], f"{name} does not find row {key}")

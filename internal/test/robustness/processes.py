@@ -82,24 +82,13 @@ class Master(contextlib.AbstractContextManager):
     def __init__(self, tables: Path | str, log: Path, *flags: str, python: Path | str = PYTHON) -> None:
         self.address = f"127.0.0.1:{free_port()}"
         self.log = log
-        self.command = [
-            PROGRAM,
-            "up",
-            tables,
-            "--listen",
-            self.address,
-            "--log-level=info",
-            "--stop-with-stdin",
-            *flags,
-        ]
-        self.command += [] if "--stub" in flags else ["--python", python]
+        self.flags = [tables, *flags] if "--stub" in flags else [tables, *flags, "--python", python]
+        self.running = contextlib.ExitStack()
 
     def __enter__(self) -> Master:
-        with self.log.open("a") as log:
-            start = log.tell()
-            self.process = subprocess.Popen(
-                self.command, stdin=subprocess.PIPE, stdout=log, stderr=log, env=environment()
-            )
+        start = self.log.stat().st_size if self.log.exists() else 0
+        command = [PROGRAM, "up", "--listen", self.address, "--log-level=info", "--stop-with-stdin", *self.flags]
+        self.process = self.running.enter_context(started(*command, log=self.log))
         wait(lambda: self.process.poll() is None and b"LANCEMASTER_ADDR" not in self.log.read_bytes()[start:], 0.1)
         require(self.process.poll() is None, "lancemaster up has ended", self.log.read_text()[-1000:])
         return self
@@ -108,10 +97,8 @@ class Master(contextlib.AbstractContextManager):
         return lancemaster(*words, f"--addr={self.address}", **options)
 
     def __exit__(self, *_: object) -> None:
-        try:
+        with self.running:
             self.process.communicate(timeout=PATIENCE)
-        finally:
-            self.process.kill()
 
 
 @contextlib.contextmanager

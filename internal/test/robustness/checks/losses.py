@@ -43,8 +43,7 @@ def check_justified(incident: Incident, change: Change, mode: str) -> None:
     detail = f"{some(change.lost)} lost, {some(change.returned)} returned"
     if incident.cause == AWAY and mode != OUTDATED:  # that copy brings some of the files
         raise Failed("a repair gives up rows while all data files are missing", detail)
-    if incident.lossless:
-        raise Failed("a repair gives up rows whose data and transactions are whole", detail)
+    require(not incident.lossless, "a repair gives up rows whose data and transactions are whole", detail)
     if mode == "copy" and not incident.touched:
         raise Failed("a repair gives up rows that the copy has", detail)
     if mode == UNATTENDED and incident.cause != CRASH:

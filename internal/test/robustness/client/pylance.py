@@ -23,7 +23,8 @@ class Application:
     def create(self, rows: pa.Table, stable: bool = False, mode: str = "create") -> None:
         lance.write_dataset(rows, self.uri, enable_stable_row_ids=stable, mode=mode)
 
-    def version(self) -> int:
+    def open(self) -> int:
+        self.ds = lance.dataset(self.uri)
         return self.ds.version
 
     def append(self, rows: pa.Table, mode: str = "append") -> None:

@@ -62,7 +62,10 @@ def candidates(table: Table, kind: str) -> list[str]:
     if kind not in FOLDERS:
         return reading.index_files(table.open(), table.path, f"{kind}_idx")
     files = [*model.versions[model.version].files, *table.manifests().values(), *map(tag_file, model.tags)]
-    return of_kind(files + table.transactions_of([model.version]), kind)
+    # Lance's own cleanup removes the transaction of an old version that a branch keeps, so that is no damage.
+    numbers = table.manifests().keys() - model.origins(BRANCH) | {model.version}
+    transactions = sorted(table.transactions_of(numbers), key=lambda file: int(Path(file).name.partition("-")[0]))
+    return of_kind(files + transactions, kind)
 
 
 @step(Trait.EVENT)
