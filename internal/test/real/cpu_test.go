@@ -65,7 +65,7 @@ type workload struct {
 func makeAppended(b *testing.B, appends, compactEvery int) string {
 	b.Helper()
 	model := filepath.Join(b.TempDir(), "model.lance")
-	cpuOf(b, python, script(b, "cpu.py"), "make", model, strconv.Itoa(appends), strconv.Itoa(compactEvery))
+	cpuOf(b, python, script(b, "fleet.py"), "history", model, strconv.Itoa(appends), strconv.Itoa(compactEvery))
 	return model
 }
 
@@ -80,7 +80,7 @@ func (w workload) compareRun(b *testing.B, goal string) {
 	b.Helper()
 	ours, theirs := w.copies(b), w.copies(b)
 	for _, turn := range []struct{ name, goal string }{{"run", goal}, {"a second run", "at most 0.2x"}} {
-		loop := loopCPU(b, "run", theirs)
+		loop := w.loopCPU(b, "run", theirs)
 		commandCPU(b, "run", ours).figure(w.name+": "+turn.name, loop, "optimize()", turn.goal)
 	}
 	w.checkAndRemove(b, "run", ours, theirs)
@@ -89,7 +89,7 @@ func (w workload) compareRun(b *testing.B, goal string) {
 func (w workload) compareReclaim(b *testing.B, goal string) {
 	b.Helper()
 	ours, theirs := w.copies(b), w.copies(b)
-	loop := loopCPU(b, "reclaim", theirs)
+	loop := w.loopCPU(b, "reclaim", theirs)
 	commandCPU(b, "reclaim", ours, "--yes").figure(w.name+": reclaim", loop, "optimize(cleanup_older_than=0)", goal)
 	w.checkAndRemove(b, "reclaim", ours, theirs)
 }
@@ -97,7 +97,7 @@ func (w workload) compareReclaim(b *testing.B, goal string) {
 func (w workload) checkAndRemove(b *testing.B, command string, folders ...string) {
 	b.Helper()
 	for _, folder := range folders {
-		cpuOf(b, python, script(b, "cpu.py"), "check", folder, command, strconv.Itoa(w.appends))
+		cpuOf(b, python, script(b, "fleet.py"), "check", folder, strconv.Itoa(w.count), command, strconv.Itoa(w.appends))
 		if err := os.RemoveAll(folder); err != nil {
 			b.Fatal(err)
 		}
@@ -120,9 +120,9 @@ func commandCPU(b *testing.B, args ...string) cpuTime {
 	return cpuOf(b, programs.Path(b, "lancemaster"), append(args, "--python", python)...)
 }
 
-func loopCPU(b *testing.B, command, folder string) cpuTime {
+func (w workload) loopCPU(b *testing.B, command, folder string) cpuTime {
 	b.Helper()
-	return cpuOf(b, lancedbPython(b), script(b, "cpu.py"), "loop", folder, command)
+	return cpuOf(b, lancedbPython(b), script(b, "fleet.py"), "loop", folder, strconv.Itoa(w.count), command)
 }
 
 // cpuOf runs a program to its end. The kernel reports only the sum with its children then, so its own time is sampled.

@@ -45,7 +45,7 @@ def parse(text: str) -> list[str]:
     if not lines or not re.fullmatch(rf"\S+ (plain|stable)( ({'|'.join(DRIVERS)}))?", lines[0]):
         sys.exit(f"a history begins with a release, plain or stable, and optionally one of {', '.join(DRIVERS)}")
     installed = BIN / "twins" / lines[0].split()[0] / "done"
-    if not lines[0].startswith("pylance") and not installed.exists():
+    if not installed.exists():
         sys.exit(f"the release is not installed; run: make {installed}")
     for name in {line.split()[0] for line in lines[1:]} - STEPS.keys():
         sys.exit(f"there is no step {name}; the steps are {', '.join(sorted(STEPS))}")

@@ -65,7 +65,7 @@ class Fork(Root):
     name: str = ""
     origin: int = 0  # the version of main that it, or its topmost parent, was made from
     borrowed: set[str] = field(default_factory=set)  # the files in main's folder that it needs
-    own: bool = False  # the application's release uses it, and not pylance
+    own: bool = False  # the application's release uses it, and not the current one, which has all kinds
 
 
 @dataclass(frozen=True)

@@ -14,13 +14,13 @@ from robustness.client import Client
 from robustness.drivers.engine import Engine
 from robustness.drivers.program import Program
 from robustness.history import APPLICATION, History, Taken
-from robustness.processes import BIN, PYTHON
+from robustness.processes import BIN
 from robustness.steps import traits_of
-from robustness.table import Table
+from robustness.table import CURRENT_RELEASE, Table
 
 DRIVERS = ("engine", "master", "s3", "stock")
 MEMORY = "/dev/shm"  # where the engine's syncs take no time
-SHRINKING = 0  # the most seconds for one failure
+SHRINKING = 30  # the most seconds for one failure
 # What an application does without us: nothing, or more and more of the same work by itself.
 EQUIVALENTS = (
     ("^build", "index"),
@@ -48,10 +48,7 @@ class Runner(contextlib.ExitStack):
     def client(self, release: str) -> Client:
         key = (threading.get_ident(), release)
         if key not in self.clients:
-            pylance = Client(PYTHON, "-m", "robustness.client.pylance")
-            self.clients[key] = self.enter_context(
-                pylance if release == "pylance" else Client.of(BIN / "twins" / release)
-            )
+            self.clients[key] = self.enter_context(Client.of(BIN / "twins" / release))
         return self.clients[key]
 
     def play(self, first: str, *lines: str | Taken, keep: bool = False) -> History:
@@ -80,8 +77,12 @@ class Runner(contextlib.ExitStack):
             for ours, theirs in EQUIVALENTS[:count]:
                 own = [step._replace(line=re.sub(ours, theirs, step.line)) for step in own]
             twins.append((*(step for step in own if traits_of(step.line) & APPLICATION), history.failed_step))
-        first = " ".join(header(history.lines[0])[:2])
-        return any(self.play(first, *twin).signature() == history.signature() for twin in dict.fromkeys(twins))
+        release, row_ids, _ = header(history.lines[0])
+        for twin in dict.fromkeys(twins):
+            if self.play(f"{release} {row_ids}", *twin).signature() == history.signature():
+                history.table.log.append("    the untouched twin fails alike")
+                return not self.play(f"{CURRENT_RELEASE} {row_ids}", *twin).failure  # or the model may be wrong
+        return False
 
     def shrunk(self, history: History) -> History:
         """Leave out the steps that the failure does not need: runs of them first, then single ones."""

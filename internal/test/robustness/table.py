@@ -44,6 +44,9 @@ def release_of(name: str) -> tuple[int, ...]:
     return tuple(map(int, re.findall(r"\d+", name)))
 
 
+CURRENT_RELEASE = max((file.stem for file in MEASURED.glob("lancedb-*")), key=release_of)
+
+
 class Table:
     """Its files are always in a folder, which an S3 server may serve. Lance and lancemaster use its URI."""
 
@@ -59,11 +62,9 @@ class Table:
         self.outdated = self.aside / "outdated/t.lance"
         self.scratch = self.aside / "scratch/t.lance"
         self.client = clients(release)
-        self.pylance = clients("pylance")
+        self.current = clients(CURRENT_RELEASE)
         self.release = release_of(release)
-        self.lance = (
-            json.loads((MEASURED / f"{release}.json").read_text())["lance"] if self.release else lance.__version__
-        )
+        self.lance = json.loads((MEASURED / f"{release}.json").read_text())["lance"]
         self.stable = stable
         self.model = Model()
         self.twin: Twin | None = None
@@ -117,7 +118,7 @@ class Table:
         return f"{self.aside if fork.kind == ORIGINAL else self.uri.rpartition('/')[0]}/{fork.name}.lance"
 
     def client_of(self, fork: Fork) -> Client:
-        return self.client if fork.own else self.pylance
+        return self.client if fork.own else self.current
 
     def scan(self, fork: Fork | None) -> pa.Table:
         return self.client_of(fork).call("scan", self.address(fork)) if fork else self.call("scan")

@@ -8,7 +8,7 @@ import numpy as np
 import pyarrow as pa
 
 from robustness import require
-from robustness.meter import stored
+from robustness.meter import Truth, stored
 from robustness.table import Table, of_kind
 
 SPACE_FLOOR = 100e6  # maintenance may add as many bytes as the twin takes, or so many
@@ -56,14 +56,13 @@ def text_hits(table: Table, handle: str) -> None:
 
 def recall(table: Table, handle: str, rows: pa.Table, queries: list[int]) -> None:
     points = rows["vector"].combine_chunks().flatten().to_numpy().reshape(len(rows), -1)
-    directions = points / np.linalg.norm(points, axis=1, keepdims=True)
+    truth = Truth(points, points[queries], "cosine", NEIGHBOURS)
     shares = []
-    for point in points[queries]:
-        truth = set(rows["id"].to_numpy()[np.argsort(directions @ point)[-NEIGHBOURS:]])
+    for number, point in enumerate(points[queries]):
         query = {"handle": handle, "column": "vector", "near": point.tolist(), "distance_type": "cosine"}
         found = hits(table, NEIGHBOURS, **query) + hits(table, NEIGHBOURS, **query, refine_factor=5)
         require(all(len(set(keys)) == NEIGHBOURS for keys in found), "a vector search has too few hits", found)
-        shares.append([len(truth.intersection(keys)) / NEIGHBOURS for keys in found])
+        shares.append([truth.recall(number, np.searchsorted(rows["id"], keys)) for keys in found])
     plain, twin_plain, refined, twin_refined = np.mean(shares, axis=0).round(3)
     detail = f"{plain}, refined {refined}; the twin's {twin_plain} and {twin_refined}"
     table.log.append(f"    recall {detail}")

@@ -82,7 +82,7 @@ class Application:
         (self.table.tags.update if move else self.table.tags.create)(name, version)
 
     def branch(self, name: str) -> None:
-        self.table.branches.create(name)
+        self.table.branches.create(name, self.branch_name or None)
 
     def clone(self, name: str) -> None:
         lancedb.connect(self.folder).clone_table(name, self.uri)

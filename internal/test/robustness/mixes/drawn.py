@@ -43,8 +43,8 @@ def histories(args: Namespace) -> Iterator[tuple[str, str]]:
 
 def erasures(args: Namespace) -> Iterator[tuple[str, str]]:
     for name, dice, driver in seeded(args):
-        release = dice.choice(["pylance"] * 3 * len(args.releases) + args.releases)
-        own = "ANY_" if release == "pylance" else ""
+        release = dice.choice(args.releases[:1] * 2 * len(args.releases) + args.releases)
+        own = "ANY_" if release == args.releases[0] else ""
         columns = dice.sample(["doc", "meta", "place", "blob"], 2) if own else []
         create = f"{release} plain|plain|stable {driver}; create 300 key number remark labels {' '.join(columns)}"
         steps = [f"${own}INDEX"] * dice.randint(3, 6) + [f"${own}REMOVAL"] * dice.randint(2, 9)

@@ -112,5 +112,5 @@ def repairs(args: Namespace) -> Iterator[tuple[str, str]]:
             yield f"{commit} {release}", f"{start}; {commit}; damage manifest 1 empty now; repair automatic"
     dice = Random(args.seed)
     for (kind, damage), how, driver in itertools.product(DAMAGES.items(), WAYS, ("stock", "s3")):
-        before = f"pylance plain {driver}; {WITH_REFS}; verify whole; {damage.format(how)}; verify damaged"
+        before = f"{args.releases[0]} plain {driver}; {WITH_REFS}; verify whole; {damage.format(how)}; verify damaged"
         yield f"{kind} {how} {driver}", expand(f"{before}; repair confirmed; verify whole; append 1", dice)

@@ -76,11 +76,12 @@ def erase(table: Table, release: str = "") -> None:
     if not (named and release):
         return
     words = set(re.findall(r"\w+", named))
+    abridged = re.findall(r"(tag|branch|clone)\d\S* and \d+ more", named)
     for fork in reversed(model.forks[:]):
-        if fork.name in words:
+        if fork.name in words or fork.kind in abridged:
             table.drop(fork)
     for name in list(model.tags):
-        if name in words:
+        if name in words or "tag" in abridged:
             table.open().tags.delete(name)
             del model.tags[name]
         elif erasure.LOST_TAG in named and table.missing([tag_file(name)]):

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 import lance
+from lance.indices import IndexConfig
 
 from robustness import reading, require, values
 from robustness.client import CallFailed
@@ -156,12 +157,25 @@ def held(table: Table, *words: str) -> None:
 def index(table: Table, column: str, kind: str = "", if_missing: bool = False, **options: object) -> None:
     model = table.model
     only_if(len(model.rows) >= (PQ_ROWS if "PQ" in kind else 2 if kind else 1))
-    only_if(column.partition(".")[0] in model.columns() and not (if_missing and column in model.indexed))
+    only_if(column in model.columns() and not (if_missing and column in model.indexed))
     arguments = {"column": column, "kind": kind or values.INDEX_TYPES[column]}
     arguments |= ({"num_partitions": 2 if kind else 1} if column == "vector" else {}) | options
     table.write("index", **arguments)
     model.recipes[column] = arguments
     model.doubtful.discard(column)
+
+
+@step(Trait.WRITE)
+def lance_index(table: Table, path: str, kind: str) -> None:
+    """Build an index with pylance, which has every type."""
+    column = path.partition(".")[0]
+    only_if(column in table.model.columns() and len(table.model.rows) >= PQ_ROWS)
+    if column == "vector":
+        table.open().create_index(column, kind, replace=True, num_partitions=2, num_sub_vectors=2)
+    else:
+        config = IndexConfig("json", {"path": "owner", "target_index_type": "btree"}) if kind == "JSON" else kind
+        table.open().create_scalar_index(path, config, name=f"{column}_idx")
+    table.model.doubtful.discard(column)
 
 
 @step(Trait.WRITE)
