@@ -121,7 +121,7 @@ class Release:
         try:
             probes.scan()
             return probes.measures()
-        except Failed:
+        except (Failed, ValueError):  # too few hits have no quantiles
             return False
 
     def probe(self, table: Path, case: Case, tries: int = TRIES) -> Wrong:

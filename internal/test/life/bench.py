@@ -75,9 +75,8 @@ def measured(keepers: dict[str, Any], model: Model, bucket: probes.Bucket) -> Po
         "size": {name: meter.stored(keeper.table) for name, keeper in keepers.items()},
     }
     for kind, some in asked.items():
-        point[kind] = dict(
-            zip(tables, meter.milliseconds(list(tables.values()), some, "cpu", probes.TURNS), strict=True)
-        )
+        times = meter.milliseconds(list(tables.values()), some, "cpu", probes.TURNS)
+        point[kind] = dict(zip(tables, times, strict=True))
     return point
 
 
