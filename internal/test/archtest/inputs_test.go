@@ -90,13 +90,13 @@ func TestAPassStandsWhileItsInputsAreUnchanged(t *testing.T) {
 	const version = "internal/config/version.go"
 	cases := []struct{ path, from, to, outdated, stands string }{
 		{version, "var Version = \"1\"\n", "var Version = \"2\"\n", "test wheel archives", "unit real model twins docs"},
-		{version, "var Version = \"1\"\n", "var Version = \"1\"\nvar other int\n", "unit real faults", "model histories"},
+		{version, "var Version = \"1\"\n", "var Version = \"1\"\nvar other int\n", "unit real faults", "model erasures"},
 		{"CHANGELOG.md", "a", "b", "lint test", "unit docs wheel"},
 		{"README.md", "a", "b", "unit docs", "real race"},
 		{"internal/job/record.go", "a", "b", "e2e faults twins kubernetes", "model model-full engine erasures"},
 		{"internal/worker/engine/commit.py", "a", "b", "engine histories twins", "model e2e faults fuzz"},
 		{"internal/job/readers/pylance.txt", "a", "b", "engine histories real", "model"},
-		{"internal/test/robustness/processes.py", "a", "b", "twins applications", "real race"},
+		{"internal/test/robustness/processes.py", "a", "b", "twins applications real", "faults race"},
 		{"docs/contributing/model/run.sh", "a", "b", "model model-full", "real docs"},
 		{"Makefile", "a", "b", "lint test unit", "real race twins model"},
 		{".make/faults.mk", "a", "b", "faults trials", "real race twins model"},
