@@ -4,7 +4,6 @@ import argparse
 import os
 import random
 import re
-import shutil
 import sys
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
@@ -14,7 +13,6 @@ import hermetic.hermetic  # noqa: F401
 os.environ |= {"LANCE_LOG": "error", "LANCEDB_LOG": "error", "LANCE_INCLUDE_VECTOR_CENTROIDS": "false"}
 os.environ |= {"RUST_BACKTRACE": "0", "OPENBLAS_NUM_THREADS": "1"}  # its idle threads spin
 
-from robustness.history import History
 from robustness.mixes import MIXES
 from robustness.processes import BIN
 from robustness.runner import DRIVERS, Runner, header
@@ -46,8 +44,8 @@ def parse(text: str) -> list[str]:
         sys.exit(f"a history begins with a release, plain or stable, and optionally one of {', '.join(DRIVERS)}")
     installed = BIN / "twins" / lines[0].split()[0] / "done"
     if not installed.exists():
-        sys.exit(f"the release is not installed; run: make {installed}")
-    for name in {line.split()[0] for line in lines[1:]} - STEPS.keys():
+        sys.exit(f"no such release is installed; for one of compatibility/measured, run: make {installed}")
+    for name in {re.sub(r"^(during \S+ \d+ )?(held )?", "", line).split()[0] for line in lines[1:]} - STEPS.keys():
         sys.exit(f"there is no step {name}; the steps are {', '.join(sorted(STEPS))}")
     return lines
 
@@ -56,7 +54,7 @@ def main() -> None:
     args = arguments()
     mix = MIXES[args.mix]
     texts = {"replay": args.replay} if args.replay else dict(mix.draw(args))
-    histories = {name: parse(text) for name, text in texts.items() if args.only.search(name)}
+    histories = {name: parse(text) for name, text in texts.items() if args.only.search(f"{name} {text * mix.random}")}
     if not histories:
         sys.exit(f"no history has such a name; there are {', '.join(texts)}")
     drivers = {header(lines[0])[2] for lines in histories.values()}
@@ -74,6 +72,8 @@ def main() -> None:
         outcomes.update(history.table.outcomes, histories=1, steps=len(history.lines))
         if args.verbose:
             print(f"\n=== {name}", *history.table.log, history.failure or "passed", sep="\n", flush=True)
+        if history.skipped and args.replay:
+            print("SKIPPED, as they did not apply or their stage never came:", "; ".join(history.skipped))
         if not history.failure:
             return
         own = mix.random and runner.twin_fails(history)
@@ -82,7 +82,11 @@ def main() -> None:
             excused[f"{history.lines[0]}: {history.signature()}"] += 1
         else:
             failures[history.signature()] += 1
-            report(f"{name}, whose table is {history.table.path}", short, args.engine)
+            runner.keeps_folders = True
+            print(
+                f"\n=== {name}, in {history.table.path}", *short.table.log[-60:], f"FAILED: {short.failure}", sep="\n"
+            )
+            print(f"make histories ENGINE={args.engine} REPLAY='{'; '.join(short.lines)}'".replace("ENGINE= ", ""))
 
     with Runner(drivers, args.engine) as runner, ThreadPoolExecutor(mix.at_once) as pool:
         list(pool.map(judge, histories))
@@ -96,13 +100,6 @@ def main() -> None:
     print(f"{args.mix}: {outcomes['histories']} played, {excused.total()} excused, {failures.total()} failed")
     if failures:
         sys.exit("\n".join(f"{count} failed: {name}" for name, count in failures.items()))
-    for folder in runner.folders:
-        shutil.rmtree(folder)
-
-
-def report(title: str, history: History, revision: str) -> None:
-    command = f"make histories{f' ENGINE={revision}' if revision else ''} REPLAY='{'; '.join(history.lines)}'"
-    print(f"\n=== {title}", *history.table.log[-60:], f"FAILED: {history.failure}", command, sep="\n", flush=True)
 
 
 if __name__ == "__main__":

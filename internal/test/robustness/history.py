@@ -1,6 +1,5 @@
 """Plays steps on one table, and checks it after each."""
 
-import contextlib
 import importlib
 import pkgutil
 import traceback
@@ -14,6 +13,7 @@ from robustness.steps.life import Outraced
 from robustness.table import Table
 
 APPLICATION = Trait.WRITE | Trait.FORK
+OUTRACED = "ended early, after a lost compaction"
 LARGE = 1000  # from so many rows on, checks after each step take too long, and a twin stands in for them
 
 for module in pkgutil.iter_modules(steps.__path__):  # each registers its steps
@@ -31,7 +31,8 @@ class Taken(NamedTuple):
 class History:
     def __init__(self, first: str, table: Table) -> None:
         self.table = table
-        self.lines = [first]  # without the skipped ones
+        self.lines = [first]
+        self.skipped: list[str] = []  # steps that did not apply, or whose stage never came
         self.taken: list[Taken] = []  # in the order of their effects, with the steps that fell into a job
         self.lineage: tuple[Taken, ...] = ()  # those of them that no restore or rollback has taken back
         self.lineages: dict[int, tuple[Taken, ...]] = {}  # by version
@@ -50,21 +51,14 @@ class History:
             line = entry
             if isinstance(entry, Taken):
                 line, table.model.writes, table.model.next_key = entry
-            try:
-                self.lines.append(line)
-                self.attempt(line)
-            except Skip:
-                self.lines.pop()
-                while self.lines[-1].startswith("during") and not line.startswith("during"):  # its races
-                    self.lines.pop()
-            except Outraced:
-                table.outcomes.append("ended early, after a lost compaction")
-                return
-            if self.failure:
-                return
+            applies = self.attempt(line)
             if not line.startswith("during"):
+                self.lines += [race.text for race in table.races if race.count <= 0] + [line] * applies
+                self.skipped += [race.text for race in table.races if race.count > 0]
                 table.races = []
                 table.raced = []
+            if self.failure or OUTRACED in table.outcomes:
+                return
 
     def on_stage(self, words: list[str]) -> None:
         for race in self.table.races:
@@ -73,22 +67,25 @@ class History:
                 self.table.log.append(f"    at {' '.join(words)}:")
                 self.table.raced.append(race.line.split()[0])
                 self.table.outcomes.append(f"{self.table.raced[-1]} during a job")
-                with contextlib.suppress(Skip):
-                    self.attempt(race.line)
+                self.attempt(race.line)
 
-    def attempt(self, line: str) -> None:
+    def attempt(self, line: str) -> bool:
         taken = Taken(line, self.table.model.writes, self.table.model.next_key)
         self.table.log.append(line)
         try:
             self.take(taken)
-        except (Skip, Outraced):
+        except Skip:
             self.table.log.pop()
-            raise
+            self.skipped.append(line)
+            return False
+        except Outraced:
+            self.table.outcomes.append(OUTRACED)
         except Exception as error:
             if not self.failure:  # of a step within this one
                 unforeseen = Failed(f"the harness meets {type(error).__name__}", traceback.format_exc(-3))
                 self.failure = error if isinstance(error, Failed) else unforeseen
                 self.failed_step = taken
+        return True
 
     def take(self, taken: Taken) -> None:
         table = self.table

@@ -138,6 +138,7 @@ class Race:
     stage: str
     count: int
     line: str
+    text: str  # of the whole `during`
 
 
 @dataclass

@@ -37,12 +37,12 @@ class Runner(contextlib.ExitStack):
         super().__init__()
         self.clients: dict[tuple[int, str], Client] = {}
         self.drivers: dict[str, Engine | Program] = {}
-        self.folders: list[Path] = []
+        self.keeps_folders = False  # after a failure
         self.numbers = itertools.count(1)
         for kind in drivers | {"engine"}:
             parent = MEMORY if kind == "engine" and os.access(MEMORY, os.W_OK) else None
             folder = Path(tempfile.mkdtemp(prefix="robustness-", dir=parent))
-            self.folders.append(folder)
+            self.callback(lambda folder=folder: self.keeps_folders or shutil.rmtree(folder))
             self.drivers[kind] = Engine(self, folder, revision) if kind == "engine" else Program(self, folder, kind)
 
     def client(self, release: str) -> Client:
@@ -80,7 +80,9 @@ class Runner(contextlib.ExitStack):
         release, row_ids, _ = header(history.lines[0])
         for twin in dict.fromkeys(twins):
             if self.play(f"{release} {row_ids}", *twin).signature() == history.signature():
-                history.table.log.append("    the untouched twin fails alike")
+                history.table.log.append(
+                    "    the untouched twin fails alike, so suspect the step, the model or LanceDB"
+                )
                 return not self.play(f"{CURRENT_RELEASE} {row_ids}", *twin).failure  # or the model may be wrong
         return False
 

@@ -6,14 +6,17 @@ from collections.abc import Iterator
 from pathlib import Path
 from random import Random
 
+from robustness import require
+
 
 def grammar() -> dict[str, list[str]]:
     """Return the choices of each symbol, each as often as its weight says."""
     symbols: dict[str, list[str]] = {}
     for line in Path(__file__).with_name("grammar.txt").read_text().splitlines():
-        if choice := re.fullmatch(r"(\w*) +(\d+) ?(.*)", line):
-            name = choice[1] or next(reversed(symbols))
-            symbols.setdefault(name, []).extend([choice[3]] * int(choice[2]))
+        if line.strip() and not line.startswith("#"):
+            choice = re.fullmatch(r"([A-Z_]*)\s*(\d+)\s+(.*)", line)
+            require(choice, "a line of grammar.txt lacks its weight or its steps", line)
+            symbols.setdefault(choice[1] or next(reversed(symbols)), []).extend([choice[3]] * int(choice[2]))
     return symbols
 
 

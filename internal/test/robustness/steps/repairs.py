@@ -13,12 +13,14 @@ from robustness.steps import Trait, jobs, only_if, step, writes
 from robustness.table import Table, of_kind, tag_file
 from robustness.values import rows_of
 
+MODES = (UNATTENDED, "confirmed", "automatic", "rollback", "drop-fragments", "alternative", "copy", OUTDATED)
 CHANGE_INDEXES = {"drop_index", "rollback", "set_aside"}
 
 
 @step(Trait.OURS | Trait.WHILE_DAMAGED)
 def repair(table: Table, mode: str) -> None:
     """Repair as a rule does, or with a confirmed plan: the default one, that of a strategy, or that with a copy."""
+    require(mode in MODES, f"there is no repair {mode}", MODES)
     incident = table.model.incident
     only_if(incident)
     if mode == OUTDATED and not table.outdated.exists():

@@ -13,7 +13,7 @@ def during(table: Table, stage: str, count: int, *words: object, **options: obje
     # After a first write, this release may find rows twice until the job ends; see docs/reference/safety.md.
     only_if(not (table.races and table.stable and release_of(table.lance) < (10,)))
     line = " ".join([*map(str, words), *(f"{key}={value}" for key, value in options.items())])
-    table.races.append(Race(stage, count, line))
+    table.races.append(Race(stage, count, line, f"during {stage} {count} {line}"))
 
 
 @step(Trait.WHILE_DAMAGED)
