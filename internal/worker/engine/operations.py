@@ -101,7 +101,8 @@ def perform(job: Job, operation: Operation) -> Result:
         if job.request.get("abandon"):
             return abandon(job)
         if operation.on_damage:
-            return operation.run(job)
+            with caught_up(job):
+                return operation.run(job)
         if operation.idempotent:
             job.table.cache()
         ds = job.table.open()
@@ -110,8 +111,10 @@ def perform(job: Job, operation: Operation) -> Result:
         else:
             commit.check(job, ds, Change(commits=0))
         readers.check_maintenance(job, ds)
-        watched = contextlib.nullcontext() if operation.frees_space else diskwatch.watched(job.table.uri, job.admitted)
-        with watched, caught_up(job, ds):
+        with contextlib.ExitStack() as precautions:
+            if not operation.frees_space:
+                precautions.enter_context(diskwatch.watched(job.table.uri, job.admitted))
+                precautions.enter_context(caught_up(job))
             return operation.run(job)
 
 
