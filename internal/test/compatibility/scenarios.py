@@ -6,7 +6,6 @@ import json
 import os
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import lance
 
@@ -19,8 +18,7 @@ from engine.protocol import Supervisor
 from robustness import Failed
 from robustness.client import Handle
 from robustness.drivers import requests
-
-Result = dict[str, Any]
+from robustness.model import Result
 
 
 class NotDone(Exception):

@@ -10,7 +10,7 @@ from robustness.checks import roots, twins
 from robustness.model import Root, Write
 from robustness.steps import Skip, Trait, only_if, perform, traits_of
 from robustness.steps.life import Outraced
-from robustness.table import Table
+from robustness.table import Table, of_kind
 
 APPLICATION = Trait.WRITE | Trait.FORK
 OUTRACED = "ended early, after a lost compaction"
@@ -108,7 +108,8 @@ class History:
         elif Trait.WRITE in traits and after != before:
             model.unsynced.append(Write(main, sorted(after - before)))
         model.written |= model.rows
-        require(table.newest() >= model.version or model.incident, "a version number is free again", model.version)
+        is_missing = model.incident and table.missing(of_kind(model.incident.files, "manifest"))
+        require(table.newest() >= model.version or is_missing, "a version number is free again", model.version)
         model.version = max(model.version, table.newest())
         changed = after != before or incident or Trait.FORK in traits
         if changed and not model.incident and len(model.rows) < LARGE:

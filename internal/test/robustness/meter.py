@@ -1,7 +1,5 @@
 """Measures time, memory, writes, stored size and recall. What concerns other processes comes from Linux's /proc."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time

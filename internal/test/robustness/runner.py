@@ -23,10 +23,10 @@ MEMORY = "/dev/shm"  # where the engine's syncs take no time
 SHRINKING = 30  # the most seconds for one failure
 # What an application does without us: nothing, or more and more of the same work by itself.
 EQUIVALENTS = (
-    ("^build", "index"),
+    ("^build text", "index text"),  # no text search works without it
     ("^drop ", "drop-index "),
     ("^(maintain optimize|run)", "optimize"),
-    ("^(maintain compact|reclaim|erase|repair).*", "optimize"),
+    ("^(maintain compact|reclaim|repair).*", "optimize"),
 )
 
 

@@ -6,7 +6,7 @@ import re
 from lance import LanceOperation
 
 from engine.tests.opinion import disputed
-from robustness import Failed, require
+from robustness import require
 from robustness.checks.retention import WITNESSES
 from robustness.model import BRANCH, CLONE, Result
 from robustness.table import Table, of_kind
@@ -25,15 +25,14 @@ def checked(table: Table, **fields: object) -> Result:
     # It may keep more once files were damaged, or if something else may share them.
     if model.originals or table.raced or model.strays or (table.path / "data").is_symlink():
         return result
-    if not waits_for_a_write(table, result):
-        check_versions_gone(table, expired)
     check_files_gone(table, doomed)
-    if "forecast" in result and not waits_for_a_write(table, result):
+    if waits_for_a_write(table, result["message"]):
+        return result
+    check_versions_gone(table, expired)
+    if "forecast" in result:
         done = {"versions": len(before - table.manifests().keys()), "bytes": result["figures"].get("bytes_freed", 0)}
         require(
-            done.items() <= result["forecast"].items(),
-            "the master's forecast is wrong",
-            f"{result['forecast']} for {done}",
+            done.items() <= result["forecast"].items(), "the master's forecast is wrong", (result["forecast"], done)
         )
         table.outcomes.append("forecast right")
     return result
@@ -52,9 +51,9 @@ def lent_versions(table: Table) -> list[int] | None:
     return None if needed else sorted(kept)
 
 
-def waits_for_a_write(table: Table, result: Result) -> bool:
+def waits_for_a_write(table: Table, message: str) -> bool:
     """The new file of a failed write looks like that of a running one, which a barrier could make fail."""
-    named = re.search(r"somebody is preparing a commit with (\S+\.lance)", result["message"])
+    named = re.search(r"somebody is preparing a commit.*? (\S+/\S+\.lance)", message)
     if not named or not (table.path / named[1]).exists():
         return False
     return not any(named[1] in table.files_of(number) for number in table.manifests())
@@ -79,12 +78,8 @@ def check_versions_gone(table: Table, expired: set[int]) -> None:
         if isinstance(ds.read_transaction(number).operation, (LanceOperation.Overwrite, LanceOperation.Restore)):
             left.remove(number)
             break
-    if len(left) > WITNESSES or data_of(table, left) - data_of(table, kept - left):
-        raise Failed("a cleanup leaves versions that nothing needs", str(sorted(left)))
-
-
-def data_of(table: Table, numbers: set[int]) -> set[str]:
-    return set(of_kind(set().union(*map(table.files_of, numbers)), "data"))
+    own = set().union(*map(table.files_of, left)).difference(*map(table.files_of, kept - left))
+    require(len(left) <= WITNESSES and not of_kind(own, "data"), "a cleanup leaves versions that nothing needs", left)
 
 
 def check_files_gone(table: Table, files: set[str]) -> None:

@@ -1,6 +1,5 @@
 """After an erasure no file has a removed value, unless its holder is named."""
 
-import re
 from collections.abc import Callable
 
 import lance
@@ -16,14 +15,12 @@ HASHED = ("BLOOMFILTER", "MINHASHLSH", "FM")
 SHARED_BLOBS = "has managed blobs of removed rows"
 OLDER_CLIENT = "clients before Lance 15 after a change of columns"
 LOST_TAG = "a tag that a repair has set aside"
-OBSTACLES = "the table is used with Lance|somebody is preparing a commit"
 
 
 def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
     """Erase, and return what it says of holders."""
     model = table.model
-    if any(decoding.survivors(table.path, removed(table))):
-        table.outcomes.append("markers before an erasure")
+    had_markers = any(decoding.survivors(table.path, removed(table)))
     before = observe(table)
     results = erase()
     if table.raced:
@@ -33,7 +30,9 @@ def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
     said = " ".join(result["message"] for result in results)
     figures = results[-1]["figures"]
     if any(result["outcome"] not in ("done", "nothing_to_do") for result in results[-2:]):
-        require(re.search(OBSTACLES, said), "nothing explains a refused erasure", said)
+        has_leftovers = model.originals or {"held write failed", "kill during a job"}.intersection(table.outcomes)
+        postponed = has_leftovers and "somebody is preparing a commit" in said
+        require(postponed or "the table is used with Lance" in said, "nothing explains a refused erasure", said)
         unfinished = "unwritten_since_ms" in figures or results[-1]["outcome"] == "refused"
         require(unfinished, "a refused erasure passes for done")
         return ""
@@ -47,8 +46,9 @@ def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
         require(any(name in detail for name in holders(table)), "an erasure names a holder that is none", detail)
     if not named:
         nothing_left(table)
+        table.outcomes += ["erased markers"] if had_markers else []
         again = [result["outcome"] for result in table.driver.erase(table) if result["mutation"] == "COMPACT"]
-        require(table.raced or again[-1:] != ["done"], "a second erasure has found work")
+        require(table.raced or again[-1] == "nothing_to_do", "a second erasure has found work")
     table.outcomes += ["holders named"] if named else [f"erased {kind}" for kind in model.indexed.values()]
     return " ".join(named)
 
@@ -89,6 +89,5 @@ def observe(table: Table) -> list[object]:
             # The histories name the number of partitions, so each training derives their size from its rows.
             details = (index.details or {}) | {"runtime_hints": None, "target_partition_size": None}
             built[index.name] = (index.index_type, index.field_names, details)
-    query = {"column": "vector", "limit": 1, "nprobes": 10, "refine_factor": 1000, "ef": 1000}
     samples = queries.samples(table) if "vector" in table.model.columns() else []
-    return [built, *(rows_of(table.search(near=vector(row).tolist(), **query)) for row in samples)]
+    return [built, *(rows_of(table.search(near=vector(row).tolist(), **queries.THOROUGH)) for row in samples)]

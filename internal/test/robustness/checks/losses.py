@@ -14,7 +14,7 @@ def text_of(plan: Result) -> str:
     return "; ".join(step["text"] for step in plan["steps"])
 
 
-def check_announced(model: Model, changes: list[Change], plan: Result, counted: Rows) -> None:
+def check_announced(model: Model, changes: list[Change], plan: Result, counted: Rows, exactly: bool) -> None:
     """Compare the loss of main and the branches with the plan's. That may count a moved row as lost and returned."""
     lost = sum(len(change.lost) for change in changes)
     returned = sum(len(change.returned) for change in changes)
@@ -33,7 +33,7 @@ def check_announced(model: Model, changes: list[Change], plan: Result, counted: 
             raise Failed("the loss is larger than announced", detail)
     elif lost - reverted > loss["rows_lost"] or returned - reverted > loss["rows_returned"]:
         raise Failed("the loss is larger than announced", detail)
-    elif loss["rows_lost"] - lost != loss["rows_returned"] - returned:
+    elif loss["rows_lost"] - lost != loss["rows_returned"] - returned or (exactly and lost < loss["rows_lost"]):
         raise Failed("the loss is smaller than announced", detail)
 
 

@@ -1,13 +1,12 @@
 """Each index answers as a scan of the model would."""
 
-import re
-
 from robustness.checks.rows import compare
 from robustness.table import Table
 from robustness.values import DIMENSION, Row, rows_of, value, vector, word
 
 NEIGHBOURS = 40
 FIRST_KEY = 3  # that the filter on the id selects
+THOROUGH = {"column": "vector", "limit": 1, "nprobes": 10, "refine_factor": 1000, "ef": 1000}
 FILTERS = {  # for the value of one row
     "kind": "kind = {value}",
     "key": "key = '{value}'",
@@ -40,7 +39,12 @@ def answers(table: Table) -> None:
             # Deleted rows that the index still has show only when they take the places of real hits.
             for limit in (len(rows) + 1000, max(len(owls), 1)):
                 compare(symptom, table.search(column=column, near="owl", limit=limit), owls)
-        elif column == "vector" and not re.search("[PSR]Q|HNSW", kind):
+            for row in samples(table)[:1]:
+                compare(symptom, table.search(column=column, near=word(row, column), limit=10), [row])
+        elif kind in ("IVF_PQ", "IVF_SQ", "IVF_RQ"):
+            for row in samples(table)[:1]:
+                compare(symptom, table.search(near=vector(row).tolist(), **THOROUGH), [row])
+        elif column == "vector" and "HNSW" not in kind:
             nearest(table, symptom)
 
 

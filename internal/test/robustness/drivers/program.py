@@ -16,7 +16,8 @@ export PYTHONPATH='{root}/internal/test' STAGES_PORT={port}
 case "$*" in *'-m engine'*) exec '{python}' -B -m robustness.drivers.staged "$@" ;; esac
 exec '{python}' "$@"
 """
-ANSWERED = (0, 1, 3, 6)  # done, refused, not committed, damaged
+DAMAGED = 6
+ANSWERED = (0, 1, 3, DAMAGED)  # done, refused, not committed
 
 
 class Program:
@@ -64,9 +65,9 @@ class Program:
                 results.append(table.note(result))
         return results
 
-    def jobs(self, table: Table, *words: object) -> list[Result]:
+    def jobs(self, table: Table, *words: object, statuses: tuple[int, ...] = ANSWERED) -> list[Result]:
         """Run a command. Its own answer stands in for a job that it has not started."""
-        answer = self.master(*words, statuses=ANSWERED)
+        answer = self.master(*words, statuses=statuses)
         results = self.results(table)
         if not results:
             outcome = "refused" if "error" in answer or "damaged" in answer else "nothing_to_do"
@@ -107,11 +108,12 @@ class Program:
 
     def verify(self, table: Table, **options: object) -> Result:
         words = ["repair", "--dry-run"] if "strategy" in options else ["verify"]
-        return self.jobs(table, *words, table.name, *integrity_flags(options))[-1]
+        statuses = (0,) if not table.model.incident else (DAMAGED,) if self.stock else (0, DAMAGED)
+        return self.jobs(table, *words, table.name, *integrity_flags(options), statuses=statuses)[-1]
 
     def repair(self, table: Table, **options: object) -> Result:
         if "accept" in options:
-            results = self.jobs(table, "repair", table.name, "--yes", *integrity_flags(options))
+            results = self.jobs(table, "repair", table.name, "--yes", *integrity_flags(options), statuses=(0,))
         else:
             never = table.model.rule.get("never", "")
             self.keep(table, repair=True, never="optimize,replace,compact,cleanup,check")

@@ -26,7 +26,7 @@ def pinned(_: Namespace) -> Iterator[tuple[str, str]]:
 
 MIXES = {
     "histories": Mix(drawn.histories, random=True),
-    "erasures": Mix(drawn.erasures, random=True, proof="markers before an erasure"),
+    "erasures": Mix(drawn.erasures, random=True, proof="erased markers"),
     "twins": Mix(scenarios.twins, at_once=8),
     "repairs": Mix(scenarios.repairs, at_once=3),
     "pinned": Mix(pinned),

@@ -16,7 +16,7 @@ WRITES = 30  # in a round
 RIGHT_FILTERS = (0, 34)  # for older releases lancemaster builds no BITMAP and no BTREE
 RIGHT_COSINE = (0, 41)  # for older ones it leaves quantized cosine indexes alone
 INDEX_FILES = {"vector": 2, "id": 2, "text": 4}
-WAYS = ("missing", "empty", "cut", "zeroed")
+WAYS = ("missing", "empty", "torn", "zeroed")
 DAMAGES = {kind: f"damage {kind} 1|2|3|4 {{}} now" for kind in ("data", "deletion", "index", "transaction", "tag")}
 DAMAGES |= {"manifest": "damage manifest 1 {} now", "branch": "damage-branch ref {}"}
 WITH_REFS = "create 200; tag name=v1.0; append 100; index vector; index id|text; branch name=side/a; delete 0|60 20"
@@ -107,10 +107,10 @@ def repairs(args: Namespace) -> Iterator[tuple[str, str]]:
         start = f"{release} plain stock; create 600 annotated"
         for damage in [*damages, "manifest 1 empty", "manifest+data+text+vector 1+2+0+0 empty"]:
             before = f"{start}; {index}; delete 0 5; append 10; append 10; damage {damage} now; verify damaged"
-            yield f"{damage} {release}", f"{before}; repair confirmed; {index}; append 10; optimize; verify whole"
+            yield f"{damage} {release}", f"{before}; repair exact; {index}; append 10; optimize; verify whole"
         for commit in ("add-column", "drop-column", "recreate 10 tiny"):  # the schema's metadata must survive
             yield f"{commit} {release}", f"{start}; {commit}; damage manifest 1 empty now; repair automatic"
     dice = Random(args.seed)
     for (kind, damage), how, driver in itertools.product(DAMAGES.items(), WAYS, ("stock", "s3")):
         before = f"{args.releases[0]} plain {driver}; {WITH_REFS}; verify whole; {damage.format(how)}; verify damaged"
-        yield f"{kind} {how} {driver}", expand(f"{before}; repair confirmed; verify whole; append 1", dice)
+        yield f"{kind} {how} {driver}", expand(f"{before}; repair exact; verify whole; append 1", dice)

@@ -9,6 +9,7 @@ import shutil
 import time
 import uuid
 from pathlib import Path
+from random import Random
 
 import lance
 
@@ -198,7 +199,7 @@ def spoil(path: Path, how: str, modified: float) -> None:
         path.unlink()
         return
     size = path.stat().st_size
-    os.truncate(path, size // 2 if how == "cut" else 0)
+    os.truncate(path, {"cut": size // 2, "torn": Random(size).randrange(1, max(size - 1, 2))}.get(how, 0))
     if how == "zeroed":
         os.truncate(path, size)
     os.utime(path, (modified, modified))

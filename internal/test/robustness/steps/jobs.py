@@ -18,8 +18,7 @@ ANY_TIME = Trait.OURS | Trait.WHILE_DAMAGED | Trait.WHILE_SYNCING
 def orderly(table: Table, result: Result) -> Result:
     postponed = "somebody is preparing a commit" in result["message"]  # a dropped file can look like that
     outraced = table.raced and result["outcome"] in ("conflict", "stale", "killed")
-    stopped = result["outcome"] == "stopped" or "may not go on: the rule" in result["message"]
-    allowed = result["outcome"] in ORDERLY or stopped or postponed or outraced or table.model.incident
+    allowed = result["outcome"] in ORDERLY or postponed or outraced or table.model.incident
     require(allowed, f"{result['mutation']} fails on a whole table", result["message"])
     return result
 
@@ -75,6 +74,7 @@ def erase(table: Table, release: str = "") -> None:
     named = erasure.checked(table, lambda: [orderly(table, result) for result in table.driver.erase(table)])
     if not (named and release):
         return
+    table.races = []
     words = set(re.findall(r"\w+", named))
     abridged = re.findall(r"(tag|branch|clone)\d\S* and \d+ more", named)
     for fork in reversed(model.forks[:]):
@@ -93,7 +93,9 @@ def erase(table: Table, release: str = "") -> None:
         model.strays.remove(file)
     if erasure.OLDER_CLIENT in named:
         shutil.rmtree(table.path / "_lancemaster/columns-replaced")
-    table.driver.erase(table, rewrite=False)
+    last = orderly(table, table.driver.erase(table, rewrite=False)[-1])
+    is_done = "unerased_since_ms" not in last["figures"] or erasure.SHARED_BLOBS in named
+    require(is_done, "an erasure names holders that it had not named", last["message"])
     erasure.nothing_left(table, named)
 
 

@@ -13,8 +13,8 @@ from robustness.steps import Trait, jobs, only_if, step, writes
 from robustness.table import Table, of_kind, tag_file
 from robustness.values import rows_of
 
-MODES = (UNATTENDED, "confirmed", "automatic", "rollback", "drop-fragments", "alternative", "copy", OUTDATED)
-CHANGE_INDEXES = {"drop_index", "rollback", "set_aside"}
+MODES = (UNATTENDED, "confirmed", "exact", "automatic", "rollback", "drop-fragments", "alternative", "copy", OUTDATED)
+CHANGE_INDEXES = {"rollback", "set_aside"}
 
 
 @step(Trait.OURS | Trait.WHILE_DAMAGED)
@@ -36,6 +36,8 @@ def repair(table: Table, mode: str) -> None:
     if plan.get("obstacle") and mode != UNATTENDED:
         require(mode != "copy" or incident.touched, "a whole copy does not repair the table", plan["obstacle"])
         return
+    if mode == UNATTENDED and table.driver.master and all(one["scope"] != "current" for one in report["findings"]):
+        return  # a rule repairs only what the newest version needs
     if mode != UNATTENDED:
         options["accept"] = plan["id"]
     options["suspects"] = jobs.damaged_files(report)
@@ -72,7 +74,7 @@ def carry_out(table: Table, incident: Incident, mode: str, plan: Result, options
         start_again(table, incident)
         return
     changes = {name: change_of(table, root) for name, root in model.repairable().items()}
-    losses.check_announced(model, list(changes.values()), plan, counted)
+    losses.check_announced(model, list(changes.values()), plan, counted, exactly=mode == "exact")
     for name, root in model.repairable().items():
         change = changes[name]
         losses.check_justified(incident, change, mode)
@@ -91,12 +93,15 @@ def carry_out(table: Table, incident: Incident, mode: str, plan: Result, options
 def check_indexes_kept(table: Table, incident: Incident, plan: Result) -> None:
     """An index without rows still gives right answers, so no query would show that loss."""
     model = table.model
-    expected = set(model.indexed)
-    covered = set(model.covered)
+    dropped = " ".join(step["text"] for step in plan["steps"] if step["action"] == "drop_index")
+    kinds = {column: kind for column, kind in model.indexed.items() if f"{column}_idx" not in dropped}
+    expected = set(kinds)
+    covered = model.covered & expected
     table.record_version()
     if of_kind(incident.files, "manifest"):  # an older Lance drops a vector index without rows, and ours keeps it
         expected |= model.indexed.keys() & {"vector"}
     roots.indexes(table, expected)
+    require(kinds.items() <= model.indexed.items(), "a repair changes the type of an index", (kinds, model.indexed))
     if plan["automatic"] and not plan["loss"]["rows_lost"] and covered - model.covered:
         raise Failed("an automatic repair empties indexes", str(sorted(covered - model.covered)))
 

@@ -46,7 +46,8 @@ def run(table: Table) -> None:
     forbidden = table.model.rule.get("never", "").upper()
     note_protected(table)
     for result in table.driver.run(table):
-        jobs.orderly(table, result)
+        if result["outcome"] != "stopped" and "may not go on" not in result["message"]:  # as when its hours end
+            jobs.orderly(table, result)
         require(result["mutation"] not in forbidden, "a job runs that the rule forbids", result["mutation"])
     gone = table.missing(table.model.protected)
     require(not gone, "files are gone that the rule in force protects", gone)
