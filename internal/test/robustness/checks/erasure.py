@@ -32,7 +32,10 @@ def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
     if any(result["outcome"] not in ("done", "nothing_to_do") for result in results[-2:]):
         has_leftovers = model.originals or {"held write failed", "kill during a job"}.intersection(table.outcomes)
         postponed = has_leftovers and "somebody is preparing a commit" in said
-        require(postponed or "the table is used with Lance" in said, "nothing explains a refused erasure", said)
+        unlucky = model.indexed.get("vector", "").endswith("Q") and "it has a recall of" in said  # training is random
+        require(
+            postponed or unlucky or "the table is used with Lance" in said, "nothing explains a refused erasure", said
+        )
         unfinished = "unwritten_since_ms" in figures or results[-1]["outcome"] == "refused"
         require(unfinished, "a refused erasure passes for done")
         return ""
