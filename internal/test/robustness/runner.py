@@ -20,7 +20,7 @@ from robustness.table import CURRENT_RELEASE, Table
 
 DRIVERS = ("engine", "master", "s3", "stock")
 MEMORY = "/dev/shm"  # where the engine's syncs take no time
-SHRINKING = 30  # the most seconds for one failure
+SHRINKING = 120  # the most seconds for one failure
 # What an application does without us: nothing, or more and more of the same work by itself.
 EQUIVALENTS = (
     ("^build text", "index text"),  # no text search works without it
