@@ -145,6 +145,8 @@ class Holders:
             elif version == self.why.for_columns:
                 who = "the protection of clients before Lance 15 after a change of columns"
                 cure = "restart the writers, and remove the table's _lancemaster/columns-replaced"
+                if min(self.versions) < version:
+                    cure += " once no older version is left, such as that of a tag"
             elif version not in unexplained:
                 continue
             elif version >= (self.job.erasure or {}).get("handles_from", version + 1):
