@@ -83,9 +83,8 @@ def main() -> None:
         else:
             failures[history.signature()] += 1
             runner.keeps_folders = True
-            print(
-                f"\n=== {name}, in {history.table.path}", *short.table.log[-60:], f"FAILED: {short.failure}", sep="\n"
-            )
+            print(f"\n=== {name}, in {history.table.path}", *short.table.log[-60:], sep="\n")
+            print(f"FAILED: {short.failure}")
             print(f"make histories ENGINE={args.engine} REPLAY='{'; '.join(short.lines)}'".replace("ENGINE= ", ""))
 
     with Runner(drivers, args.engine) as runner, ThreadPoolExecutor(mix.at_once) as pool:

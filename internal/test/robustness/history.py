@@ -14,7 +14,6 @@ from robustness.table import Table, of_kind
 
 APPLICATION = Trait.WRITE | Trait.FORK
 OUTRACED = "ended early, after a lost compaction"
-LARGE = 1000  # from so many rows on, checks after each step take too long, and a twin stands in for them
 
 for module in pkgutil.iter_modules(steps.__path__):  # each registers its steps
     importlib.import_module(f"{steps.__name__}.{module.name}")
@@ -47,6 +46,7 @@ class History:
     def play(self, lines: list[str | Taken]) -> None:
         """Take steps until one breaks a promise."""
         table = self.table
+        self.has_twin = any(str(line).startswith("keep") for line in lines)  # whose steps stand in for the checks
         for entry in lines:
             line = entry
             if isinstance(entry, Taken):
@@ -112,7 +112,7 @@ class History:
         require(table.newest() >= model.version or is_missing, "a version number is free again", model.version)
         model.version = max(model.version, table.newest())
         changed = after != before or incident or Trait.FORK in traits
-        if changed and not model.incident and len(model.rows) < LARGE:
+        if changed and not model.incident and not self.has_twin:
             table.log.append(f"    version {model.version}, {len(model.rows)} rows")
             roots.every_root(table)
             if Trait.OURS in traits:

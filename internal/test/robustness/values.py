@@ -14,7 +14,7 @@ import pyarrow as pa
 DIMENSION = 8
 # Only the icu tokenizer finds the words of the last text, and only positions tell the two foxes apart.
 TEXTS = ("blue owl", "red fox", "fox red", "我们喜欢北京的天气")
-WORDS = 1000  # the most that one write adds to the texts
+WORDS = 1000  # from this key on, texts share so many words, so that new rows bring no new tokens
 LETTERS = str.maketrans("0123456789abcdef", "bcdfghjkmnpqrtvw")  # of which no stemmer changes a word
 BLOB_SIZES = (0, 100, 100, 100, 100, 100, 5000, 30_000, 60_000)  # NULL, inline, packed, and in a file of its own
 OUTLIERS = 97  # one of so many vectors is far from all others, and may become a centroid or a codeword
@@ -49,9 +49,9 @@ class Row(NamedTuple):
         return self._replace(patches=json.dumps(json.loads(self.patches) | {column: write}))
 
     def digest(self, column: str) -> bytes:
-        cell = [self.id % WORDS if column == "text" else self.id, self.write_of(column)]
-        if column == "key":
-            cell = [self.id]
+        cell = [self.id] if column == "key" else [self.id, self.write_of(column)]
+        if column == "text" and self.id >= WORDS:
+            cell = [self.id % WORDS]
         elif column == "remark" and self.note > self.write_of(column):  # an update gives all of its rows the same
             cell = [self.note]
         return hashlib.sha1(f"{column} {cell}".encode()).digest()

@@ -74,14 +74,15 @@ def erase(table: Table, release: str = "") -> None:
     named = erasure.checked(table, lambda: [orderly(table, result) for result in table.driver.erase(table)])
     if not (named and release):
         return
-    table.races = []
+    table.races = []  # none has reached its stage
     words = set(re.findall(r"\w+", named))
-    abridged = re.findall(r"(tag|branch|clone)\d\S* and \d+ more", named)
+    kinds = ["tag", "branch", "clone"]  # of which all go, since not each has its name in the message
+    kinds = [kind for kind in kinds if re.search(rf"{kind}\d\S* and \d+ more|{erasure.OLDER_CLIENT}", named)]
     for fork in reversed(model.forks[:]):
-        if fork.name in words or fork.kind in abridged:
+        if fork.name in words or fork.kind in kinds:
             table.drop(fork)
     for name in list(model.tags):
-        if name in words or "tag" in abridged:
+        if name in words or "tag" in kinds:
             table.open().tags.delete(name)
             del model.tags[name]
         elif erasure.LOST_TAG in named and table.missing([tag_file(name)]):
@@ -92,6 +93,7 @@ def erase(table: Table, release: str = "") -> None:
         (table.path / file).unlink()
         model.strays.remove(file)
     if erasure.OLDER_CLIENT in named:
+        table.driver.erase(table, rewrite=False)
         shutil.rmtree(table.path / "_lancemaster/columns-replaced")
     last = orderly(table, table.driver.erase(table, rewrite=False)[-1])
     is_done = "unerased_since_ms" not in last["figures"] or erasure.SHARED_BLOBS in named
