@@ -14,7 +14,7 @@ from lance import LanceDataset, LanceOperation, Transaction
 from engine.job import Job
 from engine.lancelib import descriptions, errors, transactions
 from engine.maintenance.segments import Index
-from engine.safety import compatibility, readers
+from engine.safety import compatibility, formats, readers
 from engine.safety.features import Features
 
 FIXED_IN = (10, 0)
@@ -43,7 +43,9 @@ def catch_up(job: Job, before: LanceDataset) -> None:
         names = overtaken(before, after)
         if not names:
             return
-        merged = [merge(job, name) for name in sorted(names - descriptions.spoiled(after).keys())]
+        readers.check_maintenance(job, after)  # a repair and an undo have not passed it
+        unsafe = descriptions.spoiled(after) | formats.unwritable(after)
+        merged = [merge(job, name) for name in sorted(names - unsafe.keys())]
         if all(merged):
             before = after
 
