@@ -82,13 +82,13 @@ def erase(table: Table, release: str = "") -> None:
         if fork.name in words or fork.kind in kinds:
             table.drop(fork)
     for name in list(model.tags):
-        if name in words or "tag" in kinds:
-            table.open().tags.delete(name)
-            del model.tags[name]
-        elif erasure.LOST_TAG in named and table.missing([tag_file(name)]):
+        if erasure.LOST_TAG in named and table.missing([tag_file(name)]):
             model.tags[name] = table.record_version().version
             table.open().tags.create(name, model.tags[name])
             model.originals.pop(tag_file(name))
+        elif (name in words or "tag" in kinds) and not table.missing([tag_file(name)]):
+            table.open().tags.delete(name)
+            del model.tags[name]
     for file in [file for file in model.strays if file in named]:
         (table.path / file).unlink()
         model.strays.remove(file)

@@ -41,6 +41,10 @@ def passing(what: str, cure: str, *command: str) -> Message:
     return note(Reason.NOT_ERASED, what, cure, lancemaster(*command) if command else ())
 
 
+def keeps(who: str, version: int) -> str:
+    return f"{who} keeps version {version}, which may have removed values"
+
+
 def listed(kind: str, names: list[str]) -> str:
     more = f" and {len(names) - NAMED:,} more" if len(names) > NAMED else ""
     return f"{kind} {', '.join(sorted(names)[:NAMED])}{more}"
@@ -137,19 +141,19 @@ class Holders:
         """Those that only a person can lift are named even behind another holder."""
         files, request = self.job.table.files, self.job.request
         maybe_tagged = max(Past.of(files).lost_tags(files).values(), default=0) if holding else 0
+        tagged = {version for version in holding if version <= maybe_tagged}
+        if tagged:
+            cure = f"create it again at the newest version, or remove the repair's record from {FOLDER}"
+            yield holder(keeps("a tag that a repair has set aside", min(tagged)), cure)
+        if self.why.for_columns in holding:
+            who = "the protection of clients before Lance 15 after a change of columns"
+            cure = "restart the writers, and remove the table's _lancemaster/columns-replaced"
+            if min(self.versions) < self.why.for_columns:
+                cure += " once no older version is left, such as that of a tag"
+            yield holder(keeps(who, self.why.for_columns), cure)
         found: dict[str, Message] = {}
-        for version in sorted(holding):
-            if version <= maybe_tagged:
-                who = "a tag that a repair has set aside"
-                cure = f"create it again at the newest version, or remove the repair's record from {FOLDER}"
-            elif version == self.why.for_columns:
-                who = "the protection of clients before Lance 15 after a change of columns"
-                cure = "restart the writers, and remove the table's _lancemaster/columns-replaced"
-                if min(self.versions) < version:
-                    cure += " once no older version is left, such as that of a tag"
-            elif version not in unexplained:
-                continue
-            elif version >= (self.job.erasure or {}).get("handles_from", version + 1):
+        for version in sorted(unexplained - tagged - {self.why.for_columns}):
+            if version >= (self.job.erasure or {}).get("handles_from", version + 1):
                 who = "the protection of open handles"
                 cure = "if the application refreshes them, give the rule --fresh-handles"
             elif version >= request.get("keep_from_version", self.job.admitted):
@@ -158,8 +162,7 @@ class Holders:
             else:
                 who = "the conflict check of stale handles"
                 cure = f"try again later, since {self.why.postponed.detail}" if self.why.postponed else "try again"
-            named = holder if version <= maybe_tagged or version == self.why.for_columns else passing
-            found.setdefault(who, named(f"{who} keeps version {version}, which may have removed values", cure))
+            found.setdefault(who, passing(keeps(who, version), cure))
         yield from found.values()
 
     def _read_branches(self) -> dict[str, list[tuple[str, Commit]]]:

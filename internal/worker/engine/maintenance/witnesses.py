@@ -57,7 +57,8 @@ class Witnesses:
         self.job = job
         self.live = live
         self._oldest_staying = min(live.manifests.keys() - live.going)
-        self.commits = self._read_commits() if live.going else []
+        names_holders = job.erasure is not None and compatibility.reader(job.request) < SEES_GAPS
+        self.commits = self._read_commits() if live.going or names_holders else []
         self.columns_replaced = self._columns_replaced()  # when, or 0 if that was long ago
         self.for_columns = next((c.version for c in self.commits if c.fails_appends and self.columns_replaced), 0)
         live.keep({self.for_columns} - live.retired)
