@@ -22,6 +22,7 @@ CLONE_PARENT = 2
 CLONE_PATH = 4
 
 BARRIER = ("lancemaster", "barrier")  # the property of the commit that a cleanup makes; see conflicts.py
+ROWS_OF = b"lancemaster.rows_of"  # the property of a compaction that has carried deletes over
 
 
 class Operation(IntEnum):
@@ -107,6 +108,12 @@ def is_barrier(content: bytes) -> bool:
 def barrier_property() -> bytes:
     key, value = BARRIER
     return protobuf.replaced(b"", {1: key.encode(), 2: value.encode()})
+
+
+def rows_of(content: bytes) -> int:
+    """Return the version whose rows a compaction has copied, if some of them were deleted before its commit, or 0."""
+    properties = (dict(protobuf.fields(entry)) for entry in protobuf.repeated(content, PROPERTIES))
+    return next((int(entry[2]) for entry in properties if entry.get(1) == ROWS_OF), 0)
 
 
 def is_clone(content: bytes) -> bool:

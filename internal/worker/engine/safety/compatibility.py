@@ -87,3 +87,8 @@ def unknown_flags(request: Request, flags: Flags) -> Flags:
     for release in releases[first:]:
         unknown |= flags - Flags(**release["flags"])
     return unknown
+
+
+def retries_after_compaction(request: Request) -> bool:
+    """Say whether the application repeats a delete, an update or an upsert whose fragments were compacted meanwhile."""
+    return reader(request) >= (0, 38)
