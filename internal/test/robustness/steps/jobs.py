@@ -12,6 +12,7 @@ from robustness.table import Table, tag_file
 from robustness.values import INDEX_TYPES
 
 ORDERLY = ("done", "nothing_to_do", "refused")
+LISTS_INDEX_FILES = 4  # the first Lance whose manifests do
 ANY_TIME = Trait.OURS | Trait.WHILE_DAMAGED | Trait.WHILE_SYNCING
 
 
@@ -121,6 +122,8 @@ def verify(table: Table, expected: str = "") -> None:
     if expected == "damaged":
         require(table.model.incident, "the history has damaged nothing")
         damaged = set(table.model.incident.files)
+        if int(table.lance.split(".")[0]) < LISTS_INDEX_FILES:  # so nothing tells the name of a missing one
+            damaged |= {file.rpartition("/")[0] for file in table.missing(damaged) if file.startswith("_indices/")}
         for options in ({}, {"read_share": 1}):
             found = {finding["file"] for finding in examine(table, **options).get("findings", [])}
             require(found and found <= damaged, "VERIFY misses damage, or blames a whole file", found)
