@@ -7,7 +7,9 @@ The leader's permit comes last. Only a change that is exempt from all guards nee
 from __future__ import annotations
 
 import contextlib
+import functools
 import tempfile
+import time
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, replace
 from enum import Enum, auto
@@ -16,20 +18,24 @@ from typing import Any
 
 from lance import LanceDataset, LanceOperation, Transaction
 from lance.commit import CommitConflictError
-from lance.optimize import Compaction, CompactionMetrics, RewriteResult
+from lance.optimize import Compaction, RewriteResult
 
-from engine.job import Job
-from engine.lancelib import conflicts, disk, manifest, recommit, remap, rowids, transactions
+from engine.job import ROUNDS, Job
+from engine.lancelib import conflicts, disk, manifest, recommit, remap, successors, transactions
 from engine.lancelib.conflicts import Conflicts
-from engine.lancelib.manifest import Flags
+from engine.lancelib.manifest import Flags, ManifestFile
+from engine.lancelib.successors import Successor
 from engine.message import Reason
 from engine.outcome import Failure, Outcome, Refusal
-from engine.safety import autocleanup, compatibility, flags, formats, memwal, owner, readers, store
+from engine.safety import autocleanup, flags, formats, memwal, owner, readers, store
 from engine.safety.liveness import Liveness
 from engine.safety.permit import Permit
 
 COMPACTION_COMMITS = 2  # the first reserves the ids of the new fragments
+RACES = 100  # that one commit runs
+LULL = 1.0  # seconds, for which it waits for the start of a gap at most
 DELETES_PER_PERMIT = 1000
+NO_GAP = "other writers left no gap for a commit"
 MOVES_ROWS = "would point to wrong rows afterwards"
 
 
@@ -148,19 +154,15 @@ def any_compaction(job: Job, ds: LanceDataset) -> Change:
     return Change(COMPACTION_COMMITS, foreign_harm=MOVES_ROWS, added_flags=lambda: flags.of_compaction(job, ds))
 
 
-def prepare_compaction(
-    job: Job, ds: LanceDataset, results: list[RewriteResult]
-) -> Callable[[], tuple[LanceDataset, CompactionMetrics]]:
-    """Guard the commit of rewritten fragments, which rewrites their index segments."""
+def prepare_compaction(job: Job, ds: LanceDataset, results: list[RewriteResult]) -> Callable[[], LanceDataset]:
+    """Guard Lance's own commit of rewritten fragments, which rewrites their index segments."""
     table = job.table
-    if ds.has_stable_row_ids and compatibility.reader(job.request) < rowids.FIXED_IN:
-        results = [rowids.without_overlaps(result) for result in results]
     large = remap.is_large(ds, results)
     size = remap.Affected(ds).size({f.id for result in results for f in result.original_fragments})
     change = replace(any_compaction(job, ds), commits=COMPACTION_COMMITS + large, size=size)
     check(job, ds, change)
 
-    def send() -> tuple[LanceDataset, CompactionMetrics]:
+    def send() -> LanceDataset:
         with table.synced():
             Permit(job, lambda: check(job, table.open(), change)).require()
             handle = ds
@@ -168,34 +170,99 @@ def prepare_compaction(
                 nothing = Transaction(ds.version, transactions.no_change())
                 LanceDataset.commit(table.address, nothing, storage_options=table.options)
                 handle = remap.in_compact_mode(table, ds)
-            return handle, Compaction.commit(handle, results, {"defer_index_remap": False})
+            Compaction.commit(handle, results, {"defer_index_remap": False})
+            return handle
 
     return send
 
 
-def barrier(job: Job, ds: LanceDataset, needed: Conflicts) -> bool:
-    """Commit a version that equals the newest one and has some conflicts. Say whether no other commit came first."""
-    table = job.table
-    owner.check_creates(table.uri)
-    path, head = manifest.stored(table, ds.version)
-    formats.check_manifest(path, head)
-    stored, transaction = conflicts.barrier(head, needed)
-    if table.address != table.uri:
-        return barrier_through_dynamodb(job, ds, transaction)
-    check_cleanup(job, ds)
-    named = f"_transactions/{stored.transaction_file}"
-    with table.synced():
-        Permit(job).require()
-        table.files.write(named, transaction)
+class Race:
+    """Commits a version that is made for the newest one, with a conditional put. After a loss, it is made again.
+
+    Unlike Lance's commit, it is rebased on nothing unseen, a loss is certain, and it takes only four round trips.
+    """
+
+    def __init__(self, job: Job, guard: Callable[[LanceDataset], None], needs: Collection[str] = ()) -> None:
+        """`needs` are the uncommitted files that it names, the oldest first. A cleanup by others may take them."""
+        self.in_doubt = False  # after an error: the version may be there all the same
+        self._job, self._table = job, job.table
+        self._guard = guard
+        self._needs = list(needs)
+
+    def run(self, make: Callable[[ManifestFile], Successor]) -> ManifestFile | None:
+        """Return the new version, or None if others have left no gap."""
+        table = self._table
+        owner.check_creates(table.uri)
+        guarded, took = None, 0.0
+        with table.synced():  # the slow sync comes before the race
+            for _ in range(RACES):
+                if not guarded:
+                    ds = table.open()
+                    path, head = manifest.stored(table, ds.version)
+                    formats.check_manifest(path, head)
+                    self._guard(ds)
+                    list(table.files.each(self._needs, self._require))
+                    guarded = successors.shape(head)
+                permit = Permit(self._job, lambda: self._guard(table.open()))
+                permit.require()
+                newest = ds.latest_version
+                # A writer's gap is longest right after its commit.
+                if after := successors.await_next(table.files, path, newest, min(2 * took, LULL)):
+                    head = after
+                elif head.version != newest:
+                    path, head = manifest.stored(table, newest)
+                began = time.monotonic()
+                if successors.shape(head) != guarded:
+                    guarded = None
+                elif self._put(ds, path, made := make(head), permit):
+                    successors.advance_hint(table.files, made.stored.version)
+                    return made.stored
+                took = time.monotonic() - began
+        return None
+
+    def _put(self, ds: LanceDataset, like: str, made: Successor, permit: Permit) -> bool:
+        files, version = self._table.files, made.stored.version
+
+        def check_free() -> None:
+            if ds.latest_version != version - 1:  # the put alone would also succeed in the gap that a cleanup has left
+                raise FileExistsError
+
+        steps: list[Callable[[], None]] = [functools.partial(files.write, *file) for file in made.files().items()]
+        steps += [functools.partial(self._require, path) for path in self._needs[:1]]
         try:
-            table.files.create(manifest.path_like(path, stored.version), stored.content)
+            with self._table.synced():
+                list(files.each([*steps, check_free], lambda step: step()))
+                if not permit.is_fresh():
+                    permit.require()
+                    check_free()
+                self.in_doubt = True
+                files.create(manifest.path_like(like, version), made.stored.content)
         except FileExistsError:
-            table.files.remove(named)
+            self.in_doubt = False
             return False
-    return True
+        finally:
+            if not self.in_doubt:
+                with contextlib.suppress(OSError, ValueError):  # what stays goes with a later cleanup
+                    files.remove_all(list(made.files()))
+        return True
+
+    def _require(self, path: str) -> None:
+        if not self._table.files.contains(path):
+            raise Failure(Outcome.CONFLICT, f"another program's cleanup has deleted the new file {path}", retry=True)
 
 
-def barrier_through_dynamodb(job: Job, ds: LanceDataset, transaction: bytes) -> bool:
+def barrier(job: Job, needed: Conflicts) -> bool:
+    """Commit a version that equals the newest one and has some conflicts. Say whether others have left a gap."""
+    if job.table.through_dynamodb:
+        return any(barrier_through_dynamodb(job, job.table.open(), needed) for _ in range(ROUNDS))
+    race = Race(job, lambda newest: check_cleanup(job, newest))
+    return bool(race.run(lambda head: Successor(*conflicts.barrier(head, needed))))
+
+
+def barrier_through_dynamodb(job: Job, ds: LanceDataset, needed: Conflicts) -> bool:
+    path, head = manifest.stored(job.table, ds.version)
+    formats.check_manifest(path, head)
+    _, transaction = conflicts.barrier(head, needed)
     if autocleanup.is_next(ds):
         raise Refusal(Reason.AUTO_CLEANUP, "the next commit would set off the table's own cleanup (lance.auto_cleanup)")
     check(job, ds, Change(added_flags=lambda: flags.of_operation(job, ds, ds, transactions.no_change())))

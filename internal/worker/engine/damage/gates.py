@@ -19,7 +19,11 @@ from engine.outcome import Failure, Outcome
 def check_compaction(job: Job, ds: LanceDataset, fragments: set[int]) -> None:
     """Check the files that a compaction would copy. It decodes them itself, but trusts their sizes and deletions."""
     if fragments and (version := History(Roots(job.table)).at(ds.version)):
-        refuse(version, structure(version, (version.fragments[number] for number in sorted(fragments))), "")
+        refuse(
+            version,
+            structure(version, (version.fragments[number] for number in sorted(fragments & version.fragments.keys()))),
+            "",
+        )
 
 
 def check_cleanup(job: Job, ds: LanceDataset, going: set[int]) -> None:

@@ -15,6 +15,7 @@ import shutil
 import stat
 import struct
 import tempfile
+import time
 import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -36,6 +37,8 @@ BLOBS = "data/*/*"
 INDEXES = "_indices/*/*"
 
 LARGEST = 1 << 40  # bytes of a file
+LARGEST_WHOLE = 1 << 31
+UNDER_WAY = 10  # seconds within which a put that has made ours fail is expected to end
 THREADS = 32  # for an object store
 
 # Of statx(2).
@@ -163,6 +166,10 @@ class Store:
         size = self.size(path)
         return None if size is None else self.read(path, 0, size)
 
+    def whole(self, path: str) -> bytes:
+        """Read a file that is not empty with one request. One that is missing raises."""
+        return self.read(path, 0, LARGEST_WHOLE)
+
     @contextlib.contextmanager
     def fetched(self, path: str) -> Iterator[Path]:
         """Yield a local file with the same content."""
@@ -195,8 +202,23 @@ class Store:
         if error := answer.get("error"):
             why = f"{path} could not be written: {error}"
             raise disk.NoSpace(why) if errors.is_full(why) else Failure(Outcome.UNREACHABLE, why, retry=True)
-        if not answer.get("created") and self.content(path) != content:  # a put is repeated if its answer is lost
+        if not answer.get("created") and self._await(path) != content:  # a put is repeated if its answer is lost
             raise FileExistsError(path)
+
+    def _await(self, path: str) -> bytes:
+        """A store also refuses a put while another is under way, and that may be our own first one."""
+        deadline = time.monotonic() + UNDER_WAY
+        while (content := self.content(path)) is None:
+            if time.monotonic() > deadline:
+                raise Failure(Outcome.UNREACHABLE, f"the store has refused {path}, but does not have it", retry=True)
+            time.sleep(UNDER_WAY / 100)
+        return content
+
+    def adopt(self, folder: str, source: Path) -> None:
+        """Take over the files of a local folder. For a local table, that is on the same disk."""
+        for file in source.rglob("*"):
+            if file.is_file():
+                self.put(f"{folder}/{file.relative_to(source)}", file)
 
     def duplicate(self, path: str, to: str) -> None:
         with self.fetched(path) as file:
@@ -326,6 +348,12 @@ class LocalStore(Store):
             return content
         finally:
             os.close(fd)
+
+    def whole(self, path: str) -> bytes:
+        return (self.folder / path).read_bytes()
+
+    def adopt(self, folder: str, source: Path) -> None:
+        source.rename(self.folder / folder)
 
     def modified(self, path: str) -> float:
         """Return when a file was last written, or 0 if it is missing."""

@@ -35,11 +35,14 @@ CONFIG = 16
 BASES = 18
 BRANCH = 20
 FRAGMENT_TREE = 22
-TRANSACTION_SECTIONS = (21, 23)
+TRANSACTION_SECTION = 23
+TRANSACTION_SECTIONS = (21, TRANSACTION_SECTION)
+CLUSTERING = 25
 # Of DataFragment and its parts, and of BasePath.
 FRAGMENT_ID = 1
 FILES = 2
 DELETIONS = 3
+PHYSICAL_ROWS = 4
 OVERLAYS = 11
 OVERLAY_FILE = 1
 DELETIONS_BASE = 7
@@ -54,7 +57,9 @@ BASE_PATH = 4
 DELETIONS_TYPE = 1
 DELETIONS_READ_VERSION = 2
 DELETIONS_ID = 3
+DELETIONS_COUNT = 4
 DELETIONS_PATH = 5
+DELETIONS_INLINE = 8
 # Of Field.
 COLUMN = (2, 3, 4, 5, 6)  # its name, id, parent, type and nullability
 PRIMARY_KEY = 12
@@ -95,6 +100,8 @@ class Flags:
         return Flags(self.reader & ~other.reader, self.writer & ~other.writer)
 
 
+DELETION_FILES = Flags(1, 1)
+HAS_CONFIG = Flags(writer=1 << 3)
 STABLE_ROW_IDS = 1 << 1  # of the reader flags
 MANAGED_BLOBS = 1 << 14  # of the reader flags: only the rows tell which blobs are in use
 BASE_PATHS = Flags(1 << 4, 1 << 4)  # each clone has it
@@ -145,7 +152,11 @@ def last_values(message: bytes) -> Mapping[int, Any]:
 
 def with_setting(ds: LanceDataset, key: str, value: str) -> bytes:
     """Return the manifest with one more entry in its config."""
-    return serialized_manifest(ds) + delimited(CONFIG, delimited(1, key.encode()) + delimited(2, value.encode()))
+    return serialized_manifest(ds) + setting(key, value)
+
+
+def setting(key: str, value: str) -> bytes:
+    return delimited(CONFIG, delimited(1, key.encode()) + delimited(2, value.encode()))
 
 
 def with_files_in(ds: LanceDataset, folder: str, sizes: dict[str, int]) -> bytes:
@@ -314,6 +325,11 @@ class ManifestFile:
     def with_fields(self, values: Mapping[int, int | bytes | None]) -> ManifestFile:
         return self.with_message(replaced(self.message, values))
 
+    def with_fragments(self, fragments: Mapping[int, bytes]) -> ManifestFile:
+        """Lance keeps them in the order of their ids."""
+        listed = b"".join(delimited(FRAGMENTS, fragments[number]) for number in sorted(fragments))
+        return self.with_message(replaced(self.message, {FRAGMENTS: None}) + listed)
+
     def without_transaction(self) -> ManifestFile:
         """Remove the bytes of its copy too. In the remains of a damaged manifest, they would name the wrong commit."""
         sections = self.content[: self._start]
@@ -406,3 +422,10 @@ def stored(table: Table, version: int) -> tuple[str, ManifestFile]:
         if content := table.files.content(path):
             return path, ManifestFile(content)
     raise FileNotFoundError(f"the manifest of version {version} is gone")
+
+
+def transaction(files: Store, of: ManifestFile) -> bytes:
+    """Return nothing if it is gone."""
+    if inline := of.inline_transaction():
+        return inline
+    return (files.content(f"_transactions/{of.transaction_file}") if of.transaction_file else None) or b""

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
+from collections.abc import Set as AbstractSet
 from typing import Any
 
 import lance
@@ -41,6 +42,16 @@ def allow_uncommitted_json() -> None:
     )
 
 
-def bitmap(content: bytes) -> Collection[int]:
+def bitmap(content: bytes) -> AbstractSet[int]:
     """Decode a Roaring bitmap. The module is new in pylance 15, and older ones must be able to import this one."""
     return lance.bitmap.Bitmap._from_bytes(content)  # type: ignore[attr-defined, no-any-return]
+
+
+def bitmap_of(numbers: Iterable[int]) -> AbstractSet[int]:
+    return lance.bitmap.Bitmap(numbers)  # type: ignore[attr-defined, no-any-return]
+
+
+def encoded_bitmap(numbers: Iterable[int]) -> bytes:
+    """Only its pickle has the bytes."""
+    pickled: Any = bitmap_of(numbers).__reduce__()
+    return bytes(pickled[1][0])

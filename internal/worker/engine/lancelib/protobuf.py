@@ -92,13 +92,25 @@ def repeated(message: bytes, number: int) -> list[bytes]:
 
 
 def replaced(message: bytes, values: Mapping[int, int | bytes | None]) -> bytes:
-    """Set some fields, in a message without fields of a fixed width. None removes one."""
-    kept = [(number, value) for number, value in fields(message) if number not in values]
-    parts = []
-    for number, value in [*kept, *values.items()]:
+    """Set some fields. None removes one."""
+    kept = [raw for number, raw in pieces(message) if number not in values]
+    for number, value in values.items():
         if value is not None:
-            parts.append(numeric(number, value) if isinstance(value, int) else delimited(number, value))
-    return b"".join(parts)
+            kept.append(numeric(number, value) if isinstance(value, int) else delimited(number, value))
+    return b"".join(kept)
+
+
+def ordered(message: bytes) -> bytes:
+    """Sort the fields by their numbers, as Lance writes them."""
+    return b"".join(raw for _, raw in sorted(pieces(message), key=operator.itemgetter(0)))
+
+
+def pieces(message: bytes) -> Iterator[tuple[int, bytes]]:
+    """Yield the number of each field, and all of its bytes."""
+    start = 0
+    for number, _, end in located(message):
+        yield number, message[start:end]
+        start = end
 
 
 def padded(field: bytes, length: int) -> bytes:

@@ -55,7 +55,11 @@ def in_compact_mode(table: Table, ds: LanceDataset) -> LanceDataset:
     empty commit first: then this copy is not the newest.
     """
     changed = manifest.with_setting(ds, MODE, "compact")
-    own = Session(index_cache_size_bytes=CACHE, metadata_cache_size_bytes=CACHE)  # no other handle may get the copy
     return LanceDataset(
-        table.address, ds.version, storage_options=table.options, serialized_manifest=changed, session=own
+        table.address, ds.version, storage_options=table.options, serialized_manifest=changed, session=session()
     )
+
+
+def session() -> Session:
+    """No other handle may get the changed manifest."""
+    return Session(index_cache_size_bytes=CACHE, metadata_cache_size_bytes=CACHE)

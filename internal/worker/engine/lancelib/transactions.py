@@ -116,6 +116,10 @@ def rows_of(content: bytes) -> int:
     return next((int(entry[2]) for entry in properties if entry.get(1) == ROWS_OF), 0)
 
 
+def rows_of_property(version: int) -> bytes:
+    return protobuf.delimited(PROPERTIES, protobuf.replaced(b"", {1: ROWS_OF, 2: str(version).encode()}))
+
+
 def is_clone(content: bytes) -> bool:
     return operation_of(content)[0] == Operation.CLONE
 

@@ -1,13 +1,11 @@
 """Rewrites the fragments that tiers.py chooses.
 
-A commit rewrites each index segment over its fragments, so fragments that share a segment share a commit. Once others
-are seen to change them, the commits become small: on a busy table a large one would never land.
+A commit rewrites each index segment over its fragments, so fragments that share a segment share a commit. Where deletes
+cannot be carried over, the commits become small once others change the fragments: a large one would never land.
 """
 
 from __future__ import annotations
 
-import contextlib
-import copy
 import itertools
 import json
 import math
@@ -20,7 +18,6 @@ from lance import LanceDataset
 from lance.fragment import FragmentMetadata
 from lance.optimize import (
     Compaction,
-    CompactionMetrics,
     CompactionOptions,
     CompactionPlan,
     CompactionTask,
@@ -31,19 +28,20 @@ from engine import budget, commit, figures
 from engine.commit import Change
 from engine.damage import gates
 from engine.job import Job
-from engine.lancelib import disk, pages, remap, reuse, widths
+from engine.lancelib import disk, pages, remap, reuse, rowids, sources, widths
 from engine.lancelib.errors import is_conflict
 from engine.lancelib.fields import leaves
 from engine.lancelib.table import own_bases
 from engine.maintenance import copying, deferred, tiers, waste
-from engine.maintenance.blobs import Blobs, folder_of
-from engine.maintenance.purge import Purge
+from engine.maintenance.blobs import Blobs
+from engine.maintenance.landing import Landing, Tally, ids_of
+from engine.maintenance.purge import Purge, with_rows_of
 from engine.maintenance.report import report
 from engine.message import Message, Reason, note
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
 from engine.report import counted
-from engine.safety import links, readers
+from engine.safety import compatibility, links, readers
 from engine.safety.writers import Writers
 
 IDLE = note(Reason.NOT_COMPACTABLE, "no neighbouring fragments of similar size are in the same index segments")
@@ -76,7 +74,7 @@ def removes_waste(job: Job) -> bool:
 
 
 def compact(job: Job, choice: Choice = what_pays, finish: Finish | None = None) -> Result:
-    """Compact the table. Fragments that others are changing are left out."""
+    """Compact the table. Fragments of which others change more than their deletions are left out."""
     ds = job.table.open()
     commit.check(job, ds, replace(commit.any_compaction(job, ds), commits=0))
     if job.request.get("reclaim"):  # without the cleanup that follows, the table would only grow
@@ -95,36 +93,35 @@ def compact(job: Job, choice: Choice = what_pays, finish: Finish | None = None) 
     wanted = set().union(*groups)
     if unsafe and not wanted:
         raise would_rewrite(unsafe)
+    tally = Tally.of(job, ds)
     purge = Purge(job)
+    fixed = ds if purge.applies(ds) and not tally.caution else None  # an index has the rows that were deleted later
     if not job.request.get("merge_only") and (purged := purge.merge(ds, wanted)):
         caught_up += purged
-        ds = job.table.open()
+        ds, _ = with_rows_of(job.table, job.table.open(), fixed)
         fragments = describe(ds, blobs, bases)
     stale = purge.stale(ds)
     held = spared.union(*stale.values())
     if caught_up or held != spared:
         groups = choose(job, ds, fragments, held, choice)
-    run = Run(job, ds, blobs, groups, finish)
-    chosen = set().union(*run.groups)
-    run.leave_out(changed_since(ds, job.admitted) & chosen)
+    chosen = set().union(*groups)
+    run = Run(job, blobs, groups, finish, tally)
+    run.leave_out(changed_since(ds, job.admitted, carrying=not tally.caution) & chosen)
     gates.check_compaction(job, ds, set().union(*run.groups))
-    while run.groups:
-        run.step()
-        for ids in purge.stale(run.ds).values() if run.groups else ():  # others have deleted rows meanwhile
-            run.leave_out(ids & set().union(*run.groups))
-    if run.postponed and not run.removed:
+    newest = run.rewrite(ds, purge, fixed)
+    if run.postponed and not tally.removed:
         raise Failure(Outcome.CONFLICT, run.postponed).after(caught_up)
-    if run.busy and not run.removed:
-        why = f"others were changing {counted(len(run.busy), 'fragment')}"
+    if tally.busy and not tally.removed:
+        why = f"others were changing {counted(len(tally.busy), 'fragment')}{run.cause()}"
         raise Failure(Outcome.CONFLICT, why).then("try again when the table is less busy").after(caught_up)
     notices = run.notices(waiting=sum(tiers.sparse(f) and f.id not in chosen | held for f in fragments))
-    if run.removed:
+    if tally.removed:
         notices += readers.warnings(job.request, ds, {d.name for d in ds.describe_indices()} - unsafe.keys())
     notices += why_some_stay(fragments, sorted(name for name, ids in stale.items() if ids & wanted), sorted(unsafe))
     if run.bloating:
         notices.append(note(Reason.NOT_WORTHWHILE, f"{stay(run.bloating)}, since a rewrite would take more space"))
     done = caught_up + run.summary()
-    result = report(job, run.ds, done, notices if done or notices else [IDLE], run.written)
+    result = report(job, newest, done, notices if done or notices else [IDLE], tally.written)
     return result if done else result | {"message": f"nothing to compact: {result['message']}"}
 
 
@@ -165,26 +162,35 @@ def stay(fragments: int) -> str:
 class Run:
     """The groups of fragment ids that a job has yet to rewrite, and what became of the others."""
 
-    def __init__(self, job: Job, ds: LanceDataset, blobs: Blobs, groups: list[set[int]], finish: Finish | None) -> None:
+    def __init__(self, job: Job, blobs: Blobs, groups: list[set[int]], finish: Finish | None, tally: Tally) -> None:
         self.job, self.groups = job, groups
         self.finish = finish
         self.blobs = blobs
+        self.tally = tally
         self.writers = Writers(job.table)
         self.postponed = ""  # why the rest is
-        self.ds = ds  # the newest version that the job has seen
-        self.written: set[str] = set()  # index segments
-        self.busy: set[int] = set()  # fragments that others were changing
-        self.removed = self.added = 0
         self.bloating = 0  # fragments that a reclaim has given up
 
     def summary(self) -> list[str]:
-        return [f"rewrote {counted(self.removed, 'fragment')} into {self.added:,}"] if self.removed else []
+        tally = self.tally
+        carried = f", and carried over {counted(tally.carried, 'deleted row')}" if tally.carried else ""
+        done = f"rewrote {counted(len(tally.removed), 'fragment')} into {tally.added:,}{carried}"
+        return [done] if tally.removed else []
+
+    def cause(self) -> str:
+        """Go on a sentence about the fragments that others were changing."""
+        if self.tally.outraced:
+            return f", and {commit.NO_GAP}"
+        if self.tally.caution:
+            return f", and deletes are not carried over since {self.tally.caution}"
+        return " by more than deletes, as with a partial upsert, a new column, an index build or optimize()"
 
     def notices(self, waiting: int) -> list[Message]:
         """`waiting` is how many fragments with many deleted rows were not chosen."""
-        left_out = f"left out {len(self.busy):,} that others were changing" if self.busy else ""
+        busy = len(self.tally.busy)
+        left_out = f"left out {busy:,} that others were changing{self.cause()}" if busy else ""
         notices = [note(Reason.TABLE_BUSY, why) for why in (left_out, self.postponed) if why]
-        if self.removed and waiting and not self.job.request.get("merge_only"):
+        if self.tally.removed and waiting and not self.job.request.get("merge_only"):
             later = f"the next compaction rewrites {waiting:,} with many deleted rows"
             notices.append(note(Reason.OTHER_WORK_FIRST, later))
         return notices
@@ -193,7 +199,7 @@ class Run:
         self.groups = [rest for group in self.groups if (rest := group - ids)]
 
     def leave_out(self, ids: set[int]) -> None:
-        self.busy |= ids
+        self.tally.busy |= ids
         self.take(ids)
 
     def yields(self, ds: LanceDataset) -> bool:
@@ -206,35 +212,39 @@ class Run:
             )
         return bool(file)
 
-    def step(self) -> None:
+    def rewrite(self, ds: LanceDataset, purge: Purge, fixed: LanceDataset | None) -> LanceDataset:
+        """Take the rows from `fixed`, or else from the newest version at each step. Return the newest one."""
+        while self.groups:
+            basis, rows_of = with_rows_of(self.job.table, ds, fixed)
+            self.leave_out(set().union(*purge.stale(basis).values()) & set().union(*self.groups))
+            if self.groups:
+                self.step(basis, rows_of)
+            ds = self.job.table.open()
+        return ds
+
+    def step(self, ds: LanceDataset, rows_of: int) -> None:
         """Rewrite and commit some fragments. Whether that lands or not, fewer remain."""
-        ds = self.ds
+        tally = self.tally
         affected = remap.Affected(ds)
         tasks = self.tasks(ds, affected.reach(self.groups[0]))
         first = next(tasks, None)
-        if not first or (not self.removed and self.yields(ds)):
+        if not first:
             return
-        commit.check(self.job, ds, Change(commit.COMPACTION_COMMITS))
-        results: list[RewriteResult] = []
+        landing = Landing(self.job, ds, rows_of, self.blobs, tally)
+        if not tally.removed and self.yields(ds):
+            return
+        commit.check(self.job, ds, Change(tally.commits_by_lance()))
         try:
             for task in self.batch(affected, itertools.chain([first], tasks)):
-                results += self.execute(ds, task, sum(len(result.original_fragments) for result in results))
-                self.ds = self.job.table.open()
-                if self.ds.version != ds.version:
-                    results = self.unchanged(results)
-            if results and self.yields(self.ds):
-                self.discard(results)
-                return
-            if self.writers.waited:
-                self.ds = self.job.table.open()
-            results = self.unchanged(results)
-            if not results:
-                return
-            send = commit.prepare_compaction(self.job, self.ds, results)
-        except BaseException:
-            self.discard(results)
-            raise
-        self.commit(results, send)
+                self.execute(landing, task)
+                newest = landing.sift()
+            if landing.results and not self.yields(newest):
+                landing.commit()
+        finally:
+            landing.discard(landing.results)
+        self.take(tally.removed | tally.busy | tally.gone)
+        if tally.outraced:  # so would the other commits be
+            self.leave_out(set().union(*self.groups))
 
     def tasks(self, ds: LanceDataset, reach: set[int]) -> Iterator[CompactionTask]:
         """Plan the groups that have some of these fragments."""
@@ -294,110 +304,39 @@ class Run:
             yield task
             ids |= more
             data += size
-            hurried = self.busy or time.monotonic() - began > CHECKPOINT
+            hurried = self.tally.busy or time.monotonic() - began > CHECKPOINT
             if not affected.segments(ids) or (hurried and affected.outweighed(ids, data)):
                 return
 
-    def execute(self, ds: LanceDataset, task: CompactionTask, pending: int) -> list[RewriteResult]:
-        total = self.removed + sum(map(len, self.groups))
-        self.job.supervisor.progress("compacting", self.removed + pending, total, "fragments")
+    def execute(self, landing: Landing, task: CompactionTask) -> None:
+        job, ds, ids = self.job, landing.ds, {f.id for f in task.fragments}
+        done = len(self.tally.removed)
+        total = done + sum(map(len, self.groups))
+        job.supervisor.progress("compacting", done + len(ids_of(landing.results)), total, "fragments")
         try:
-            result = pages.compact(self.job.table, ds, task)
+            if not self.tally.obstacle:
+                landing.sources.remember(ids)
+            result = pages.compact(job.table, ds, task)
         except BaseException as error:
-            if not is_conflict(error):
+            if not is_conflict(error) and not (isinstance(error, OSError) and is_gone(ds, landing.sources.rows_of)):
                 raise
-            self.leave_out({f.id for f in task.fragments})
-            return []
+            self.leave_out(ids)
+            return
         if self.finish:
             result = self.finish(result)
+        if ds.has_stable_row_ids and compatibility.reader(job.request) < rowids.FIXED_IN:
+            result = rowids.without_overlaps(result)
+        landing.results.append(result)
         self.writers.own.update(figures.data(result.new_fragments))
-        if self.job.request.get("reclaim") and self.job.erasure is None and self.grows(result):
-            self.bloating += len(task.fragments)
-            self.take({f.id for f in task.fragments})
-            self.discard([result])
-            return []
-        return [result]
+        if job.request.get("reclaim") and job.erasure is None and self.grows(landing, result):
+            self.bloating += len(ids)
+            self.take(ids)
+            landing.discard([result])
 
-    def grows(self, result: RewriteResult) -> bool:
+    def grows(self, landing: Landing, result: RewriteResult) -> bool:
         """Say whether the new files are larger. A column that was added as NULLs had no files, for example."""
-        before = figures.total(self.job.table, self.sizes(result.original_fragments))
-        return figures.total(self.job.table, self.sizes(result.new_fragments)) > before
-
-    def unchanged(self, results: list[RewriteResult], offered: bool = False) -> list[RewriteResult]:
-        """Give up the results whose fragments others have changed, or put into an unsafe index. Return the rest."""
-        spared = readers.spared_fragments(self.job.request, self.ds)
-        stored = {number: f for number, f in metadata(self.ds).items() if number not in spared}
-        valid = []
-        for result in results:
-            if not (ids := changed(result.original_fragments, stored)):
-                valid.append(result)
-                continue
-            self.leave_out(ids)
-            if offered:
-                self.abandon([result])
-            else:
-                self.discard([result])
-        return valid
-
-    def commit(self, results: list[RewriteResult], send: Callable[[], tuple[LanceDataset, CompactionMetrics]]) -> None:
-        ds, sources = self.ds, sources_of(results)
-        segments = figures.segments(ds)
-        self.job.supervisor.progress("updating indexes")
-        budget.release()
-        try:
-            ds, metrics = send()
-        except BaseException as error:
-            if not is_conflict(error):
-                raise
-            # Lance rewrites the segments before it tries to commit.
-            rewritten = figures.segments_over(ds, {f.id for f in sources})
-            self.job.count(bytes_wasted=figures.total(self.job.table, rewritten))
-            self.salvage(results)
-        else:
-            self.ds = ds
-            self.take({f.id for f in sources})
-            self.removed += metrics.fragments_removed
-            self.added += metrics.fragments_added
-            segments = figures.segments_before(ds, segments)
-            now, new = figures.segments(ds), self.sizes([f for result in results for f in result.new_fragments])
-            self.written.update(path.removeprefix("_indices/") for path in now.keys() - segments)
-            before = segments | self.sizes(sources)
-            figures.count(self.job, before, now | new, fragments_rewritten=metrics.fragments_removed)
-
-    def salvage(self, results: list[RewriteResult]) -> None:
-        """After a lost commit, offer the results that are still valid again, in halves."""
-        self.ds = self.job.table.open()
-        valid = self.unchanged(results, offered=True)
-        if len(valid) == len(results):  # it lost against an index or a cleanup, and so would each part
-            self.leave_out({f.id for f in sources_of(results)})
-            self.abandon(results)
-            return
-        middle = len(valid) // 2
-        for half in (valid[:middle], valid[middle:]):
-            if rest := self.unchanged(half, offered=True):
-                self.commit(rest, commit.prepare_compaction(self.job, self.ds, rest))
-
-    def abandon(self, results: list[RewriteResult]) -> None:
-        """The files stay: after a timeout of the store, Lance can report a conflict with its own commit."""
-        self.job.count(bytes_wasted=sum(map(self.blobs.live_bytes, sources_of(results))))
-
-    def sizes(self, fragments: list[FragmentMetadata]) -> figures.Sizes:
-        sizes = figures.data(fragments)
-        with contextlib.suppress(OSError, ValueError):  # the commit stands all the same
-            sizes.update(self.blobs.folders(fragments))
-        return sizes
-
-    def discard(self, results: list[RewriteResult]) -> None:
-        """Delete the files of results that were never offered for a commit. Cleanup would keep them for 7 days."""
-        for result in results:
-            kept = {file.path for f in result.original_fragments for file in f.files}  # a column repack reuses some
-            for file in (file for f in result.new_fragments for file in f.files if file.path not in kept):
-                if self.blobs.possible:
-                    self.job.table.files.discard(folder_of(file.path))
-                try:
-                    self.job.table.files.remove(f"data/{file.path}")
-                except (OSError, ValueError):
-                    self.job.count(bytes_wasted=file.file_size_bytes or 0)
+        before = figures.total(self.job.table, landing.sizes(result.original_fragments))
+        return figures.total(self.job.table, landing.sizes(result.new_fragments)) > before
 
 
 def lone_task(plan: CompactionPlan, fragment: FragmentMetadata) -> CompactionTask:
@@ -409,34 +348,20 @@ def lone_task(plan: CompactionPlan, fragment: FragmentMetadata) -> CompactionTas
     )
 
 
-def sources_of(results: list[RewriteResult]) -> list[FragmentMetadata]:
-    return [f for result in results for f in result.original_fragments]
-
-
 def metadata(ds: LanceDataset) -> dict[int, FragmentMetadata]:
     return {f.fragment_id: f.metadata for f in ds.get_fragments()}
 
 
-def changed(fragments: list[FragmentMetadata], stored: dict[int, FragmentMetadata]) -> set[int]:
-    return {f.id for f in fragments if f.id not in stored or not same(f, stored[f.id])}
+def is_gone(ds: LanceDataset, version: int) -> bool:
+    return not any(ref["version"] == version for ref in ds.version_refs())
 
 
-def same(one: FragmentMetadata, other: FragmentMetadata) -> bool:
-    """Ignore file sizes: where an old writer noted none, Lance adds them when it reads the file."""
-
-    def unsized(fragment: FragmentMetadata) -> FragmentMetadata:
-        files = [copy.copy(file) for file in fragment.files]
-        for file in files:
-            file.file_size_bytes = None
-        return replace(fragment, files=files)
-
-    return one == other or unsized(one) == unsized(other)
-
-
-def changed_since(ds: LanceDataset, version: int) -> set[int]:
-    if version == ds.version or not any(ref["version"] == version for ref in ds.version_refs()):
+def changed_since(ds: LanceDataset, version: int, *, carrying: bool) -> set[int]:
+    """Return the fragments that are likely to change again before their commit."""
+    if version == ds.version or is_gone(ds, version):
         return set()
-    return changed(list(metadata(ds.checkout_version(version)).values()), metadata(ds))
+    before, now = sources.fragments_of(ds.checkout_version(version)), sources.fragments_of(ds)
+    return {n for n in before.keys() & now.keys() if not sources.same(before[n], now[n], but_deletions=carrying)}
 
 
 def describe(ds: LanceDataset, blobs: Blobs, bases: set[int]) -> list[tiers.Fragment]:

@@ -116,7 +116,7 @@ class Erasure:
                 return
             if file := Writers(table).at_work(ds):
                 raise Failure(Outcome.CONFLICT, f"postponed: somebody is preparing a commit with {file}").then(AGAIN)
-            if commit.barrier(self.job, ds, Conflicts()):
+            if commit.barrier(self.job, Conflicts()):
                 self.done.append("committed a version without the last predicate")
         raise Failure(Outcome.CONFLICT, f"others won the commit {ROUNDS} times").then(AGAIN)
 

@@ -17,7 +17,8 @@ from lance import LanceDataset, LanceFragment
 from lance.fragment import RowIdSequence
 
 from engine.job import Job
-from engine.lancelib import descriptions, entries, errors
+from engine.lancelib import descriptions, entries, errors, manifest, sources
+from engine.lancelib.table import Table, new_session
 from engine.maintenance.segments import Index
 from engine.safety import compatibility, readers
 from engine.safety.features import Features
@@ -35,9 +36,12 @@ class Purge:
         self.job = job
         self.verdicts: dict[tuple[str, int, int], bool] = {}  # see cache_key; True: the segment has deleted rows
 
+    def applies(self, ds: LanceDataset) -> bool:
+        return ds.has_stable_row_ids and compatibility.reader(self.job.request) < FIXED_IN
+
     def stale(self, ds: LanceDataset) -> dict[str, set[int]]:
         """Return for each search index the fragments of which it may still have deleted rows."""
-        if not ds.has_stable_row_ids or compatibility.reader(self.job.request) >= FIXED_IN:
+        if not self.applies(ds):
             return {}
         found: dict[str, set[int]] = {}
         for index in ds.describe_indices():
@@ -91,6 +95,24 @@ class Purge:
             if {s.uuid for s in index.description.segments} != {s.uuid for s in before.segments}:
                 done.append(f"took deleted rows out of {name}")
         return done
+
+
+def with_rows_of(table: Table, ds: LanceDataset, earlier: LanceDataset | None) -> tuple[LanceDataset, int]:
+    """Return a handle with the indexes of one version and the fragments of an earlier one, and the version of its rows.
+
+    On a busy table, no version has indexes that lack all of its own deleted rows. The handle must not commit.
+    """
+    if earlier is None or earlier.version == ds.version or earlier.lance_schema != ds.lance_schema:
+        return ds, ds.version
+    mixed = manifest.stored(table, ds.version)[1].with_fragments(sources.fragments_of(earlier))
+    handle = LanceDataset(
+        table.address,
+        ds.version,
+        storage_options=table.options,
+        serialized_manifest=mixed.message,
+        session=new_session(),
+    )
+    return handle, earlier.version
 
 
 def cache_key(segment: IndexSegmentDescription, fragment: LanceFragment) -> tuple[str, int, int]:

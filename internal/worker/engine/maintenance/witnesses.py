@@ -12,8 +12,8 @@ from dataclasses import dataclass
 
 from engine import commit
 from engine.erasure import holders
-from engine.job import ROUNDS, Job
-from engine.lancelib import conflicts, transactions
+from engine.job import Job
+from engine.lancelib import conflicts, manifest, transactions
 from engine.lancelib.conflicts import REPLACING, Conflicts
 from engine.lancelib.history import LOOK_BACK
 from engine.lancelib.manifest import ManifestFile
@@ -134,11 +134,7 @@ class Witnesses:
         try:
             if file and file.size:
                 return self.job.table.files.read(file.path, 0, file.size)
-            stored = self._manifest(version)
-            named = f"_transactions/{stored.transaction_file}"  # it may have come after the listing
-            return (
-                stored.inline_transaction() or (stored.transaction_file and self.job.table.files.content(named)) or b""
-            )
+            return manifest.transaction(self.job.table.files, self._manifest(version))  # it came after the listing
         except FileNotFoundError as error:
             raise Failure(Outcome.CONFLICT, "somebody else is cleaning up the table", retry=True) from error
 
@@ -186,8 +182,8 @@ class Witnesses:
             return Message(Reason.TABLE_BUSY, f"somebody is preparing a commit with {file}")
         try:
             for part in self._barriers():
-                if not any(commit.barrier(self.job, self.job.table.open(), part) for _ in range(ROUNDS)):
-                    return Message(Reason.TABLE_BUSY, f"others won the commit {ROUNDS} times")
+                if not commit.barrier(self.job, part):
+                    return Message(Reason.TABLE_BUSY, commit.NO_GAP)
         except Refusal as refusal:
             return refusal.message
         self.versions = []

@@ -20,14 +20,17 @@ class Permit:
         self._recheck = recheck
         self._expires = -math.inf if needed else math.inf
 
+    def is_fresh(self) -> bool:
+        return monotonic() < self._expires
+
     def require(self) -> None:
         """Return once there is a fresh permit. A job that is denied one is killed; see also commit.revocable."""
-        if monotonic() < self._expires:
+        if self.is_fresh():
             return
         for _ in range(ROUNDS):
             self._expires = monotonic() + LIFETIME
             self._supervisor.permit()
-            if monotonic() < self._expires:
+            if self.is_fresh():
                 return
             self._recheck()
         why = f"each of {ROUNDS} permits took the leader more than {LIFETIME:g} s"

@@ -13,6 +13,7 @@ import pytest
 
 from engine.damage import sandbox
 from engine.integrity import survey
+from engine.lancelib import rehearsal
 from engine.message import Message, Severity
 from engine.quality import options, timing, truth, vectors
 from engine.quality.vectors import FEW
@@ -74,6 +75,12 @@ def quick_surveys(request, monkeypatch) -> None:
     monkeypatch.setattr(survey, "QUIET", 0)
     if not request.node.get_closest_marker("sandboxed"):
         monkeypatch.setattr(sandbox, "used", contextlib.nullcontext)
+
+
+@pytest.fixture
+def through_lance(monkeypatch) -> None:
+    """Have Lance itself commit each compaction, as it does through DynamoDB."""
+    monkeypatch.setattr(rehearsal, "obstacle", lambda *_: "Lance commits")
 
 
 def warnings_of(measurement) -> list[str]:

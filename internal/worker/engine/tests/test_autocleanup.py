@@ -19,6 +19,8 @@ from engine.tests.conftest import ROWS, rows
 from engine.tests.test_engine import append, request, run
 from engine.tests.test_maintenance import keep, versions
 
+pytestmark = pytest.mark.usefixtures("through_lance")  # our own commits set off no cleanup
+
 JOBS = {
     "create": lambda uri, **more: run(request(uri, column="text", index_name="new", **more)),
     "replace": lambda uri, **more: run(request(uri, "REPLACE", **more)),

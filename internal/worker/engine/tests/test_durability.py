@@ -81,6 +81,7 @@ def around_changes(monkeypatch, before) -> None:
 
 
 @pytest.mark.parametrize("job", JOBS)
+@pytest.mark.usefixtures("through_lance")
 def test_the_table_is_synced_before_each_change_and_before_the_report(uri, disk, monkeypatch, job):
     monkeypatch.setattr(durability, "POLL", 3600)
     opens, found = Table.open, []
@@ -102,6 +103,21 @@ def test_the_table_is_synced_before_each_change_and_before_the_report(uri, disk,
     assert found
     assert not any(found)
     assert not disk.unsynced()
+
+
+def test_each_race_of_a_compaction_syncs_what_its_manifest_names(uri, disk, monkeypatch):
+    monkeypatch.setattr(durability, "POLL", 3600)
+    create, found = LocalStore.create, []
+
+    def overtaken(*arguments):
+        found.append(disk.unsynced())
+        if len(found) % 2:
+            lance.dataset(uri).delete(f"id = {150 + len(found)}")
+        create(*arguments)
+
+    monkeypatch.setattr(LocalStore, "create", overtaken)
+    assert "carried over 2 deleted rows" in JOBS["compact"](uri)["message"]
+    assert (found, disk.unsynced()) == ([[]] * 4, [])
 
 
 def test_manifests_are_synced_last_and_nothing_twice(uri, disk):

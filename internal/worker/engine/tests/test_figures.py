@@ -87,6 +87,7 @@ def test_a_damaged_index_does_not_fail_the_job_on_another(uri):
 
 @pytest.mark.parametrize("stable", [False, True])
 @pytest.mark.parametrize("sized", [True, False], ids=["sized", "after an old writer"])
+@pytest.mark.usefixtures("through_lance")
 def test_a_lost_compaction_counts_all_the_files_that_it_leaves(tmp_path, monkeypatch, stable, sized):
     keys = pa.table({"key": [random.Random(i).randbytes(50).hex() for i in range(4000)]})
     ds = lance.write_dataset(keys, tmp_path, max_rows_per_file=1000, enable_stable_row_ids=stable)
@@ -100,7 +101,7 @@ def test_a_lost_compaction_counts_all_the_files_that_it_leaves(tmp_path, monkeyp
 
     def overtaken(*arguments):
         send = prepare(*arguments)
-        ds.delete("key < '01'")
+        ds.delete("key < '1'")
         return send
 
     monkeypatch.setattr(commit, "prepare_compaction", overtaken)

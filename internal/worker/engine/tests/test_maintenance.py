@@ -119,6 +119,7 @@ def test_compact(uri):
     assert keep(uri, "COMPACT")["outcome"] == Outcome.NOTHING_TO_DO
 
 
+@pytest.mark.usefixtures("through_lance")
 def test_compact_beside_others(uri):
     """Others append all the time, and delete from one of the fragments."""
     build(uri)
@@ -137,6 +138,7 @@ def test_compact_beside_others(uri):
 
     ended = operations.run(request(uri, "COMPACT", index_name=""), Busy())
     message = "rewrote 4 fragments into 2; left out 1 that others were changing"
+    message += ", and deletes are not carried over since Lance commits"
     assert len(list(Path(uri, "data").iterdir())) == 3 + 5 + len(gone) + 2  # none is left of the task that lost
     assert told(ended, "fragments_rewritten") == (Outcome.DONE, message, 4)
     assert sorted(ids(uri), key=str) == sorted([i for i in before if i not in gone] + new, key=str)

@@ -13,8 +13,8 @@ import pyarrow.compute as pc
 import pytest
 from lance.optimize import Compaction
 
-from engine.lancelib import disk, manifest, remap
-from engine.maintenance import compaction
+from engine.lancelib import disk, manifest, recommit, remap, sources
+from engine.lancelib.table import Table
 from engine.outcome import Outcome
 from engine.tests.test_deferred import answers, index
 from engine.tests.test_maintenance import keep
@@ -48,7 +48,10 @@ def test_an_index_is_rewritten_once(sparse):
     assert remaps(sparse) == 1
 
 
-def test_the_compact_mode_answers_alike_and_leaves_no_setting(uri, monkeypatch):
+@pytest.mark.parametrize("module", ["commit", "lancelib.rehearsal"])
+def test_the_compact_mode_answers_alike_and_leaves_no_setting(uri, monkeypatch, request, module):
+    if module == "commit":
+        request.getfixturevalue("through_lance")
     index(uri).delete("id % 3 = 0 or id > 550")
     expected, first = answers(uri), lance.dataset(uri)
     modes = []
@@ -57,7 +60,7 @@ def test_the_compact_mode_answers_alike_and_leaves_no_setting(uri, monkeypatch):
         modes.append(json.loads(Compaction.plan(ds, {}).json())["options"]["index_remap_mode"])
         return Compaction.commit(ds, *args)
 
-    monkeypatch.setattr("engine.commit.Compaction", SimpleNamespace(commit=commit))
+    monkeypatch.setattr(f"engine.{module}.Compaction", SimpleNamespace(commit=commit))
     monkeypatch.setattr(remap, "MANY_ROWS", 0)
     assert (keep(uri, "COMPACT")["outcome"], modes, answers(uri)) == (Outcome.DONE, ["Compact"], expected)
     for version in range(first.version, first.latest_version):
@@ -67,6 +70,7 @@ def test_the_compact_mode_answers_alike_and_leaves_no_setting(uri, monkeypatch):
 
 
 @pytest.mark.parametrize("many", [0, remap.MANY_ROWS])
+@pytest.mark.usefixtures("through_lance")
 def test_a_lost_commit_costs_only_the_fragment_that_changed(sparse, monkeypatch, many):
     monkeypatch.setattr(remap, "MANY_ROWS", many)
     deletes = ["id = 402", "id = 2"]
@@ -77,20 +81,20 @@ def test_a_lost_commit_costs_only_the_fragment_that_changed(sparse, monkeypatch,
         return Compaction.commit(*args)
 
     monkeypatch.setattr("engine.commit.Compaction", SimpleNamespace(commit=commit))
-    assert keep(sparse, "COMPACT")["message"] == "rewrote 4 fragments into 4; left out 2 that others were changing"
+    assert keep(sparse, "COMPACT")["message"].startswith("rewrote 4 fragments into 4; left out 2 that others were")
     assert remaps(sparse)
     assert lance.dataset(sparse).count_rows() == FRAGMENTS * 300 - 2
-    assert len(list(Path(sparse, "data").iterdir())) == 2 * FRAGMENTS
+    assert len(list(Path(sparse, "data").iterdir())) == FRAGMENTS + 4
 
 
 def test_a_file_size_that_becomes_known_is_no_change(uri):
     ds = lance.dataset(uri)
-    fragments = [f.metadata for f in ds.get_fragments()]
-    for fragment in fragments:
-        fragment.files[0].file_size_bytes = None
-    assert not compaction.changed(fragments, compaction.metadata(ds))
+    _, stored = manifest.stored(Table(uri, None), ds.version)
+    unsized = recommit.without_sizes(stored, {ds.get_fragment(0).data_files()[0].path}).fragments()[0]
+    assert unsized != stored.fragments()[0]
+    assert sources.same(unsized, stored.fragments()[0], but_deletions=False)
     ds.delete("id = 5")
-    assert compaction.changed(fragments, compaction.metadata(ds)) == {0}
+    assert [sources.same(unsized, sources.fragments_of(ds)[0], but_deletions=b) for b in (False, True)] == [False, True]
 
 
 def test_what_fits_on_the_disk_is_committed(sparse, monkeypatch):

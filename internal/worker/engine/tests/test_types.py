@@ -112,9 +112,9 @@ CASES = [
 ]
 
 
-def write(uri, values, metadata=None):
+def write(uri, values, metadata=None, **options):
     table = pa.table([values], schema=pa.schema([pa.field("c", values.type, metadata=metadata)]))
-    lance.write_dataset(table[:BUILT], uri, max_rows_per_file=BUILT // 3)
+    lance.write_dataset(table[:BUILT], uri, max_rows_per_file=BUILT // 3, **options)
     return table
 
 

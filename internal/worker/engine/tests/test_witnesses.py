@@ -189,7 +189,8 @@ def test_the_witnesses_stay_until_the_barrier_if_other_versions_make_room(uri, m
     def unless_full(store, path, content):
         if 1 in versions(uri):
             raise OSError(errno.ENOSPC, "No space left on device")
-        seen.append(versions(uri))
+        if path.startswith("_transactions/"):
+            seen.append(versions(uri))
         write(store, path, content)
 
     monkeypatch.setattr(LocalStore, "write", unless_full)
@@ -210,7 +211,7 @@ def test_a_kill_between_two_barriers_loses_no_conflict(uri):
     lance.dataset(uri).delete("id = 250")
     outdate(uri)
     first = conflicts.Conflicts(blocked={0, 2})
-    commit.barrier(Job(request(uri, "CLEANUP", "", ""), Supervisor()), lance.dataset(uri), first)
+    commit.barrier(Job(request(uri, "CLEANUP", "", ""), Supervisor()), first)
     for path in manifests(uri)[2:]:
         path.rename(path.with_name(f"retired.{path.stem}"))
     keep(uri, "CLEANUP")

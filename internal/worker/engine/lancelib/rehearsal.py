@@ -1,0 +1,202 @@
+"""Has Lance commit a compaction in a private clone, and applies the result to any later version of the table.
+
+Lance remaps the indexes within its commit, which is then too long to win against a writer. The clone has none.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import uuid
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import lance
+from lance import LanceDataset
+from lance.optimize import Compaction, RewriteResult
+
+from engine.lancelib import deletions, disk, manifest, protobuf, remap, successors, transactions
+from engine.lancelib.clone import lacks_indexes
+from engine.lancelib.conflicts import fragment_id
+from engine.lancelib.manifest import Flags, ManifestFile, StoredSegment
+from engine.lancelib.private import encoded_bitmap
+from engine.lancelib.protobuf import delimited, repeated
+from engine.lancelib.sources import Sources, fragments_in, rows_in
+from engine.lancelib.staging import Staged, last_fragment
+from engine.lancelib.successors import Successor
+from engine.lancelib.table import Table
+from engine.lancelib.transactions import Operation
+
+# Fields of Rewrite, and of both its groups and its indexes.
+GROUPS, REWRITTEN_INDEXES = 3, 4
+OLD, NEW = 1, 2
+OF_THE_CLONE = manifest.BASE_PATHS | manifest.HAS_CONFIG
+OLD_WRITER = "the table has files or indexes of a very old Lance"
+
+
+class ObstacleError(Exception):
+    """Says why Lance itself has to commit to the table."""
+
+
+class OutdatedError(Exception):
+    """Some source fragments have changed in a way that cannot be carried over."""
+
+    def __init__(self, ids: set[int]) -> None:
+        super().__init__(sorted(ids))
+        self.ids = ids
+
+
+def obstacle(table: Table, ds: LanceDataset) -> str:
+    """Say why Lance has to commit: it knows another way to, or completes the manifest as it does so."""
+    if table.through_dynamodb:
+        return "the table is committed through DynamoDB"
+    if manifest.CLUSTERING in manifest.top(ds):
+        return "the table is clustered, so a compaction may change the order of its rows"
+    sized = all(file.file_size_bytes for fragment in ds.get_fragments() for file in fragment.data_files())
+    return "" if sized and ds.data_storage_version != "0.1" else OLD_WRITER
+
+
+@dataclass(frozen=True)
+class Group:
+    old: list[int]  # in the order of their rows
+    new: list[bytes]
+
+
+class Rehearsal:
+    """What Lance's commit has done to the clone."""
+
+    def __init__(self, sources: Sources, made: ManifestFile, transaction: bytes) -> None:
+        _, operation = transactions.operation_of(transaction)
+        fragments = fragments_in(made.message)
+        self.groups = [
+            Group([*map(fragment_id, repeated(group, OLD))], [fragments[fragment_id(f)] for f in repeated(group, NEW)])
+            for group in repeated(operation, GROUPS)
+        ]
+        self.old = {number for group in self.groups for number in group.old}
+        self.new = {fragment_id(fragment) for group in self.groups for fragment in group.new}
+        self.added_flags: Flags = made.flags - sources.planned.flags - OF_THE_CLONE
+        self._sources = sources
+        self._rewritten = {segment_id(index, OLD): index for index in repeated(operation, REWRITTEN_INDEXES)}
+        entries = {StoredSegment.parse(entry).id: entry for entry in made.index_entries()}
+        renamed = {old: segment_id(index, NEW) for old, index in self._rewritten.items()}
+        touched = [segment.id for segment in sources.planned.segments() if segment.fragments & self.old]
+        self._entries = {old: entries[renamed.get(old, old)] for old in touched}
+        # The segments that have new files, by the ids of those that they replace.
+        self.remapped = {old: StoredSegment.parse(entries[new]) for old, new in renamed.items() if old != new}
+
+    def on(self, head: ManifestFile, *, carrying: bool) -> Successor:
+        """Return the version in which the new fragments replace their sources as `head` has them."""
+        now = fragments_in(head.message)
+        if changed := self._sources.changed(head, self.old, carrying=carrying):
+            raise OutdatedError(changed)
+        used = set(now).union(*(segment.fragments for segment in head.segments()))
+        if self.new & used or max(self.new, default=0) > last_fragment(head):  # an older Lance's restore frees ids
+            raise OutdatedError(self.old)
+        files: dict[str, bytes] = {}
+        fragments = {number: fragment for number, fragment in now.items() if number not in self.old}
+        operation = b""
+        for group in self.groups:
+            new = list(self._with_deletions(group, now, head.version, files))
+            fragments |= {fragment_id(fragment): fragment for fragment in new}
+            parts = [delimited(OLD, now[number]) for number in group.old if number in now]
+            operation += delimited(GROUPS, b"".join([*parts, *(delimited(NEW, fragment) for fragment in new)]))
+        indexes = [self._rewritten[segment.id] for segment in head.segments() if segment.id in self._rewritten]
+        operation += b"".join(delimited(REWRITTEN_INDEXES, index) for index in indexes)
+        flags = (head.flags | self.added_flags) - manifest.DELETION_FILES
+        if files or any(repeated(fragment, manifest.DELETIONS) for fragment in fragments.values()):
+            flags |= manifest.DELETION_FILES
+        entries = [self._entry(entry, self.old & now.keys()) for entry in head.index_entries()]
+        made = head.with_fragments(fragments).with_flags(flags).with_index_entries(entries)
+        carried = transactions.rows_of_property(self._sources.rows_of) if files else b""
+        return replace(successors.of(made, carried + delimited(Operation.REWRITE, operation)), deletions=files)
+
+    def carried_in(self, landed: ManifestFile) -> int:
+        """Count the deleted rows of the new fragments."""
+        fragments = fragments_in(landed.message)
+        return sum(deletions.count(fragments[number]) for number in self.new)
+
+    def _with_deletions(
+        self, group: Group, now: dict[int, bytes], version: int, files: dict[str, bytes]
+    ) -> Iterator[bytes]:
+        """Yield the new fragments of a group, and add their deletion files to `files`."""
+        if not now.keys() & group.old:
+            raise OutdatedError(set(group.old))
+        deleted = self._sources.deleted(now, group.old, [*map(rows_in, group.new)])
+        for fragment, offsets in zip(group.new, deleted, strict=True):
+            if not offsets:
+                yield fragment
+            elif len(offsets) == rows_in(fragment):  # Lance has no such fragments, and the indexes would point into it
+                raise OutdatedError(set(group.old) - now.keys() or set(group.old))
+            else:
+                masked, path = deletions.with_new_file(fragment, version, len(offsets))
+                files[path] = encoded_bitmap(offsets)
+                yield masked
+
+    def _entry(self, entry: bytes, replaced: set[int]) -> bytes:
+        """Others may have changed which other fragments a segment covers."""
+        segment = StoredSegment.parse(entry)
+        if segment.id not in self._entries:
+            return entry
+        made = StoredSegment.parse(self._entries[segment.id])
+        covered = (segment.fragments - replaced) | (made.fragments & (self.new | replaced))
+        base = segment.base if made.id == segment.id else None
+        values = {manifest.SEGMENT_COVERAGE: encoded_bitmap(covered), manifest.SEGMENT_BASE: base}
+        return protobuf.ordered(protobuf.replaced(self._entries[segment.id], values))
+
+
+def segment_id(rewritten: bytes, field: int) -> str:
+    return str(uuid.UUID(bytes=repeated(repeated(rewritten, field)[0], 1)[0]))
+
+
+def rehearse(table: Table, ds: LanceDataset, sources: Sources, results: list[RewriteResult], first: int) -> Rehearsal:
+    """Write the remapped segments into the table, for new fragments whose ids are reserved from `first` on."""
+    old = {f.id for result in results for f in result.original_fragments}
+    staged = Staged(table, as_read(sources, old, first, compact=remap.is_large(ds, results)), b"")
+    clone = lance.dataset(staged.address, storage_options=table.options, session=remap.session())
+    if lacks_indexes(clone, ds):
+        raise ObstacleError(OLD_WRITER)
+    scratch = Table(staged.address, None)
+    with index_folder(table, Path(staged.address, "_indices"), remap.Affected(ds).segments(old)) as folder:
+        Compaction.commit(clone, results, {"defer_index_remap": False})
+        _, made = manifest.stored(scratch, clone.version)
+        rehearsal = Rehearsal(sources, made, manifest.transaction(scratch.files, made))
+        if rehearsal.new != set(range(first, first + len(rehearsal.new))):
+            raise ValueError("Lance has given the new fragments other ids than the reserved ones")
+        with contextlib.ExitStack() as undo:
+            for segment in rehearsal.remapped.values():
+                undo.callback(table.files.discard, f"_indices/{segment.id}")
+                table.files.adopt(f"_indices/{segment.id}", folder / segment.id)
+            undo.pop_all()
+    return rehearsal
+
+
+def as_read(sources: Sources, old: set[int], first: int, *, compact: bool) -> ManifestFile:
+    """Return the manifest of the clone. Its commits must not set off a cleanup."""
+    planned = sources.planned
+    fragments = fragments_in(planned.message) | {number: sources.read[number] for number in old}
+    config = [entry for entry in repeated(planned.message, manifest.CONFIG) if b"lance.auto_cleanup." not in entry]
+    bare = planned.without_transaction().with_fields({manifest.LAST_FRAGMENT: first - 1, manifest.CONFIG: None})
+    settings = b"".join(delimited(manifest.CONFIG, entry) for entry in config)
+    settings += manifest.setting(remap.MODE, "compact") if compact else b""
+    return bare.with_message(bare.message + settings).with_fragments(fragments)
+
+
+@contextlib.contextmanager
+def index_folder(table: Table, own: Path, sizes: Collection[int | None]) -> Iterator[Path]:
+    """Yield where the clone writes segments: on the disk of a local table, in what looks like an uncommitted index."""
+    root = disk.local(table.uri)
+    if not root or not sizes:
+        if sizes:
+            try:
+                disk.require(str(own.parent), sum(size or 0 for size in sizes))
+            except disk.NoSpace as error:
+                raise ObstacleError("the worker's temporary folder has no room for the indexes") from error
+        yield own
+        return
+    name = f"_indices/{uuid.uuid4()}"
+    (root / name).mkdir(parents=True)
+    try:
+        own.symlink_to((root / name).absolute())
+        yield root / name
+    finally:
+        table.files.discard(name)

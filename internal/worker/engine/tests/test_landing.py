@@ -1,0 +1,263 @@
+"""A compaction carries the deletes of others over, and gives up the fragments that have changed in any other way."""
+
+from __future__ import annotations
+
+import random
+import shutil
+from datetime import timedelta
+from pathlib import Path
+
+import lance
+import pyarrow as pa
+import pytest
+
+from engine import commit, operations
+from engine.lancelib import files, manifest, recommit
+from engine.lancelib.files import LocalStore, Store
+from engine.lancelib.table import Table
+from engine.outcome import Failure, Outcome
+from engine.protocol import Supervisor
+from engine.tests import commits, test_types
+from engine.tests.test_engine import request
+from engine.tests.test_layouts import add_blobs
+
+STAGES = ("compacting", "updating indexes", "committing")
+
+
+class Others(Supervisor):
+    """Makes one of its writes each time that a stage begins, and notes the rows after the last."""
+
+    def __init__(self, uri: str, writes: dict) -> None:
+        self.uri, self.writes = uri, writes
+        self.stages, self.rows, self.files = [], None, written(uri)
+
+    def progress(self, stage: str, *_: object) -> None:
+        self.stages.append(stage)
+        if self.writes.get(stage):
+            before = written(self.uri)
+            self.writes[stage].pop(0)(lance.dataset(self.uri))
+            self.files |= written(self.uri) - before
+            self.rows = rows(self.uri)
+
+    def compact(self, **more) -> dict:
+        return operations.run(request(self.uri, "COMPACT", index_name="", **more), self)
+
+    def leftovers(self) -> set[Path]:
+        """Return the job's files that no version names."""
+        ds = lance.dataset(self.uri)
+        named = {Path(self.uri, path) for path in ds.tracked_files().read_all()["path"].to_pylist()}
+        return written(self.uri) - self.files - named
+
+
+def written(uri: str) -> set[Path]:
+    return {path for path in Path(uri).rglob("*") if path.is_file() and path.parent.name != "_versions"}
+
+
+def rows(uri: str) -> list[str]:
+    ds = lance.dataset(uri)
+    return sorted(map(str, ds.to_table(with_row_id=ds.has_stable_row_ids).to_pylist()))
+
+
+def delete(where: str):
+    return lambda ds: ds.delete(where)
+
+
+def check_indexes(uri: str) -> None:
+    ds = lance.dataset(uri)
+    ds.validate()
+    ids = ds.to_table(["id"])["id"].sort()
+    assert ds.to_table(["id"], filter="id >= 0")["id"].sort() == ids
+    assert ds.to_table(["id"], filter="id < 150")["id"].sort().to_pylist() == [i for i in ids.to_pylist() if i < 150]
+    nearest = {"column": "vector", "q": [0] * 4, "k": 9999, "nprobes": 2}
+    assert not ids or ds.to_table(["id"], nearest=nearest)["id"].sort() == ids
+
+
+@pytest.fixture(params=[False, True], ids=["addresses", "stable"])
+def worn(request, tmp_path, monkeypatch) -> str:
+    monkeypatch.setattr(commit, "LULL", 0)
+    ds = commits.create(str(tmp_path / "t"), enable_stable_row_ids=request.param)
+    commits.index(ds)
+    ds.delete("id % 3 = 0")
+    return ds.uri
+
+
+@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.sampled
+def test_random_writes_at_each_stage_cost_no_second_rewrite(worn, seed):
+    dice = random.Random(seed)
+    settings = {"lance.compaction.target_rows_per_fragment": dice.choice(["30", "150", "1000"])}
+    lance.dataset(worn).update_config(settings | ({"lance.deletions.inline_max_bytes": "999"} if seed % 2 else {}))
+
+    def write(ds):
+        first = dice.randrange(300)
+        some = f"id >= {first} and id < {first + 5}"
+        calls = [delete(some), lambda ds: ds.update({"score": "99"}, some)]
+        dice.choice([*calls, lambda ds: commits.upsert(ds, commits.rows(first, 5))])(ds)
+
+    others = Others(worn, {stage: [write] * 3 for stage in STAGES})
+    ended = others.compact()
+    assert (ended["figures"]["fragments_rewritten"], "carried over" in ended["message"]) == (3, True), ended
+    assert [others.stages.count(stage) for stage in STAGES[1:]] == [1, 4]
+    assert (rows(worn), others.leftovers()) == (others.rows, set())
+    check_indexes(worn)
+
+
+CARRIED = {"append", "delete", "delete of nothing", "update", "upsert", "config", "schema metadata", "drop an index"}
+GIVEN_UP = {"add columns", "cast a column", "create an index", "compaction", "deferred compaction", "restore"}
+
+
+@pytest.mark.parametrize("stage", STAGES)
+@pytest.mark.parametrize("kind", commits.COMMITS)
+@pytest.mark.sampled
+def test_no_kind_of_commit_is_undone(worn, kind, stage):
+    if kind == "deferred compaction" and lance.dataset(worn).has_stable_row_ids:
+        kind = "compaction"  # Lance defers none with these indexes
+    theirs = []
+    others = Others(worn, {stage: [lambda ds: (commits.COMMITS[kind](ds), theirs.append(lance.dataset(worn)))]})
+    ended = others.compact()
+    assert ended["outcome"] in (Outcome.DONE, Outcome.CONFLICT, Outcome.NOTHING_TO_DO), ended
+    assert (rows(worn), others.leftovers(), ended.get("figures", {}).get("bytes_wasted")) == (others.rows, set(), None)
+    ds = lance.dataset(worn)
+    assert ds.schema.equals(theirs[0].schema, check_metadata=True)
+    assert (ds.config(), ds.metadata) == (theirs[0].config(), theirs[0].metadata)
+    if kind in CARRIED | GIVEN_UP:
+        assert ended.get("figures", {}).get("fragments_rewritten") == (3 if kind in CARRIED else None), ended
+    check_indexes(worn)
+
+
+@pytest.mark.parametrize("where", ["false", "id = 5 or id >= 200"])
+def test_the_manifests_are_those_that_lance_makes_of_the_transactions(worn, tmp_path, where):
+    Others(worn, {"compacting": [delete(where)]}).compact()
+    table, newest = Table(worn, None), lance.dataset(worn).version
+    for version in (newest - 1, newest):
+        path, ours = manifest.stored(table, version)
+        transaction = table.files.content(f"_transactions/{ours.transaction_file}")
+        theirs = recommit.recommitted(manifest.stored(table, version - 1)[1], transaction, None, 15, False)
+        labels = {manifest.VERSION: version, manifest.TRANSACTION_FILE: ours.transaction_file.encode()}
+        (tmp_path / "theirs").write_bytes(theirs.with_fields(labels).content)
+        assert not commits.differences(commits.described(Path(worn, path)), commits.described(tmp_path / "theirs"))
+        assert ours.inline_transaction() == transaction
+    assert manifest.hinted(table.files) == newest
+
+
+@pytest.mark.parametrize("stable", [False, True])
+@pytest.mark.parametrize(("column", "kind", "named"), test_types.CASES)
+@pytest.mark.sampled
+def test_each_type_of_index_fares_as_in_a_compaction_by_lance(tmp_path, column, kind, named, stable):
+    uri, twin = str(tmp_path / "t"), str(tmp_path / "twin")
+    metadata = {"ARROW:extension:name": "geoarrow.wkb"} if column == "geometry" else None
+    test_types.write(uri, test_types.COLUMNS[column], metadata, enable_stable_row_ids=stable)
+    test_types.build(uri, "CREATE", kind, named)
+    shutil.copytree(uri, twin)
+    lance.dataset(twin).optimize.compact_files()
+    others = Others(uri, {"committing": [delete("_rowid >= 10 and _rowid < 20")]})
+    assert others.compact()["message"] == "rewrote 3 fragments into 1, and carried over 10 deleted rows"
+    ours, theirs = ([set(s.fragment_ids) for s in lance.dataset(u).describe_indices()[0].segments] for u in (uri, twin))
+    assert (ours, rows(uri), others.leftovers()) == (theirs, others.rows, set())
+    lance.dataset(uri).optimize.optimize_indices()
+    test_types.check(uri, column)
+
+
+def test_blobs_stay_with_their_rows(tmp_path):
+    def blobs(ds):
+        return [blob.read() for blob in ds.take_blobs("blob", indices=list(range(ds.count_rows())))]
+
+    for _ in range(3):
+        add_blobs(tmp_path, 3)
+    before = blobs(lance.dataset(tmp_path))
+    assert "carried over 1 " in Others(str(tmp_path), {"committing": [delete("_rowaddr = 0")]}).compact()["message"]
+    assert blobs(lance.dataset(tmp_path)) == before[1:]
+
+
+def test_the_deletions_of_a_clone_are_read_in_its_source(worn, tmp_path):
+    ds = lance.dataset(worn)
+    clone = ds.shallow_clone(str(tmp_path / "clone"), ds.version).uri
+    others = Others(clone, {"committing": [delete("id = 5")]})
+    assert ("carried over 1 " in others.compact()["message"], rows(clone)) == (True, others.rows)
+    check_indexes(clone)
+
+
+def test_a_large_bitmap_of_deletions_is_carried_over(tmp_path):
+    ds = lance.write_dataset(pa.table({"id": range(90_000)}), tmp_path)
+    ds.delete("id % 3 = 0")
+    others = Others(ds.uri, {"compacting": [delete("id > 30000")]})
+    assert ("carried over 40,000 " in others.compact()["message"], rows(ds.uri)) == (True, others.rows)
+
+
+def test_a_stale_handle_brings_back_no_row(worn):
+    stale = lance.dataset(worn)
+    Others(worn, {"committing": [delete("id = 5")]}).compact()
+    stale.update({"score": "99"}, "id in (5, 7)")
+    assert lance.dataset(worn).to_table(["id", "score"], "id in (5, 7)").to_pylist() == [{"id": 7, "score": 99}]
+
+
+def test_an_older_reader_with_stable_row_ids_is_served_beside_a_writer(tmp_path):
+    ds = commits.create(str(tmp_path), enable_stable_row_ids=True)
+    ds.create_index("vector", "IVF_FLAT", num_partitions=2)
+    ds.delete("id % 3 = 0")
+    others = Others(ds.uri, {"optimizing vector_idx": [delete("id = 5")], "committing": [delete("id = 7")]})
+    assert others.compact(oldest_reader="14.0.0")["message"].endswith("into 1, and carried over 2 deleted rows")
+    assert rows(ds.uri) == others.rows
+    check_indexes(ds.uri)
+
+
+@pytest.mark.parametrize("unverified", [False, True])
+def test_a_cleanup_by_others_leaves_no_gap_to_commit_in_and_no_missing_file(worn, unverified):
+    def clean(ds):
+        ds.delete("id = 5")
+        ds.delete("id = 7")
+        ds.cleanup_old_versions(timedelta(0), delete_unverified=unverified)
+
+    others = Others(worn, {"committing": [clean]})
+    assert others.compact()["outcome"] == (Outcome.CONFLICT if unverified else Outcome.DONE)
+    assert (rows(worn), len(lance.dataset(worn).get_fragments())) == (others.rows, 3 if unverified else 1)
+    check_indexes(worn)
+
+
+def test_the_table_s_own_cleanup_is_not_set_off(worn):
+    ds = lance.dataset(worn)
+    ds.optimize.enable_auto_cleanup({"interval": ds.version + 3, "older_than_seconds": 0})
+    others = Others(worn, {})
+    assert (others.compact(keep_since_ms=1)["outcome"], others.files - written(worn)) == (Outcome.DONE, set())
+
+
+def test_a_writer_that_leaves_no_gap_is_named_and_costs_no_space(worn, monkeypatch):
+    monkeypatch.setattr(commit, "RACES", 2)
+    others = Others(worn, {"committing": [delete("id = 5"), delete("id = 7")]})
+    ended = others.compact()
+    assert (ended["outcome"], commit.NO_GAP in ended["message"], others.leftovers()) == (Outcome.CONFLICT, True, set())
+
+
+def test_an_application_that_would_not_retry_keeps_its_fragments(tmp_path):
+    ds = lance.write_dataset(pa.table({"id": range(300)}), tmp_path, data_storage_version="2.0")
+    ds.delete("id % 3 = 0")
+    others = Others(ds.uri, {"committing": [delete("id = 5")]})
+    ended = others.compact(oldest_reader="0.25.0")
+    assert (ended["outcome"], others.leftovers()) == (Outcome.CONFLICT, set())
+    assert "deletes are not carried over since the table is used with Lance" in ended["message"]
+
+
+@pytest.mark.parametrize("lost", [1, 2], ids=["reservation", "rewrite"])
+def test_a_commit_whose_answer_is_lost_keeps_its_files(worn, monkeypatch, lost):
+    create, puts = LocalStore.create, []
+
+    def unanswered(*arguments):
+        puts.append(create(*arguments))
+        if len(puts) == lost:
+            raise Failure(Outcome.UNREACHABLE, "no answer", retry=True)
+
+    monkeypatch.setattr(LocalStore, "create", unanswered)
+    others = Others(worn, {"compacting": [delete("id = 5")]})
+    others.compact()
+    assert (rows(worn), lance.dataset(worn).get_fragment(2)) == (others.rows, None)
+    check_indexes(worn)
+
+
+def test_a_refused_put_is_lost_only_to_a_file_that_is_there(tmp_path, monkeypatch):
+    monkeypatch.setattr(files, "UNDER_WAY", 0)
+    store = Store(str(tmp_path), None, lambda *_: {"created": False})
+    with pytest.raises(Failure, match="does not have it"):
+        store.create("next", b"ours")
+    store.write("next", b"theirs")
+    with pytest.raises(FileExistsError):
+        store.create("next", b"ours")
