@@ -27,6 +27,12 @@ bench-learn: build pylance $(BIN)/recall/$(LANCEDB_PYTHON) ## An application's c
 	LANCEDB_LOG=error $(call MODULE,$(BIN)/recall/env/bin/python3) learn.bench '$(BIN)/recall/data' \
 		$(if $(ROWS),--rows '$(ROWS)') --only '$(ONLY)'
 
+.PHONY: bench-busy
+bench-busy: build pylance $(BIN)/tools/versitygw $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done ## Compaction and erasure beside a writer, and a cron job; ROWS=n, RATES='1 10', WRITERS=n, RUNS=n, DEADLINE=s, ONLY=regexp
+	LANCE_LOG=error $(call MODULE,$(LANCEMASTER_PYTHON)) busy.bench '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)' --only '$(ONLY)' \
+		$(if $(ROWS),--rows $(ROWS)) $(if $(RATES),--rates $(RATES)) $(if $(WRITERS),--writers $(WRITERS)) \
+		$(if $(RUNS),--runs $(RUNS)) $(if $(DEADLINE),--deadline $(DEADLINE))
+
 # The other workloads wait for minutes at any scale, or repeat a suite of faults.
 .PHONY: bench-sample
 bench-sample: ## Check that the benchmarks run, and the recall on one real data set (etcd, apt)
@@ -34,6 +40,7 @@ bench-sample: ## Check that the benchmarks run, and the recall on one real data 
 	$(MAKE) bench-recall ONLY=fashion
 	$(MAKE) bench-large ROWS=50000 ONLY='key|verify|deletes'
 	$(MAKE) bench-learn ROWS=50000 ONLY=calls
+	$(MAKE) bench-busy ROWS=10000 RATES=3 ONLY='local|s3 up'
 
 # The hard vectors are those of a language model, which is fetched only for them.
 TOKENS := $(if $(if $(ONLY),$(findstring hard,$(ONLY)),all),$(BIN)/recall/data/multilingual.npy)

@@ -24,17 +24,18 @@ WIDE = 1_000_000  # bytes of a wide row
 class Rows:
     """Clustered vectors, with a unique key in random order and a text whose words follow Zipf's law."""
 
-    def __init__(self) -> None:
+    def __init__(self, dimension: int = DIMENSION) -> None:
+        self.dimension = dimension
         dice = np.random.default_rng(0)
         self.topics = dice.standard_normal((TOPICS, LATENT), np.float32)
-        self.directions = dice.standard_normal((LATENT, DIMENSION), np.float32)
+        self.directions = dice.standard_normal((LATENT, dimension), np.float32)
         letters = dice.integers(ord("a"), ord("z") + 1, (VOCABULARY, 6), np.uint8)
         self.words = pa.array([word.tobytes().decode() for word in letters])
 
     def table(self, first: int, count: int) -> pa.Table:
         dice = np.random.default_rng(first + 1)
         latent = self.topics[dice.integers(TOPICS, size=count)] + dice.standard_normal((count, LATENT), np.float32) / 2
-        vectors = latent @ self.directions + dice.random((count, DIMENSION), np.float32)
+        vectors = latent @ self.directions + dice.random((count, self.dimension), np.float32)
         ranks = (VOCABULARY ** dice.random(count * WORDS)).astype(np.int64) - 1
         texts = pa.ListArray.from_arrays(np.arange(count + 1, dtype=np.int32) * WORDS, self.words.take(ranks))
         return pa.table(
@@ -42,7 +43,7 @@ class Rows:
                 "id": np.arange(first, first + count),
                 "key": pa.array(dice.integers(1 << 62, size=count)).cast(pa.string()),
                 "text": pc.binary_join(texts, " "),
-                "vector": pa.FixedSizeListArray.from_arrays(vectors.ravel(), DIMENSION),
+                "vector": pa.FixedSizeListArray.from_arrays(vectors.ravel(), self.dimension),
             }
         )
 
