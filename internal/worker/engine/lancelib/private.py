@@ -48,7 +48,7 @@ def bitmap(content: bytes) -> AbstractSet[int]:
 
 
 def bitmap_of(numbers: Iterable[int]) -> AbstractSet[int]:
-    return lance.bitmap.Bitmap(numbers)  # type: ignore[attr-defined, no-any-return]
+    return lance.bitmap.Bitmap(numbers)  # type: ignore[attr-defined, return-value]
 
 
 def encoded_bitmap(numbers: Iterable[int]) -> bytes:
