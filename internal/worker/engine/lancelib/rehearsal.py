@@ -16,7 +16,7 @@ from lance import LanceDataset
 from lance.optimize import Compaction, RewriteResult
 
 from engine.lancelib import deletions, disk, manifest, protobuf, remap, successors, transactions
-from engine.lancelib.clone import lacks_indexes
+from engine.lancelib.clone import lacks_indexes, previewed
 from engine.lancelib.conflicts import fragment_id
 from engine.lancelib.manifest import Flags, ManifestFile, StoredSegment
 from engine.lancelib.private import encoded_bitmap
@@ -151,8 +151,10 @@ def segment_id(rewritten: bytes, field: int) -> str:
 def rehearse(table: Table, ds: LanceDataset, sources: Sources, results: list[RewriteResult], first: int) -> Rehearsal:
     """Write the remapped segments into the table, for new fragments whose ids are reserved from `first` on."""
     old = {f.id for result in results for f in result.original_fragments}
-    staged = Staged(table, as_read(sources, old, first, compact=remap.is_large(ds, results)), b"")
-    clone = lance.dataset(staged.address, storage_options=table.options, session=remap.session())
+    stored = as_read(sources, old, first, compact=remap.is_large(ds, results))
+    staged, clone = cloned(table, stored)
+    if lacks_indexes(clone, ds):
+        staged, clone = cloned(table, with_details(table, ds, stored))
     if lacks_indexes(clone, ds):
         raise ObstacleError(OLD_WRITER)
     scratch = Table(staged.address, None)
@@ -168,6 +170,23 @@ def rehearse(table: Table, ds: LanceDataset, sources: Sources, results: list[Rew
                 table.files.adopt(f"_indices/{segment.id}", folder / segment.id)
             undo.pop_all()
     return rehearsal
+
+
+def cloned(table: Table, stored: ManifestFile) -> tuple[Staged, LanceDataset]:
+    staged = Staged(table, stored, b"")
+    return staged, lance.dataset(staged.address, storage_options=table.options, session=remap.session())
+
+
+def with_details(table: Table, ds: LanceDataset, stored: ManifestFile) -> ManifestFile:
+    """Describe the vector indexes of older writers. Lance does so in each commit, but only within their own store."""
+    with previewed(table, ds, transactions.no_change()) as near:
+        described = manifest.entries(Table(near.uri, table.options), near)
+
+    def completed(entry: bytes) -> bytes:
+        details = described[StoredSegment.parse(entry).id].get(manifest.SEGMENT_DETAILS)
+        return protobuf.replaced(entry, {manifest.SEGMENT_DETAILS: details})
+
+    return stored.with_index_entries([*map(completed, stored.index_entries())])
 
 
 def as_read(sources: Sources, old: set[int], first: int, *, compact: bool) -> ManifestFile:
