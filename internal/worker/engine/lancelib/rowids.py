@@ -1,52 +1,107 @@
-"""Stores the stable row ids of a compacted fragment so that Lance before 9 finds all of its rows.
+"""Stores the stable row ids of a compacted fragment so that an older Lance reads them quickly, and finds all rows.
 
-A fragment's ids are a list of segments, each of which may be a range with holes. For a search, such a Lance removes the
-holes from the ids of all earlier segments too. Updated rows keep their ids, so after a compaction the ranges overlap.
+A fragment's ids are a list of segments. Rows that were deleted or updated leave gaps in them, which does three harms:
+
+- Lance before 11 finds the id of each row by counting from the start of such a segment, so a scan takes quadratic time.
+- For a search, Lance before 9 removes the gaps from the ids of all earlier segments too. Updated rows keep their ids,
+  so those can lie in the gaps.
+- With a scalar index, Lance before 4 panics or reads wrong rows if any segment but the first has its gaps in a bitmap.
 """
 
 from __future__ import annotations
 
 import itertools
 import json
+import struct
+from collections.abc import Iterator
 
 import pyarrow as pa
 import pyarrow.compute as pc
 from lance.fragment import RowIdMeta, RowIdSequence
 from lance.optimize import RewriteResult
 
-from engine.lancelib import protobuf
+from engine.lancelib.protobuf import delimited, numeric
 
-FIXED_IN = (9, 0)
+READS_LONG_SEGMENTS = (11, 0)
+READS_OVERLAPS = (9, 0)
+READS_LATER_BITMAPS = (4, 0)
+LONGEST = 256  # ids in a segment with gaps
+SHORTEST = 16  # ids that are worth a segment of their own
+LONGEST_ARRAY = 1024  # so that the offsets mostly fit into two bytes
+
 SEGMENTS = 1  # the field of RowIdSequence
-# Fields of U64Segment: a range with holes, one with a bitmap, and a sorted array, which a delete can turn into those.
-WITH_GAPS = (2, 3, 4)
+ARRAY = 5  # of U64Segment. A delete never turns it into a range with gaps, as it may a sorted array.
+U16, U32, U64 = 1, 2, 3  # of EncodedU64Array
+BASE, OFFSETS = 1, 2  # of each of those
 
 
-def without_overlaps(result: RewriteResult) -> RewriteResult:
+def for_reader(result: RewriteResult, reader: tuple[int, ...]) -> RewriteResult:
+    if reader >= READS_LONG_SEGMENTS:
+        return result
     content = json.loads(result.json())
     for fragment in content["new_fragments"]:
         if stored := (fragment.get("row_id_meta") or {}).get("Inline"):
-            fragment["row_id_meta"] = {"Inline": list(separated(bytes(stored)))}
+            sequence = b"".join(segments(decoded(bytes(stored)), reader))
+            fragment["row_id_meta"] = {"Inline": list(sequence)}
     return RewriteResult.from_json(json.dumps(content))
 
 
-def separated(sequence: bytes) -> bytes:
-    """Split each segment that reaches back into earlier ones, at the gaps in which the fragment has other ids."""
-    ranks = pc.rank(decoded(sequence))
-    parts, start, highest = [], 0, -1
-    for segment in protobuf.repeated(sequence, SEGMENTS):
-        alone = protobuf.delimited(SEGMENTS, segment)
-        ids = decoded(alone)
-        if not ids:
-            continue
-        if ids[0].as_py() < highest and any(kind in WITH_GAPS for kind, _ in protobuf.fields(segment)):
-            steps = pc.pairwise_diff(ranks.slice(start, len(ids)))
-            cuts = [0, *pc.indices_nonzero(pc.not_equal(steps, 1)).to_pylist(), len(ids)]
-            parts += [encoded(ids[first:end]) for first, end in itertools.pairwise(cuts)]
-        else:
-            parts.append(alone)
-        start, highest = start + len(ids), max(highest, pc.max(ids).as_py())
-    return b"".join(parts)
+def segments(ids: pa.Array, reader: tuple[int, ...]) -> Iterator[bytes]:
+    """Encode the long runs as ranges, and the ids between them as arrays."""
+    done = 0
+    for start, end in runs(ids, may_overlap=reader >= READS_OVERLAPS):
+        if end - start >= min(SHORTEST, len(ids)):
+            yield from arrays(ids[done:start])
+            run = ids[start:end]
+            if reader < READS_LATER_BITMAPS and has_gaps(run):
+                yield array(run)  # in one piece, since the application's own compaction makes a bitmap of each
+            else:
+                yield from ranges(run)
+            done = end
+    yield from arrays(ids[done:])
+
+
+def runs(ids: pa.Array, may_overlap: bool) -> Iterator[tuple[int, int]]:
+    """Return the bounds of ascending runs. Unless they may overlap, one ends at a gap that may hold an earlier id."""
+    continues = pc.greater(ids[1:], ids[:-1])
+    if not may_overlap:
+        above_all_earlier = pc.equal(ids, pc.cumulative_max(ids))[:-1]
+        none_between = pc.equal(pc.pairwise_diff(pc.rank(ids).cast(pa.int64())), 1)[1:]
+        continues = pc.and_(continues, pc.or_(above_all_earlier, none_between))
+    lasts = pc.indices_nonzero(pc.invert(continues)).to_pylist()
+    return itertools.pairwise([0, *(last + 1 for last in lasts), len(ids)])
+
+
+def has_gaps(run: pa.Array) -> bool:
+    return bool(run[-1].as_py() - run[0].as_py() >= len(run))
+
+
+def ranges(ids: pa.Array) -> Iterator[bytes]:
+    """Halve ascending ids until each part is short or has no gaps."""
+    if len(ids) <= LONGEST or not has_gaps(ids):
+        yield encoded(ids)
+        return
+    middle = len(ids) // 2
+    yield from ranges(ids[:middle])
+    yield from ranges(ids[middle:])
+
+
+def arrays(ids: pa.Array) -> Iterator[bytes]:
+    for start in range(0, len(ids), LONGEST_ARRAY):
+        yield array(ids[start : start + LONGEST_ARRAY])
+
+
+def array(ids: pa.Array) -> bytes:
+    return delimited(SEGMENTS, delimited(ARRAY, packed(ids.to_pylist())))
+
+
+def packed(ids: list[int]) -> bytes:
+    base = min(ids)
+    for field, code, limit in ((U16, "H", 2**16), (U32, "I", 2**32)):
+        if max(ids) - base < limit:
+            offsets = struct.pack(f"<{len(ids)}{code}", *(number - base for number in ids))
+            return delimited(field, numeric(BASE, base) + delimited(OFFSETS, offsets))
+    return delimited(U64, delimited(OFFSETS, struct.pack(f"<{len(ids)}Q", *ids)))
 
 
 def decoded(sequence: bytes) -> pa.Array:
@@ -55,4 +110,5 @@ def decoded(sequence: bytes) -> pa.Array:
 
 
 def encoded(ids: pa.Array) -> bytes:
+    """Return a sequence of one segment, of the kind that Lance finds smallest."""
     return bytes(json.loads(RowIdSequence(ids).to_inline_metadata().json())["Inline"])

@@ -324,8 +324,8 @@ class Run:
             return
         if self.finish:
             result = self.finish(result)
-        if ds.has_stable_row_ids and compatibility.reader(job.request) < rowids.FIXED_IN:
-            result = rowids.without_overlaps(result)
+        if ds.has_stable_row_ids:
+            result = rowids.for_reader(result, compatibility.reader(job.request))
         landing.results.append(result)
         self.writers.own.update(figures.data(result.new_fragments))
         if job.request.get("reclaim") and job.erasure is None and self.grows(landing, result):

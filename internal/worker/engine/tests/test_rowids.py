@@ -1,8 +1,9 @@
-"""After a compaction, an older Lance finds each row of a table with stable row ids."""
+"""After a compaction, an older Lance finds each row of a table with stable row ids, in linear time."""
 
 from __future__ import annotations
 
 import random
+from collections.abc import Iterator
 
 import lance
 import pyarrow as pa
@@ -12,37 +13,78 @@ from engine.lancelib import protobuf, rowids
 from engine.outcome import Outcome
 from engine.tests.test_maintenance import keep
 
-UNSORTED = 5
+
+def segments(sequence: bytes) -> Iterator[tuple[list[int], bool]]:
+    """Yield the ids of each segment, and whether Lance may take it for a range with gaps."""
+    for segment in protobuf.repeated(sequence, rowids.SEGMENTS):
+        ids = rowids.decoded(protobuf.delimited(rowids.SEGMENTS, segment)).to_pylist()
+        yield ids, rowids.ARRAY not in dict(protobuf.fields(segment)) and ids[-1] - ids[0] >= len(ids)
 
 
 def hidden(sequence: bytes) -> set[int]:
     """Return the ids that lie in the gaps of a later segment."""
     earlier: set[int] = set()
     found: set[int] = set()
-    for segment in protobuf.repeated(sequence, rowids.SEGMENTS):
-        ids = rowids.decoded(protobuf.delimited(rowids.SEGMENTS, segment)).to_pylist()
-        if UNSORTED not in dict(protobuf.fields(segment)):
+    for ids, has_gaps in segments(sequence):
+        if has_gaps:
             found |= earlier.intersection(range(ids[0], ids[-1]))
         earlier.update(ids)
     return found
+
+
+def stored(ids, reader=(7, 0)) -> bytes:
+    return b"".join(rowids.segments(pa.array(ids, pa.uint64()), reader))
 
 
 @pytest.mark.parametrize("seed", range(20))
 def test_the_ids_stay_and_no_gap_hides_one(seed):
     rng = random.Random(seed)
     groups: list[list[int]] = [[], [], [], []]
-    for number in sorted(rng.sample(range(600), 500)):
-        rng.choices(groups, [1, rng.random(), 0.02, rng.random()])[0].append(number)
+    weights = [rng.choice([0.02, 0.1, 1]) for _ in groups]
+    for number in sorted(rng.sample(range(3000), 2500)):
+        rng.choices(groups, weights)[0].append(number)
     rng.shuffle(groups[3])
-    sequence = b"".join(rowids.encoded(pa.array(ids, pa.uint64())) for ids in groups)
-    separated = rowids.separated(sequence)
-    assert hidden(sequence)
-    assert (rowids.decoded(separated), hidden(separated)) == (rowids.decoded(sequence), set())
+    by_lance = b"".join(rowids.encoded(pa.array(ids, pa.uint64())) for ids in groups)
+    ids = rowids.decoded(by_lance).to_pylist()
+    assert hidden(by_lance)
+    assert (rowids.decoded(stored(ids)).to_pylist(), hidden(stored(ids))) == (ids, set())
 
 
-def test_ids_in_order_keep_their_segments():
-    sequence = b"".join(rowids.encoded(pa.array(ids, pa.uint64())) for ids in (range(0, 99, 2), range(100, 200, 3)))
-    assert rowids.separated(sequence) == sequence
+def test_the_oldest_readers_get_one_array():
+    ids = [n for n in range(5000) if n % 7]
+    assert list(segments(stored(ids, (3, 0)))) == [(ids, False)]
+
+
+@pytest.mark.parametrize("distance", [2**16 - 1, 2**16, 2**32 - 1, 2**32])
+def test_ids_that_are_far_apart(distance):
+    ids = [7 + distance, 7, 9]
+    assert rowids.decoded(stored(ids)).to_pylist() == ids
+
+
+@pytest.mark.parametrize(
+    ("ids", "most_bytes"),
+    [
+        ([5], 10),
+        (range(70_000), 10),
+        ([n for n in range(70_000) if n != 12_345], 200),
+        ([n for n in range(70_000) if n % 7], 20_000),
+        (sorted(range(70_000), key=lambda n: n % 7 == 0), 40_000),
+    ],
+)
+def test_the_manifest_stays_small(ids, most_bytes):
+    assert len(stored(ids)) <= most_bytes
+
+
+@pytest.mark.parametrize(("reader", "short"), [("7.0.0", True), ("10.0.0", True), ("11.0.0", False)])
+def test_a_compaction_of_deleted_rows(tmp_path, reader, short):
+    uri = str(tmp_path / "t.lance")
+    lance.write_dataset(pa.table({"id": range(3000)}), uri, enable_stable_row_ids=True).delete("id % 3 = 0")
+    before = lance.dataset(uri).to_table(with_row_id=True)
+    assert keep(uri, "COMPACT", oldest_reader=reader)["outcome"] == Outcome.DONE
+    [fragment] = lance.dataset(uri).get_fragments()
+    found = segments(bytes(fragment.metadata.row_id_meta.asdict()["Inline"]))
+    assert (max(len(ids) for ids, has_gaps in found if has_gaps) <= rowids.LONGEST) == short
+    assert lance.dataset(uri).to_table(with_row_id=True) == before
 
 
 @pytest.mark.parametrize(("reader", "hides"), [("7.0.0", False), ("9.0.0", True)])
