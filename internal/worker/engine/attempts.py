@@ -18,7 +18,7 @@ from lance.commit import CommitConflictError
 
 from engine import failures
 from engine.job import Job
-from engine.lancelib import manifest
+from engine.lancelib import disk, errors, manifest
 from engine.lancelib.errors import brief
 from engine.lancelib.transactions import derive, read, removed, stub
 from engine.outcome import Failure, Outcome
@@ -64,7 +64,8 @@ class Attempts:
             own = self.table.open()  # one dataset serves one thread
             return {version: read(own, version) for version in part}
 
-        threads = min(len(versions) // 50 + 1, 16)
+        share = 50 if disk.local(self.table.uri) else 8  # in an object store, each version takes several round trips
+        threads = min(len(versions) // share + 1, 16)
         with ThreadPoolExecutor(threads) as pool:
             found = dict(ChainMap(*pool.map(read_all, [versions[i::threads] for i in range(threads)])))
         return {version: tx for version in versions if (tx := found[version])}
@@ -100,7 +101,7 @@ class Attempts:
                     if found.uuid == tx.uuid:
                         self.job.landed = True
                         return version
-                if isinstance(error, CommitConflictError):
+                if has_lost(error, last=tried == len(PAUSES)):
                     return 0
             except Exception as unread:
                 heard = brief(unread)
@@ -111,6 +112,13 @@ class Attempts:
                 break
             time.sleep(pause)
         raise Failure(Outcome.UNKNOWN, f"it is not known whether the commit succeeded: {heard}", retry=True)
+
+
+def has_lost(error: BaseException | None, last: bool) -> bool:
+    """A commit that only found no gap between other writes is still valid, and to send it again spares a build."""
+    if error and errors.says(error, errors.OUTRACED):
+        return last
+    return isinstance(error, CommitConflictError)
 
 
 def error_of(send: Callable[[], object]) -> BaseException | None:

@@ -39,6 +39,7 @@ FORBIDDEN = "403 Forbidden"
 UNWRITABLE = "cannot be written by this version of Lance"
 VERSION_TAKEN = "(?i)commit conflict"
 OVERTAKEN = r"Retryable commit conflict|Cannot eagerly compact|/_versions/\S+ was not found"
+OUTRACED = "Too many concurrent writers|Failed to commit the transaction after"  # none of them conflicts with it
 INCOMPATIBLE = "two fragments with id|Incompatible transaction|commit conflict|Cannot claim fragment id"
 
 # Indexes.
@@ -100,7 +101,7 @@ def says(error: BaseException, *patterns: str) -> bool:
 
 def is_conflict(error: BaseException) -> bool:
     """Say whether others won the commit, removed the version that was read, or deferred a remap meanwhile."""
-    return isinstance(error, CommitConflictError) or says(error, OVERTAKEN)
+    return isinstance(error, CommitConflictError) or says(error, OVERTAKEN, OUTRACED)
 
 
 def brief(error: BaseException) -> str:

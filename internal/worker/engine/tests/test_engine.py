@@ -9,6 +9,7 @@ from datetime import timedelta
 
 import lance
 import pytest
+from lance.commit import CommitConflictError
 
 from engine import attempts, operations, selftest
 from engine.indexes import create, verified
@@ -251,6 +252,30 @@ def test_an_unclear_answer_is_checked_against_the_table(uri, monkeypatch, landed
     intercept_commits(monkeypatch, lambda *_, **__: None)
     ended = run(request(uri, "REPLACE"))
     assert (ended["outcome"], ended["retry"]) == (Outcome.UNKNOWN, True)
+
+
+@pytest.mark.parametrize(
+    "error",
+    [
+        OSError("Too many concurrent writers. Attempted 9 times, but failed on retry_timeout of 30.000 seconds."),
+        CommitConflictError("Commit conflict for version 9: Failed to commit the transaction after 20 retries."),
+    ],
+)
+def test_a_commit_that_finds_no_gap_is_sent_again(uri, monkeypatch, error):
+    real, sent = lance.LanceDataset.commit, []
+
+    def outraced(address, tx, **options):
+        sent.append(tx)
+        if len(sent) == 1:
+            lance.dataset(uri).update({"id": "-1"}, "id = 1")
+            raise error
+        return real(address, tx, **options)
+
+    intercept_commits(monkeypatch, outraced)
+    monkeypatch.setattr(attempts, "PAUSES", (0, 0))
+    assert run(request(uri))["outcome"] == Outcome.DONE
+    first, second = sent
+    assert first is second
 
 
 def test_drop(uri):
