@@ -9,7 +9,7 @@ from lance import Index, LanceDataset, LanceOperation, Transaction
 from engine import commit, figures
 from engine.attempts import Attempts, success
 from engine.commit import Change
-from engine.indexes import checkpoint
+from engine.indexes import checkpoint, overtaken
 from engine.indexes.build import check_files
 from engine.indexes.parameters import column_of
 from engine.indexes.verified import Verifier
@@ -124,7 +124,9 @@ def summary(found: Measurement) -> str:
 
 
 def committed(job: Job, ds: LanceDataset, message: str, version: int, tx: Transaction) -> Result:
-    """Report the commit of an index, whichever attempt made it."""
+    """Complete and report the commit of an index, whichever attempt made it."""
+    if overtaken.applies(job, ds):
+        overtaken.catch_up(job, tx.read_version)
     with contextlib.suppress(OSError, ValueError):  # the commit stands all the same
         after, covered = ds.checkout_version(version), set(added(tx)[0].fragment_ids)
         rows = sum(f.count_rows() for f in after.get_fragments() if f.fragment_id in covered)

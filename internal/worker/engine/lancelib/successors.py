@@ -31,9 +31,9 @@ class Successor:
         return {f"_transactions/{self.stored.transaction_file}": self.transaction} | self.deletions
 
 
-def of(changed: ManifestFile, operation: bytes) -> Successor:
+def of(changed: ManifestFile, operation: bytes, uid: str = "") -> Successor:
     """Label a changed copy of the newest manifest as Lance would. `operation` has the transaction's other fields."""
-    uid = str(uuid.uuid4())
+    uid = uid or str(uuid.uuid4())
     transaction = protobuf.replaced(b"", {transactions.READ_VERSION: changed.version, transactions.ID: uid.encode()})
     transaction += operation
     labelled = staging.relabelled(changed, changed.version + 1, f"{changed.version}-{uid}.txn", time.time())

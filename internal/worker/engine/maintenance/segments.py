@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from lance import LanceDataset
 
 from engine import budget, commit, figures
+from engine.indexes import overtaken
 from engine.indexes.build import COPIES
 from engine.indexes.candidates import ALWAYS_PROBED
 from engine.job import Job
@@ -173,6 +174,10 @@ class Index:
         self.indexed += max(self.description.num_rows_indexed - rows, 0)
         most = max(self.indexed - self.job.figures.get("rows_indexed", 0), 0)  # the figure is that of one index
         figures.count(self.job, before, figures.segments(self.ds), rows_indexed=most)
+        if self.ds.version > read + 1 and overtaken.applies(self.job, self.ds):
+            overtaken.catch_up(self.job, read)
+            self.ds.checkout_latest()
+            self.read()
 
     def row_bytes(self) -> int:
         return 1 if self.new_rows <= widths.FEW else widths.of_row(self.ds, self.description.field_names[0])
