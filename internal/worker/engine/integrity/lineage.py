@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Collection
+from dataclasses import dataclass
 
 from lance.fragment import FragmentMetadata
 
@@ -23,24 +24,33 @@ def shared_rows(old: Version, new: Version) -> dict[int, int]:
     return {number: marks.count(new, fragment) for number, fragment in new.fragments.items()}
 
 
+@dataclass(frozen=True)
+class Moved:
+    """A fragment as a compaction has committed it. It may have deleted rows already, which have no marks."""
+
+    fragment: FragmentMetadata
+    marks: bytes
+
+
 class Marks:
     """Has a byte for each row that a compaction has moved. A fragment is known by its data files: ids are reused."""
 
     def __init__(self, old: Version) -> None:
         self._old = {file.path: f for f in old.fragments.values() for file in f.files}
         self._version = old
-        self._moved: dict[str, bytes] = {}
+        self._moved: dict[str, Moved] = {}
 
     def rewrite(self, version: Version, old: list[FragmentMetadata], new: list[FragmentMetadata]) -> None:
         rows, at = b"".join(self._live(version, f) for f in old), 0
         for fragment in new:
-            self._moved |= {file.path: rows[at : at + fragment.physical_rows] for file in fragment.files}
-            at += fragment.physical_rows
+            moved = Moved(fragment, rows[at : at + fragment.num_rows].ljust(fragment.num_rows, NEW))
+            self._moved |= {file.path: moved for file in fragment.files}
+            at += fragment.num_rows
 
     def count(self, version: Version, fragment: FragmentMetadata) -> int:
         if same := next((self._old[f.path] for f in fragment.files if f.path in self._old), None):
             return min(same.num_rows, fragment.num_rows - len(self._undeleted(same, version, fragment)))
-        return self._live(version, fragment).count(SHARED) if self._marks(fragment) else 0
+        return self._live(version, fragment).count(SHARED) if self._origin(fragment) else 0
 
     def _undeleted(self, same: FragmentMetadata, version: Version, fragment: FragmentMetadata) -> set[int]:
         """Return the rows that the old version has deleted, and that a restore has brought back."""
@@ -51,29 +61,36 @@ class Marks:
         except CorruptError:
             return set()
 
-    def _marks(self, fragment: FragmentMetadata) -> bytes:
-        return next((self._moved[f.path] for f in fragment.files if f.path in self._moved), b"")
+    def _origin(self, fragment: FragmentMetadata) -> Moved | None:
+        return next((self._moved[f.path] for f in fragment.files if f.path in self._moved), None)
 
     def _live(self, version: Version, fragment: FragmentMetadata) -> bytes:
-        marks = self._marks(fragment) or NEW * fragment.physical_rows
+        moved = self._origin(fragment)
+        marks = moved.marks if moved else NEW * fragment.physical_rows
         if same := next((self._old[f.path] for f in fragment.files if f.path in self._old), None):
             undeleted = self._undeleted(same, version, fragment)
             if not undeleted:
                 return SHARED * fragment.num_rows
             marks = b"".join(NEW if offset in undeleted else SHARED for offset in range(fragment.physical_rows))
-        if not fragment.num_deletions or SHARED not in marks or NEW not in marks:
+        since = len(marks) - fragment.num_rows  # marked rows that are deleted
+        if since <= 0 or SHARED not in marks or NEW not in marks:
             return marks[: fragment.num_rows]
         with contextlib.suppress(CorruptError):
             deleted = deletions(version, fragment)
-            return bytes(mark for offset, mark in enumerate(marks) if offset not in deleted)
-        sure = max(marks.count(SHARED) - fragment.num_deletions, 0)
+            unmarked = deletions(version, moved.fragment) if moved and not same else ()
+            offsets = (offset for offset in range(fragment.physical_rows) if offset not in unmarked)
+            return bytes(mark for offset, mark in zip(offsets, marks, strict=False) if offset not in deleted)
+        sure = max(marks.count(SHARED) - since, 0)
         return SHARED * sure + NEW * (fragment.num_rows - sure)
 
 
 def deletions(version: Version, fragment: FragmentMetadata) -> Collection[int]:
     file = version.deletion_file(fragment)
     if file:
-        return deleted_rows(file.path, version.history.roots[file.root].content(file.path) or b"")
+        offsets = deleted_rows(file.path, version.history.roots[file.root].content(file.path) or b"")
+        if file.rows and len(offsets) != file.rows:
+            raise CorruptError("it has another number of rows than its manifest says")
+        return offsets
     if fragment.deletion_file:
         raise CorruptError("the deletions are in the manifest", proven=False)
     return ()

@@ -2,23 +2,31 @@
 
 from __future__ import annotations
 
+import bisect
+import contextlib
 import re
+import secrets
 from dataclasses import dataclass, replace
 from typing import Protocol
 
 import pyarrow as pa
 from lance import LanceOperation
-from lance.fragment import DataFile, FragmentMetadata, LanceFragment
+from lance.fragment import DataFile, DeletionFile, FragmentMetadata, LanceFragment
 
 from engine.damage import reading
 from engine.damage.structure import CorruptError, File, decoding
 from engine.damage.versions import History, Version
+from engine.integrity import carried
+from engine.integrity.lineage import deletions
 from engine.integrity.survey import Survey
 from engine.lancelib import disk, transactions
 from engine.lancelib.fields import leaves
+from engine.lancelib.private import encoded_bitmap
+from engine.lancelib.staging import last_fragment
 from engine.outcome import Failure, Outcome
 
 VOLATILE = r"(?i)\b(now|today|random|uuid|current_\w+)\b"  # in a predicate that may select other rows next time
+POSITIONAL = r"\b_row(id|addr|offset)\b"  # in one that selects other rows in other files
 
 
 class Recovery(Protocol):
@@ -35,7 +43,8 @@ class Recovery(Protocol):
 
 def find(survey: Survey, head: Version, fragment: FragmentMetadata, file: File, mended: set[File]) -> Recovery | None:
     if file.kind == "deletion":
-        return repeated_deletes(survey, head, fragment, mended)
+        with contextlib.suppress(CorruptError):
+            return repeated_deletes(survey, head, fragment, mended)
     return compacted_rows(survey, head, fragment, file, mended) if file.kind == "data" else None
 
 
@@ -62,6 +71,7 @@ class Compacted:
     target: History
     fragments: list[FragmentMetadata]
     offset: int
+    deleted: list[int]  # the offsets in the file of rows that were deleted before its commit
     file: DataFile  # as the compaction wrote it
     doubt: str
 
@@ -70,9 +80,12 @@ class Compacted:
         disk.require(table.uri, self.file.file_size_bytes or 0)
         fields = reading.columns_in(self.source, self.file.fields)
         schema = pa.schema([ds.schema.field(field.name()) for field in fields])
+        live = fragment.physical_rows - len(self.deleted)
         batches = reading.Reader(self.source).batches(
-            self.fragments, columns=reading.names(fields), offset=self.offset, limit=fragment.physical_rows
+            self.fragments, columns=reading.names(fields), offset=self.offset, limit=live
         )
+        if self.deleted:
+            batches = carried.padded(batches, self.deleted, fragment.physical_rows)
         rows = pa.RecordBatchReader.from_batches(
             schema, (pa.RecordBatch.from_arrays(batch.columns, schema=schema) for batch in batches)
         )
@@ -101,10 +114,17 @@ def layout(file: DataFile) -> tuple[object, ...]:
     return file.file_major_version, file.file_minor_version, list(columns)
 
 
-def doubt_of(rewrite: Version, read: int) -> str:
-    """Check that Lance's own compaction made a rewrite. That reserves its fragment ids in a commit before."""
-    between = rewrite.history.since(read - 1, rewrite.number - 1) or []
-    if any(transactions.kind(version.transaction()) == "BaseOperation" for version in between):
+def doubt_of(rewrite: Version, fragment: int) -> str:
+    """Check that Lance's own compaction wrote a fragment. That reserves its id in a commit before."""
+    history = rewrite.history
+
+    def has_id(number: int) -> bool:
+        version = history.at(number)
+        return version is not None and last_fragment(version.manifest) >= fragment
+
+    older = bisect.bisect_left(history.whole, rewrite.number)
+    first = history.at(history.whole[bisect.bisect_left(history.whole, True, hi=older, key=has_id)])
+    if carried.rows_of(rewrite) or (first and transactions.kind(first.transaction()) == "BaseOperation"):
         return ""
     return f"the rewrite in version {rewrite.number} may have sorted or changed them, and later deletes then hit others"
 
@@ -120,24 +140,53 @@ def compacted_rows(
         old, new = list(group.old_fragments), list(group.new_fragments)
         found = [(i, f) for i, written in enumerate(new) for f in written.files if file.path.endswith(f"/{f.path}")]
         in_order = not any(f.clustering_id is not None for f in new)
-        if not found or not in_order or sum(f.num_rows for f in old) != sum(f.physical_rows for f in new):
+        if not found or not in_order or sum(f.num_rows for f in old) != sum(f.num_rows for f in new):
             continue
         position, written = found[0]
         columns = reading.columns_in(made, written.fields)
         if not set().union(*map(leaves, columns)) <= set(written.fields):
             return None
-        for source in filter(None, map(made.history.at, (tx.read_version, made.number - 1))):
-            same = source.ds.lance_schema == made.ds.lance_schema and all(source.fragments.get(f.id) == f for f in old)
-            if same and survey.is_sound(source, old, mended):
-                return Compacted(
-                    source,
-                    head.history,
-                    old,
-                    sum(f.physical_rows for f in new[:position]),
-                    written,
-                    doubt_of(made, tx.read_version),
-                )
+        source = source_of(survey, made, old, mended)
+        deleted = first_deletions(made, group, new[position])
+        if source and deleted is not None:
+            offset = sum(f.num_rows for f in new[:position])
+            return Compacted(source, head.history, old, offset, deleted, written, doubt_of(made, fragment.id))
     return None
+
+
+def source_of(survey: Survey, made: Version, old: list[FragmentMetadata], mended: set[File]) -> Version | None:
+    """Return a version from which the fragments that a compaction has replaced can be read."""
+    tx = made.transaction()
+    for source in filter(None, map(made.history.at, (tx.read_version if tx else 0, made.number - 1))):
+        same = source.ds.lance_schema == made.ds.lance_schema and all(source.fragments.get(f.id) == f for f in old)
+        if same and survey.is_sound(source, old, mended):
+            return source
+    return None
+
+
+def first_deletions(made: Version, group: carried.Group, new: FragmentMetadata) -> list[int] | None:
+    """Return the deleted offsets with which a compaction has committed a fragment, if they are known."""
+    with contextlib.suppress(CorruptError):
+        return sorted(deletions(made, new))
+    with contextlib.suppress(CorruptError):
+        offsets = carried.offsets(made, group, new, {})
+        return offsets if len(offsets) == new.num_deletions else None
+    return None
+
+
+@dataclass(frozen=True)
+class Carried:
+    """The deletes that a compaction has carried over follow from the deletion files of its sources."""
+
+    source: Version
+    target: History
+    offsets: list[int]
+    doubt: str = ""
+
+    def apply(self, fragment: FragmentMetadata) -> FragmentMetadata:
+        file = DeletionFile(self.source.number, secrets.randbits(63), "bitmap", len(self.offsets))
+        self.target.roots.own.write(f"{self.target.prefix}{file.path(fragment.id)}", encoded_bitmap(self.offsets))
+        return replace(fragment, deletion_file=file)
 
 
 @dataclass(frozen=True)
@@ -174,11 +223,17 @@ def selected(version: Version, fragment: FragmentMetadata, predicate: str) -> li
         return [row & reading.ROW_IN_FRAGMENT for batch in batches for row in batch["_rowaddr"].to_pylist()]
 
 
-def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, mended: set[File]) -> Deleted | None:
+def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, mended: set[File]) -> Recovery | None:
+    """Follow the deletes back to a whole file, or to a compaction. Raise CorruptError if one cannot be repeated."""
     predicates: list[str] = []
     version, then = head, fragment
     while (file := version.deletion_file(then)) and file in survey.damages and file not in mended:
         made = origin(survey, version, file, fragment.id)
+        if made and carried.rows_of(made):
+            alike = not predicates or columns_of(made, made.fragments[fragment.id]) == columns_of(version, then)
+            offsets = carried_deletes(survey, made, fragment, any_of(predicates), mended) if alike else []
+            read = made.history.at(carried.rows_of(made))
+            return Carried(read, head.history, offsets) if read and len(offsets) == fragment.num_deletions else None
         tx, source = (made.transaction(), made.history.at(made.number - 1)) if made else (None, None)
         if not made or not tx or not source or not isinstance(tx.operation, LanceOperation.Delete):
             return None
@@ -192,12 +247,33 @@ def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, 
             return None
         predicates.append(tx.operation.predicate)
         version, then = source, older
-    predicate = " OR ".join(f"({p})" for p in predicates)
+    predicate = any_of(predicates)
     if re.search(VOLATILE, predicate) or not survey.is_sound(version, [then], mended):
         return None
-    try:
-        offsets = selected(version, then, predicate)
-    except CorruptError:
-        return None
+    offsets = selected(version, then, predicate)
     as_many = then.num_deletions + len(offsets) == fragment.num_deletions
     return Deleted(version, head.history, offsets) if as_many else None
+
+
+def any_of(predicates: list[str]) -> str:
+    return " OR ".join(f"({predicate})" for predicate in predicates)
+
+
+def carried_deletes(
+    survey: Survey, made: Version, fragment: FragmentMetadata, predicate: str, mended: set[File]
+) -> list[int]:
+    """Return the offsets that a compaction has carried over and those that match a predicate, or raise CorruptError.
+
+    Lance cannot read the fragment without its deletion file, so the predicate is applied to the sources.
+    """
+    groups = transactions.compacted(made.transaction())
+    group = next((group for group in groups if any(f.id == fragment.id for f in group.new_fragments)), None)
+    if not group:
+        raise CorruptError("the commit that wrote the file is gone")
+    later = {}
+    if predicate:
+        source = source_of(survey, made, list(group.old_fragments), mended)
+        if not source or re.search(VOLATILE, predicate) or re.search(POSITIONAL, predicate):
+            raise CorruptError("the later deletes cannot be repeated")
+        later = {f.id: selected(source, f, predicate) for f in group.old_fragments}
+    return carried.offsets(made, group, fragment, later)

@@ -25,8 +25,6 @@ from engine.lancelib import disk
 from engine.lancelib.staging import is_placeholder
 from engine.report import Loss
 
-POSITIONAL = r"\b_row(id|addr|offset)\b"  # in a predicate that selects other rows in other files
-
 
 @dataclass
 class Write:
@@ -158,7 +156,7 @@ def repeat_deletes(write: Write, new: list[FragmentMetadata], made: Version, hea
         if not tx or not isinstance(tx.operation, LanceOperation.Delete):
             return False
         predicate = tx.operation.predicate
-        if re.search(recovery.VOLATILE, predicate) or re.search(POSITIONAL, predicate):
+        if re.search(recovery.VOLATILE, predicate) or re.search(recovery.POSITIONAL, predicate):
             return False
         for number, offsets in write.offsets.items():
             offsets.difference_update(recovery.selected(write.source, write.source.fragments[number], predicate))
