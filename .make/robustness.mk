@@ -10,9 +10,12 @@ MIX_OPTIONS = $(if $(N),--count $(N)) $(if $(MASTERS),--masters $(MASTERS)) $(if
 	--engine '$(ENGINE)' --replay '$(REPLAY)' $(if $(KEEP_GOING),--keep-going) $(if $(VERBOSE),--verbose)
 PROGRAMS := $(if $(MASTERS)$(REPLAY),build $(BIN)/tools/versitygw)
 
-.PHONY: histories erasures twins repairs pinned pinned-faults
+.PHONY: histories compactions erasures twins repairs pinned pinned-faults
 histories: pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) $(NODE_CLIENT)/done ## Random writes, jobs, races, damage, repair and erasure against a model; N=200, MASTERS=n, SEED=n, REPLAY=steps (npm)
 	@$(call MIX,histories) $(MIX_OPTIONS)
+
+compactions: pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) $(NODE_CLIENT)/done ## Writes and kills at every stage of a compaction; N=200, MASTERS=n, SEED=n (npm)
+	@$(call MIX,compactions) $(MIX_OPTIONS)
 
 erasures: pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) ## Erase from every type of column and index, and decode every file; N=200, SEED=n
 	@$(call MIX,erasures) $(MIX_OPTIONS)

@@ -9,11 +9,9 @@ from robustness import Failed, require, steps
 from robustness.checks import roots, twins
 from robustness.model import Root, Write
 from robustness.steps import Skip, Trait, only_if, perform, traits_of
-from robustness.steps.life import Outraced
 from robustness.table import Table, of_kind
 
 APPLICATION = Trait.WRITE | Trait.FORK
-OUTRACED = "ended early, after a lost compaction"
 
 for module in pkgutil.iter_modules(steps.__path__):  # each registers its steps
     importlib.import_module(f"{steps.__name__}.{module.name}")
@@ -57,7 +55,7 @@ class History:
                 self.skipped += [race.text for race in table.races if race.count > 0]
                 table.races = []
                 table.raced = []
-            if self.failure or OUTRACED in table.outcomes:
+            if self.failure:
                 return
 
     def on_stage(self, words: list[str]) -> None:
@@ -67,7 +65,9 @@ class History:
                 self.table.log.append(f"    at {' '.join(words)}:")
                 self.table.raced.append(race.line.split()[0])
                 self.table.outcomes.append(f"{self.table.raced[-1]} during a job")
+                before = self.table.files()
                 self.attempt(race.line)
+                race.files = set(self.table.files()).difference(before)
 
     def attempt(self, line: str) -> bool:
         taken = Taken(line, self.table.model.writes, self.table.model.next_key)
@@ -78,8 +78,6 @@ class History:
             self.table.log.pop()
             self.skipped.append(line)
             return False
-        except Outraced:
-            self.table.outcomes.append(OUTRACED)
         except Exception as error:
             if not self.failure:  # of a step within this one
                 unforeseen = Failed(f"the harness meets {type(error).__name__}", traceback.format_exc(-3))

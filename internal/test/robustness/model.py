@@ -139,6 +139,7 @@ class Race:
     count: int
     line: str
     text: str  # of the whole `during`
+    files: set[str] = field(default_factory=set)  # that the step has added
 
 
 @dataclass
@@ -147,7 +148,6 @@ class Twin:
 
     path: Path
     parameters: dict[str, list]  # of the application's indexes, by column
-    may_lose: bool  # a large compaction, against a write, which ends the history
     indexed: set[str] = field(default_factory=set)  # the application's columns, and the rule's
     chosen: bool = False  # the worker has chosen the type of the vector index
     head_start: int = 0  # bytes by which the rule's indexes are larger than the twin's, which is no cost of maintenance

@@ -5,7 +5,7 @@ from collections.abc import Callable
 import lance
 
 from robustness import require
-from robustness.checks import decoding, queries
+from robustness.checks import compactions, decoding, queries
 from robustness.model import Result
 from robustness.table import Table, tag_file
 from robustness.values import MARKED, Row, marker, rows_of, vector
@@ -30,8 +30,7 @@ def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
     said = " ".join(result["message"] for result in results)
     figures = results[-1]["figures"]
     if any(result["outcome"] not in ("done", "nothing_to_do") for result in results[-2:]):
-        has_leftovers = model.originals or {"held write failed", "kill during a job"}.intersection(table.outcomes)
-        postponed = has_leftovers and "somebody is preparing a commit" in said
+        postponed = compactions.may_have_leftovers(table) and compactions.POSTPONED in said
         unlucky = model.indexed.get("vector", "").endswith("Q") and "it has a recall of" in said  # training is random
         require(
             postponed or unlucky or "the table is used with Lance" in said, "nothing explains a refused erasure", said

@@ -9,10 +9,9 @@ import pyarrow as pa
 
 from robustness import require
 from robustness.meter import Truth, stored
-from robustness.table import Table, of_kind
+from robustness.table import Table
 
 SPACE_FLOOR = 100e6  # maintenance may add as many bytes as the twin takes, or so many
-LEFTOVERS = 0.45 * SPACE_FLOOR  # from half of that on compactions wait; the worker estimates their size
 NEIGHBOURS = 10
 RECALL_SLACK = 0.1
 TARGET = 0.95 - 0.04  # of an index that the worker chooses, less the sampling error of 200 neighbours
@@ -69,18 +68,12 @@ def recall(table: Table, handle: str, rows: pa.Table, queries: list[int]) -> Non
     require(refined >= twin_refined - RECALL_SLACK and (plain >= TARGET or not table.twin.chosen), "low recall", detail)
 
 
-def space(table: Table, wasted: int = 0) -> float:
+def space(table: Table) -> float:
     """Return the table's size over its twin's."""
     ours = stored(table.path) - table.twin.own_rewrites
     theirs = stored(table.twin.path) + table.twin.head_start
     require(ours - theirs <= max(theirs, SPACE_FLOOR), "the table takes too much space", f"{ours}, its twin {theirs}")
-    return (ours - wasted) / theirs
-
-
-def leftovers(table: Table) -> None:
-    unnamed = set(of_kind(table.files(), "data")).difference(*map(table.files_of, table.manifests()))
-    size = sum((table.path / file).stat().st_size for file in unnamed)
-    require(size >= LEFTOVERS, "a compaction waits for the files of lost commits, which are small", size)
+    return ours / theirs
 
 
 def work(table: Table) -> dict[str, int]:
@@ -95,7 +88,7 @@ def end_of_epoch(table: Table, maintained: bool) -> None:
     problems = [text for text in table.driver.show(table)["problems"] or [] if twin.chosen or "recall 0." not in text]
     require(not (maintained and problems), "nothing is left to do, but the table has problems", problems)
     done = work(table)
-    share = space(table, done["bytes_wasted"])  # Lance keeps the files of a lost commit for 7 days
+    share = space(table)
     table.log.append(f"    {share:.2f} of the twin's space; {done}")
     require(share < 1 or table.model.tags or table.model.forks, "after retention the twin is smaller", share)
     due = {"rows_indexed": maintained and twin.indexed, "fragments_rewritten": maintained, "bytes_freed": True}

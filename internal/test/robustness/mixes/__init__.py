@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from robustness.checks.compactions import CARRIED
 from robustness.mixes import drawn, scenarios
 
 
@@ -27,6 +28,7 @@ def pinned(_: Namespace) -> Iterator[tuple[str, str]]:
 MIXES = {
     "histories": Mix(drawn.histories, random=True),
     "erasures": Mix(drawn.erasures, random=True, proof="erased markers"),
+    "compactions": Mix(drawn.compactions, random=True, proof=CARRIED),
     "twins": Mix(scenarios.twins, at_once=8),
     "repairs": Mix(scenarios.repairs, at_once=3),
     "pinned": Mix(pinned),

@@ -52,3 +52,14 @@ def erasures(args: Namespace) -> Iterator[tuple[str, str]]:
         create = f"{release} plain|plain|stable {driver}; create 300 key number remark labels {' '.join(columns)}"
         steps = [f"${own}INDEX"] * dice.randint(3, 6) + [f"${own}REMOVAL"] * dice.randint(2, 9)
         yield name, expand("; ".join([create, *steps, "erase release"]), dice)
+
+
+def compactions(args: Namespace) -> Iterator[tuple[str, str]]:
+    current, *older = args.releases
+    for name, dice, driver in seeded(args):
+        release = dice.choice([current] * (len(older) + 1) + older)
+        own = "ANY_" if release == current else ""
+        columns = dice.sample(["doc", "meta", "place", "blob"], 2) if own else []
+        create = f"{release} plain|plain|stable {driver}; create 300 annotated key number remark labels"
+        steps = [f"${own}INDEX"] * dice.randint(0, 5) + ["$CHURN; $CONTEST; $AFTERMATH"] * 2
+        yield name, expand("; ".join([" ".join([create, *columns]), *steps]), dice)

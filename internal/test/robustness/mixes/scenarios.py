@@ -60,8 +60,7 @@ def lives(release: tuple[int, ...], dice: Random) -> Iterator[tuple[str, Life]]:
     # With an index, older releases find an upserted row twice, or lack a feature flag.
     yield "stable", Life("create 2000 dimension=256; keep" + " vector id:btree" * current, small, row_ids="stable")
     deletes = ["append 1", "delete @ 130", "delete @ 130"]  # each tenth of 74 MB that goes calls for a rewrite
-    yield "churned", Life("create 9000 dimension=2048; keep may_lose=true", deletes)
-    yield "churned-calm", Life("create 9000 dimension=2048; keep", deletes)
+    yield "churned", Life("create 9000 dimension=2048; keep", deletes)
     if current:
         yield "blobs", Life("create 300 blob dimension=0; index id; keep", mixed, row_ids="stable")
 
@@ -73,14 +72,11 @@ def epoch(name: str, life: Life, dice: Random, pause: float) -> Iterator[str]:
         return dice.choice(life.writes).replace("@", str(place)) + waits
 
     turns = {event: dice.randrange(1, ROUNDS) for event in life.events}
-    calm = "calm" in name  # compactions run only between the rounds, so that none loses
     for turn in range(ROUNDS):
         last = turn == ROUNDS - 1
-        yield "outspend" if last and "churned" in name else ""
-        yield "rule never=compact" if last or calm else ""  # so that a compaction comes after the last write
-        yield "settle jobs" if calm else ""
+        yield "outspend" if last and name == "churned" else ""
+        yield "rule never=compact" if last else ""  # so that a compaction comes after the last write
         yield from (write() for _ in range(WRITES))
-        yield "rule never=" if calm and not last else ""
         yield f"compare {'fresh' if turn % 2 else 'held'} recall={int(last)}; settle"
         yield from (event for event in turns if turns[event] == turn)
     yield f"append 1; rule never=; idle; compare held; {write()}; let-go; compare fresh"

@@ -70,6 +70,21 @@ def candidates(table: Table, kind: str) -> list[str]:
 
 
 @step(Trait.EVENT)
+def damage_compacted(table: Table, kinds: str, how: str) -> None:
+    """Damage some kinds of files of a compaction that has made the newest version. Its sources have the same rows."""
+    number = table.newest()
+    only_if({number - 1, number} <= set(table.manifests()) and not table.model.originals)
+    only_if(isinstance(table.open().read_transaction(number).operation, lance.LanceOperation.Rewrite))
+    added = sorted(table.files_of(number) - table.files_of(number - 1))
+    files = of_kind([*added, table.manifests()[number], *table.transactions_of([number])], *kinds.split("+"))
+    incident = Incident("later damage", files)
+    begin(table, incident)
+    incident.lossless = True
+    for file in files:
+        spoil(table.path / file, how, time.time() + DAY)
+
+
+@step(Trait.EVENT)
 def damage_origin(table: Table, how: str) -> None:
     """Damage the manifest of the version that the newest fork was made from."""
     forks = table.model.forks

@@ -5,7 +5,7 @@ import shutil
 import time
 
 from robustness import require
-from robustness.checks import cleanups, erasure, roots
+from robustness.checks import cleanups, compactions, erasure, roots
 from robustness.model import Result, Undoable
 from robustness.steps import Trait, only_if, step
 from robustness.table import Table, tag_file
@@ -17,10 +17,12 @@ ANY_TIME = Trait.OURS | Trait.WHILE_DAMAGED | Trait.WHILE_SYNCING
 
 
 def orderly(table: Table, result: Result) -> Result:
-    postponed = "somebody is preparing a commit" in result["message"]  # a dropped file can look like that
+    postponed = compactions.POSTPONED in result["message"]  # a dropped file can look like that
     outraced = table.raced and result["outcome"] in ("conflict", "stale", "killed")
     allowed = result["outcome"] in ORDERLY or postponed or outraced or table.model.incident
     require(allowed, f"{result['mutation']} fails on a whole table", result["message"])
+    if result["mutation"] == "COMPACT":
+        compactions.landed(table, result)
     return result
 
 
@@ -49,7 +51,8 @@ def drop(table: Table, column: str) -> None:
 @step(ANY_TIME)
 def maintain(table: Table, job: str) -> None:
     """Optimize or compact, or remove all old versions as with --fresh-handles."""
-    orderly(table, cleanups.checked(table) if job == "cleanup" else table.driver.maintain(table, job))
+    checked = {"cleanup": cleanups.checked, "compact": compactions.checked}.get(job)
+    orderly(table, checked(table) if checked else table.driver.maintain(table, job))
     roots.indexes(table, set(table.model.indexed))
 
 

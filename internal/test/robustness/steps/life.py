@@ -17,14 +17,10 @@ CURRENT = (0, 42)
 MOST_EIGHTHS = 4  # of the rows, that are deleted to spend the space budget
 
 
-class Outraced(Exception):
-    """A compaction has lost its commit to a write, and left so much that the next one rightly waits for days."""
-
-
 @step(Trait.EVENT)
-def keep(table: Table, *indexes: str, may_lose: bool = False) -> None:
+def keep(table: Table, *indexes: str) -> None:
     """Make the twin and the rule. From here on the application keeps one handle of each table, and no call may fail."""
-    twin = Twin(shutil.copytree(table.path, table.aside / "twin.lance"), twins.parameters(table.path), may_lose)
+    twin = Twin(shutil.copytree(table.path, table.aside / "twin.lance"), twins.parameters(table.path))
     table.twin = twin
     table.write("open")
     asked = dict(index.partition(":")[::2] for index in indexes)
@@ -57,11 +53,6 @@ def pending(table: Table, space_excuses: bool = True) -> object:
     for task in table.driver.show(table)["next"] or []:
         require(not task.get("wrong") or table.release < MAINTAINED, "the table needs attention", task)
         waits = task.get("waits", "")
-        if "compactions that lost" in waits:
-            require(table.twin.may_lose, "a compaction has lost its commit", waits)
-            twins.leftovers(table)
-            compare(table)
-            raise Outraced(waits)
         # Some refusals for an old application come from the worker, and back off instead of being stuck.
         refused = task.get("wrong") and "upgrade the application" in waits
         lacks_space = "unmaintained size" in waits
