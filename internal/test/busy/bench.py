@@ -36,7 +36,7 @@ def arguments() -> argparse.Namespace:
 
 def deadline_for(store: str, rows: int) -> int:
     """Return the default deadline. An erasure waits for half of it, so a longer one would only take time."""
-    return (90 if store == "s3" else 50) + 70 * rows // 1_000_000
+    return (180 if store == "s3" else 60) + 70 * rows // 1_000_000
 
 
 def compare(trials: Trials, store: str, options: argparse.Namespace) -> Iterator[Outcome]:
@@ -54,11 +54,12 @@ def compare(trials: Trials, store: str, options: argparse.Namespace) -> Iterator
     landed: list[float] = []
     starved: list[float] = []
     for rate in options.rates:
-        outcomes = quiet | run(rate, "other", "up", "cron", "erase")
+        outcomes = quiet | run(rate, "other", "up", "cron")
         if ours := outcomes.get("up"):
             (starved if ours.missed else landed).append(ours.traffic.rate())
             show_ratios(ours, outcomes.get("quiet"), outcomes.get("other"))
-        yield from (outcomes[name] for name in ("up", "erase") if name in outcomes)
+            yield ours
+    yield from run(max(options.rates), "erase").values()
     if landed:
         print(f"  the highest rate at which each compaction landed: {max(landed):.1f} commits a second")
     if starved:

@@ -1,5 +1,8 @@
 """The benchmark's table, and its copies with what they must hold."""
 
+import bisect
+import contextlib
+import math
 import os
 import shutil
 from pathlib import Path
@@ -45,23 +48,33 @@ class Copy:
         self.keys = dict(pairs(self.original.to_table(["id", "key"])))  # by id, after all acknowledged writes
         self.touched: list[int] = []  # the ids of those writes
         self.first_files = self.large_files()
-        self.seen_files: dict[str, int] = {}
+        self.added_files: dict[str, os.stat_result] = {}
         os.sync()
 
-    def large_files(self) -> dict[str, int]:
-        """Return the sizes of all index and data files, apart from temporary ones and those of upserts."""
-        data = {file: size for file, size in meter.sizes(self.path / "data").items() if size > UPSERT_BYTES}
-        files = data | meter.sizes(self.path / "_indices")
-        return {file: size for file, size in files.items() if file.endswith((".lance", ".idx"))}
+    def large_files(self) -> set[str]:
+        """List all index and data files, apart from temporary ones and those of upserts."""
+        data = [file for file, size in meter.sizes(self.path / "data").items() if size > UPSERT_BYTES]
+        return {file for file in (*data, *meter.sizes(self.path / "_indices")) if file.endswith((".lance", ".idx"))}
 
-    def written(self) -> int:
-        """Return the bytes that maintenance has added. A file counts once a call has seen it, even if it goes again."""
-        self.seen_files |= self.large_files()
-        return sum(size for file, size in self.seen_files.items() if file not in self.first_files)
+    def note_files(self) -> None:
+        for file in self.large_files() - self.first_files:
+            with contextlib.suppress(FileNotFoundError):
+                self.added_files[file] = Path(file).stat()
 
-    def is_compacted(self) -> bool:
-        ds = lance.dataset(self.path)
+    def written(self, until: float = math.inf) -> int:
+        """Return the bytes that maintenance has added up to a time. A noted file counts even if it is gone."""
+        self.note_files()
+        return sum(file.st_size for file in self.added_files.values() if file.st_mtime <= until)
+
+    def is_compacted(self, version: int | None = None) -> bool:
+        ds = lance.dataset(self.path, version)
         return not any(ds.get_fragment(fragment.fragment_id) for fragment in self.original.get_fragments())
+
+    def compacted_at(self) -> float:
+        """Return the time of that commit, or infinity. What follows it at once is the indexing of new rows."""
+        versions = lance.dataset(self.path).versions()
+        first = bisect.bisect_left(versions, True, key=lambda version: self.is_compacted(version["version"]))
+        return versions[first]["timestamp"].timestamp() if first < len(versions) else math.inf
 
     def has_first_files(self) -> bool:
         return any(Path(file).exists() for file in self.first_files)

@@ -77,6 +77,7 @@ class Trials:
             rounds = pool.submit(optimize)
             watch(outcome, table, lambda: rounds.done() or table.is_compacted(), CRON_ROUNDS * self.client.patience)
             rounds.result()
+            outcome.written.append(table.written(table.compacted_at()))
             outcome.missed += not table.is_compacted()
 
     def erase(self, outcome: Outcome, rate: float) -> None:
@@ -93,10 +94,12 @@ class Trials:
             erasing = (f"--erase-within={self.deadline}s", f"--keep-versions={RETENTION}", "--fresh-handles")
             master("keep", table.name, *RULE, *erasing)
             watch(outcome, table, is_erased, self.deadline, interval=1)
+            outcome.written.append(table.written())
 
     def compact(self, outcome: Outcome, table: Copy, master: Master) -> None:
         master("keep", table.name, *RULE)
         watch(outcome, table, table.is_compacted, self.deadline)
+        outcome.written.append(table.written(table.compacted_at()))
 
     @contextlib.contextmanager
     def copy(self) -> Iterator[Copy]:
@@ -123,14 +126,13 @@ class Trials:
 
 
 def watch(outcome: Outcome, table: Copy, is_done: Callable[[], bool], limit: float, interval: float = POLL) -> None:
-    """Wait for some seconds at most, and note the figures of the run."""
+    """Wait for some seconds at most, and note how long that took and what is left."""
     began = time.monotonic()
     while not is_done():
         if time.monotonic() - began > limit:
             outcome.missed += 1
             break
-        table.written()
+        table.note_files()
         time.sleep(interval)
     outcome.seconds.append(time.monotonic() - began)
-    outcome.written.append(table.written())
     outcome.deleted_rows.append(table.deleted_rows())
