@@ -5,6 +5,7 @@ census.py    the files that have no reason to be free of them
 kept.py      removes them from what we ourselves keep in the table
 hidden.py    those in data files that no manifest shows; arrays.py, the same in Arrow arrays
 packs.py     those in files of managed blobs
+retries.py   the files that the first attempt of a retried write leaves
 ledger.py    which removals are not erased yet, and which indexes are proven free of them
 commits.py   which commits remove values
 """

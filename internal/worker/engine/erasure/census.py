@@ -10,10 +10,12 @@ import enum
 import re
 import time
 
-from engine.erasure import kept
+from engine.erasure import kept, retries
 from engine.erasure.commits import Commit
+from engine.erasure.ledger import Original, Removal
 from engine.integrity.record import Past
-from engine.lancelib import manifest
+from engine.lancelib import manifest, transactions
+from engine.lancelib.files import Entry
 from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.references import References
 from engine.lancelib.table import Table
@@ -21,6 +23,7 @@ from engine.safety import liveness, writers
 from engine.safety.liveness import Liveness, unit
 
 IN_FLIGHT = 60  # seconds for which an uncommitted file is likely to be that of a running write
+BUSY_WAITS = 5  # times the usual patience with such a file, on a table that others are seen to write
 WITH_VALUES = ("data/", "_indices/")
 WITHOUT_VALUES = re.compile(
     r"""_deletions/([\d-]+\.(arrow|bin)(\#\d+)? | \.tmp[^/]+) | _refs/(tags|branches)/[^/]+\.json
@@ -46,9 +49,11 @@ class Kind(enum.Enum):
 
 
 class Census:
-    def __init__(self, live: Liveness, versions: list[int]) -> None:
+    def __init__(self, live: Liveness, versions: list[int], copies: dict[str, Original]) -> None:
         """`versions` are those that the cleanup has left. Others may have written since it listed the files."""
         self._live = live
+        self.copies = copies  # it adds those that it finds
+        self._newest = newest_units(live)
         self._table = table = live.table
         self.files = table.files.inventory(live.ds)
         self.unlisted: dict[str, set[str]] = {}  # the units of each detached or staged manifest with values of its own
@@ -71,11 +76,10 @@ class Census:
         for path in filter(liveness.BRANCH_MANIFEST.fullmatch, self.files):
             self._units |= {path, *liveness.stored_units(table, path)}
             self._branches.add(path.rpartition("_versions/")[0])
-        newest = newest_units(self._live)
         for path in filter(UNLISTED.fullmatch, self.files):
             commit = commit_at(table, path)
             units = {path, *(liveness.stored_units(table, path) if commit else ())}
-            if has_values(table, path, commit, newest):
+            if has_values(table, path, commit, self._newest):
                 self.unlisted[path] = units
             else:
                 self._units |= units
@@ -85,16 +89,17 @@ class Census:
                 self._units.add(manifest.LATEST)
 
     def _unproven(self) -> list[str]:
-        paths = [path for path in self.files if not self._has_reason(path)]
-        if not paths:
-            return []
-        recent = [path for path in paths if self.files[path].modified > time.time() - IN_FLIGHT]
-        if recent:
-            time.sleep(writers.PATIENCE)  # an ordinary write commits within that
-        self._live.catch_up()
+        files = [file for path, file in self.files.items() if not self._has_reason(path)]
+        files = after_running_writes(self._live, files, self.files, self.copies)
         self._count(sorted(version for version in self._live.manifests if version > self._counted))
-        gone = {path for path in recent if not self._table.files.contains(path)}
-        return [path for path in paths if path not in gone and not self._has_reason(path)]
+        return [file.path for file in files if not self._has_reason(file.path)]
+
+    def is_later(self, path: str, removal: Removal) -> bool:
+        """Say whether an uncommitted file has only what was written after an erasure began, or what the table has."""
+        if original := self.copies.get(path):
+            return original.version > removal.until or unit(original.path) in self._newest
+        name = transactions.parse_name(path) if path.startswith("_transactions/") else None
+        return bool(name and removal.until <= name[0] <= self._live.ds.version)
 
     def _has_reason(self, path: str) -> bool:
         inner = self._inner(path)
@@ -133,6 +138,25 @@ class Census:
         """Return the detached and staged manifests that keep a file."""
         name = unit(self._inner(path))
         return [root for root, units in self.unlisted.items() if root == path or name in units]
+
+
+def after_running_writes(
+    live: Liveness, unnamed: list[Entry], listing: dict[str, Entry], copies: dict[str, Original]
+) -> list[Entry]:
+    """Give ordinary writes the time to commit, and return the files that are still there. Add to the known copies."""
+    began, version = time.monotonic(), live.ds.version
+    waiting = {file for file in unnamed if file.modified > time.time() - IN_FLIGHT}
+    gone: set[Entry] = set()
+    while unnamed:
+        live.catch_up()
+        gone |= {file for file in waiting if not live.table.files.contains(file.path)}
+        waiting = {file for file in waiting - gone if not live.is_named(file.path)}
+        copies |= retries.originals(live, [file for file in waiting if file.path not in copies], listing)
+        patience = writers.PATIENCE * (BUSY_WAITS if live.ds.version > version else 1)
+        if all(file.path in copies for file in waiting) or time.monotonic() - began >= patience:
+            break
+        time.sleep(writers.PATIENCE / 3)
+    return [file for file in unnamed if file not in gone]
 
 
 def commit_at(table: Table, path: str) -> Commit | None:

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from engine.lancelib import manifest, transactions
-from engine.lancelib.conflicts import fragment_id
+from engine.lancelib.conflicts import NEW_FRAGMENTS, fragment_id
 from engine.lancelib.files import Store
 from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.protobuf import fields, numbers, repeated
@@ -25,6 +25,7 @@ FIELD_ID, FIELD_PARENT = 3, 4  # of Field
 class Commit:
     stored: ManifestFile
     operation: int  # 0 if its transaction is gone or damaged
+    transaction: bytes = b""
 
     @classmethod
     def read(cls, files: Store, stored: ManifestFile, prefix: str = "") -> Commit:
@@ -33,13 +34,28 @@ class Commit:
         if not transaction and stored.transaction_file:
             transaction = files.content(f"{prefix}_transactions/{stored.transaction_file}") or b""
         try:
-            return cls(stored, transactions.effect_of(transaction)[0])
+            return cls(stored, transactions.effect_of(transaction)[0], transaction)
         except (LookupError, TypeError, ValueError):
             return cls(stored, 0)
 
     @property
     def quotes_values(self) -> bool:
         return self.operation in QUOTING or (not self.operation and bool(self.stored.transaction_file))
+
+    def rows_of(self, before: ManifestFile) -> int:
+        """Return the version whose rows a compaction has copied, if its new files have deleted ones, or 0."""
+        if self.operation:
+            return transactions.rows_of(self.transaction)
+        known = before.fragment_ids()
+        is_born_masked = any(fragment_id(f) not in known and masks_of(f) for f in self.stored.fragments())
+        return 1 if is_born_masked else 0  # any version, since the transaction is gone
+
+    def updated_rows(self) -> set[str]:
+        """Return the data files of the fragments that an update or an upsert has added."""
+        if self.operation != Operation.UPDATE:
+            return set()
+        fragments = repeated(transactions.operation_of(self.transaction)[1], NEW_FRAGMENTS)
+        return {f"data/{path}" for fragment in fragments for _, path in files_of(fragment)}
 
     def removed_fields(self, before: ManifestFile) -> set[int]:
         """Return the fields that have lost a value, with the fields around them."""

@@ -7,24 +7,25 @@ from __future__ import annotations
 
 import json
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import pyarrow as pa
 from lance import LanceDataset
 from lance.file import LanceFileReader
-from lance.fragment import DataFile
+from lance.fragment import DataFile, FragmentMetadata
 from lance.optimize import RewriteResult
 
 from engine import budget
 from engine.erasure import arrays
-from engine.lancelib import disk, fieldpaths, fields, pages
+from engine.lancelib import disk, fieldpaths, fields, pages, transactions
 from engine.lancelib.files import open_store
 from engine.lancelib.table import Table
 from engine.message import Reason
 from engine.outcome import Failure, Refusal
 
 PACKED = ("packed", "lance-encoding:packed")  # keys in the metadata of a struct
+COPYING = ("", "Merge", "DataReplacement", "Overwrite", "Restore")  # commits that may copy whole columns
 
 
 class Hidden:
@@ -44,9 +45,19 @@ class Hidden:
         self.obstacles = self._obstacles(found)
         self.files = set() if self.obstacles else found  # that are to be rewritten
 
-    def is_replaced_in(self, files: set[str]) -> bool:
-        """Say whether our own copies stand in for all of them. Another compaction would have kept such values."""
-        return all(self._successors.get(path, set()) & files for path in self.files)
+    def is_replaced_in(self, ds: LanceDataset) -> bool:
+        """Say whether each file gave way to our own copy, or lost all its rows. Another compaction keeps such values."""
+        files = paths_in(fragment.metadata for fragment in ds.get_fragments())
+        others = {path for path in self.files if not self._successors.get(path, set()) & files}
+        for version in range(self.ds.version + 1, ds.version + 1) if others else ():
+            tx = transactions.read(ds, version)
+            if transactions.kind(tx) in COPYING or getattr(tx and tx.operation, "fields_modified", None):
+                return False
+            for group in transactions.compacted(tx):
+                new = paths_in(group.new_fragments)
+                if any(not new <= self._successors.get(path, set()) for path in others & paths_in(group.old_fragments)):
+                    return False
+        return True
 
     def hides(self, file: DataFile) -> bool:
         if not file.column_indices:  # the legacy format has no nulls, and its dictionaries are in the manifest
@@ -111,6 +122,10 @@ class Hidden:
         else:
             return []
         return [Refusal(Reason.NOT_ERASED, why, "overwrite the table with newly made arrays of its rows")]
+
+
+def paths_in(fragments: Iterable[FragmentMetadata]) -> set[str]:
+    return {file.path for fragment in fragments for file in fragment.files}
 
 
 def live_entries(ds: LanceDataset) -> set[Any]:

@@ -13,7 +13,7 @@ from itertools import pairwise
 from engine.erasure import ledger, packs
 from engine.erasure.census import Census, Kind, has_values, newest_units
 from engine.erasure.commits import Commit
-from engine.erasure.ledger import Removal
+from engine.erasure.ledger import Original, Removal
 from engine.integrity.record import FOLDER, Past
 from engine.job import Job
 from engine.lancelib import disk, managed
@@ -67,10 +67,11 @@ def version_has_values(live: Liveness, version: int, newest: set[str]) -> bool:
 class Holders:
     """Looks at the files that a cleanup has left."""
 
-    def __init__(self, job: Job, live: Liveness, removed: set[str], why: Kept) -> None:
+    def __init__(self, job: Job, live: Liveness, removed: set[str], why: Kept, copies: dict[str, Original]) -> None:
         self.job = job
         self.live = live
         self.why = why
+        self.copies = copies
         self.files = {path: file for path, file in live.files.items() if path not in removed}
         self.versions = sorted(version for version, path in live.manifests.items() if path not in removed)
         self.newest = newest_units(live)
@@ -95,7 +96,7 @@ class Holders:
 
     @functools.cached_property
     def census(self) -> Census:
-        return Census(self.live, self.versions)
+        return Census(self.live, self.versions, self.copies)
 
     @functools.cached_property
     def other_bases(self) -> dict[str, tuple[Store, list[str]]]:
@@ -224,6 +225,8 @@ class Holders:
         """Name the files that have no reason to be clean. A new unknown one may be an old one that was renamed."""
         left = defaultdict(list)
         for path, kind in self.census.unproven.items():
+            if kind == Kind.UNCOMMITTED and self.census.is_later(path, removal):
+                continue
             if kind == Kind.UNKNOWN or removal.may_be_in(path):
                 left[kind].append(path)
         if roots := {root for path in left[Kind.UNLISTED] for root in self.census.unlisted_with(path)}:
@@ -243,7 +246,7 @@ class Holders:
             )
         if paths := left[Kind.UNCOMMITTED]:
             what = f"{counted(len(paths), 'uncommitted file')}, such as {min(paths)}, may have removed values"
-            cure = "if no write or build is in flight, delete them with"
+            cure = "beside a writer, give an age above its longest write; if nothing writes, delete them with"
             yield passing(what, cure, "reclaim", TABLE, "--erase", "--orphan-age", "1s")
         if names := sorted(self.joined(left[Kind.UNSWEPT] + left[Kind.UNKNOWN]) | self.set_aside_tables()):
             what = f"no cleanup deletes {listed('the path', names)}, which may have removed values"

@@ -4,16 +4,17 @@ The files of an index do not tell whether they have values of rows that are gone
 have none: the index was built from data files without removed values, and no commit has removed a value of its column
 since. That its rows were live is not enough, since Lance also builds from the statistics in those files.
 
-Each saved ledger is true by itself, so two jobs may overwrite each other's. Where it is missing or damaged, or the
-history after it has a gap, all is in doubt. That costs a rebuild, and never leaves a value behind.
+Each saved ledger is true by itself, so a job that overwrites another's loses only work. Where it is missing or damaged,
+or the history after it has a gap, all is in doubt. That costs a rebuild, and never leaves a value behind.
 """
 
 from __future__ import annotations
 
+import copy
 import json
 import time
 from collections import defaultdict
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 
 from engine.erasure.commits import Commit, has_dead_values
 from engine.indexes import shelf
@@ -45,6 +46,14 @@ class Removal:
         return not self.released_at or path in self.leftovers
 
 
+@dataclass(frozen=True)
+class Original:
+    """The committed data file of which an uncommitted one is a copy; see retries.py."""
+
+    path: str
+    version: int  # that has added it
+
+
 @dataclass
 class Ledger:
     format: int = FORMAT
@@ -54,17 +63,28 @@ class Ledger:
     floor: int = 0  # an index that has read an earlier version may have removed values; it may be the next one
     clean: dict[str, int] = field(default_factory=dict)  # indexes that have none, with the version that they have read
     removals: list[Removal] = field(default_factory=list)  # whose values may be in a file, the oldest first
+    copies: dict[str, Original] = field(default_factory=dict)  # by the path of the uncommitted file
+
+    def __post_init__(self) -> None:
+        self._seen: Ledger | None = None  # what the table had when this one was read or saved
+        self._began = 0  # the last version that was free of a removal when this job began its own
+
+    @classmethod
+    def saved(cls, table: Table) -> Ledger:
+        try:
+            stored = json.loads(table.files.content(PATH) or b"")
+            removals = [Removal(**one) for one in stored["removals"]]
+            copies = {path: Original(**one) for path, one in dict(stored.get("copies", {})).items()}
+            stored.pop("overwritten", None)  # of release 0.6.0
+            return cls(**{"format": 1} | stored | {"removals": removals, "copies": copies})
+        except (KeyError, TypeError, ValueError):
+            return cls()
 
     @classmethod
     def of(cls, table: Table, version: int) -> Ledger:
         """Return the ledger of a table, up to a version at least."""
-        try:
-            stored = json.loads(table.files.content(PATH) or b"")
-            removals = [Removal(**one) for one in stored["removals"]]
-            stored.pop("overwritten", None)  # of release 0.6.0
-            ledger = cls(**{"format": 1} | stored | {"removals": removals})
-        except (KeyError, TypeError, ValueError):
-            ledger = cls()
+        ledger = cls.saved(table)
+        ledger._seen = copy.deepcopy(ledger)
         # Release 0.6.0 took too much for clean. Its erasures are repeated, with a deadline that counts from now.
         outdated = ledger.format != FORMAT and ledger.floor > 0
         ledger.format = FORMAT
@@ -77,6 +97,30 @@ class Ledger:
         content = json.dumps(asdict(self), indent=2).encode()
         if table.files.content(PATH) != content:
             table.files.write(PATH, content)
+        self._seen = copy.deepcopy(replace(self))
+
+    def is_overtaken(self, table: Table) -> bool:
+        """Say whether another job has saved its ledger since this one was read."""
+        return self.saved(table) != self._seen
+
+    def save_beside_cleanups(self, table: Table) -> None:
+        """Save the work of an erasure, and do not bring back the removals that were struck while it ran."""
+        if self.is_overtaken(table):
+            self.adopt(self.saved(table), self._began)
+        self.save(table)
+
+    def adopt(self, cleanups: Ledger, version: int) -> None:
+        """Take over what a cleanup beside an erasure knows of the removals that were rewritten by a version."""
+        earlier = self.rewritten_by(version)
+        self.removals = cleanups.rewritten_by(version) + [one for one in self.removals if one not in earlier]
+        self.copies = cleanups.copies
+
+    def rewritten_by(self, version: int) -> list[Removal]:
+        return [removal for removal in self.rewritten if removal.free_from <= version]
+
+    @property
+    def last_free(self) -> int:
+        return max((removal.free_from for removal in self.removals), default=0)
 
     @property
     def unwritten(self) -> Removal | None:
@@ -116,7 +160,7 @@ class Ledger:
     def _doubt(self, table: Table, version: int) -> None:
         """Go on from a version whose past is not known. Any commit after the last known one may have removed values."""
         _, stored = manifest.stored(table, version)
-        erased = [removal for removal in self.rewritten if removal.free_from <= version]
+        erased = self.rewritten_by(version)
         self._start_over(self.committed or stored.committed, stored, erased)
         self._reach(stored)
 
@@ -136,6 +180,8 @@ class Ledger:
         if commit.operation == Operation.RESTORE:
             self._start_over(stored.committed, stored, [])
         elif commit.operation != Operation.APPEND:
+            if rows_of := commit.rows_of(before):
+                self._take_carried(stored, rows_of)
             removed = commit.removed_fields(before)
             if removed or commit.operation == Operation.DELETE:
                 self.note(stored.committed)
@@ -145,6 +191,14 @@ class Ledger:
         elif had_dead_values:
             self.floor = stored.version + 1
         self._reach(stored)
+
+    def _take_carried(self, stored: ManifestFile, rows_of: int) -> None:
+        """A compaction has written rows that were deleted after a version. That voids the erasures begun since."""
+        if any(removal.until > rows_of for removal in self.removals):
+            self._start_over(stored.committed, stored, [one for one in self.rewritten if one.until <= rows_of])
+        else:
+            self.note(stored.committed)
+            self._raise_floor(stored)
 
     def _take_indexes(self, before: dict[str, list[StoredSegment]], stored: ManifestFile, removed: set[int]) -> None:
         """A new segment is made of the data files that it has read, and of the old segments of its index."""
@@ -177,6 +231,7 @@ class Ledger:
         """Return the removal that a compaction is about to erase. Later commits count for the next one."""
         if not self.unwritten:
             return None
+        self._began = self.last_free
         due = Removal(self.unwritten.at, self.version)
         self.removals = [*self.rewritten, due]
         return due
@@ -188,9 +243,13 @@ class Ledger:
             segments = indexes_of(manifest.stored(table, version)[1])[index]
             self.clean[index] = min((segment.read_version for segment in segments), default=version)
 
+    def has(self, due: Removal) -> bool:
+        """Say no if a restore, a gap or an older compaction has voided the work on a removal."""
+        return any(removal is due for removal in self.removals)
+
     def close(self, due: Removal) -> bool:
-        """Note that the ledger's version is free of a removal. Say no if a restore or a gap has come between."""
-        if not any(removal is due for removal in self.removals):
+        """Note that the ledger's version is free of a removal. Say no if that work is void."""
+        if not self.has(due):
             return False
         due.free_from = self.version
         if len(self.rewritten) > MOST:

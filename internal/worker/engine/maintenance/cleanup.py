@@ -185,6 +185,8 @@ class Run:
         self.remove([live.files[retired.path_of(path)] for path in twins if live.is_alive(path)])
         checkpoints = shelf.folders(live.files)
         unnamed = [file for file in live.dead()[1] if unit(file.path) not in checkpoints]
+        if self.ledger and job.erasure is not None and "orphan_age_ms" in job.request:
+            unnamed = erased.without_short_writes(job, live, self.ledger, unnamed)
         old = orphans.expired(job, live, unnamed, retention)
         if old:
             live.catch_up()  # the check of the newest version may have taken long

@@ -37,6 +37,7 @@ class Cures:
         self.ledger = proofs
         self.done = done
         self.cured: set[str] = set()
+        self.proven: set[str] = set()  # segments; a later removal is not this job's
 
     def run(self) -> list[Failure]:
         """Return why some indexes stay as they are."""
@@ -55,7 +56,10 @@ class Cures:
         for name, parts in ledger.indexes_of(manifest.stored(self.job.table, ds.version)[1]).items():
             is_new = name in self.cured or (name not in had and not ledger.is_trained(parts))
             is_fresh = is_new and all(part.read_version >= self.base.version for part in parts)
-            if not is_fresh and name not in self.ledger.clean:
+            ids = {part.id for part in parts}
+            if name in self.ledger.clean:
+                self.proven |= ids
+            elif not is_fresh and not ids <= self.proven:
                 found.append(name)
         return found
 
@@ -64,7 +68,7 @@ class Cures:
         self.done.append(f"rebuilt {name}")
         self.cured.add(name)
         self.ledger.prove(self.job.table, name, self.base.version, version)
-        self.ledger.save(self.job.table)
+        self.ledger.save_beside_cleanups(self.job.table)
 
 
 @contextlib.contextmanager

@@ -15,7 +15,7 @@ from engine.job import ROUNDS, Job
 from engine.lancelib.conflicts import Conflicts
 from engine.maintenance import compaction, cures, tiers, waste
 from engine.maintenance.cures import AGAIN, Cures
-from engine.maintenance.erased import ledger_of
+from engine.maintenance.erased import ledger_of, milliseconds
 from engine.maintenance.purge import Purge
 from engine.message import Message, Reason, note
 from engine.outcome import Failure, Outcome
@@ -37,16 +37,22 @@ class Erasure:
 
     def __init__(self, job: Job) -> None:
         self.job = job
-        self.first = job.table.open()
-        self.ledger = ledger_of(job, self.first)
+        ds = job.table.open()
+        self.ledger = ledger_of(job, ds)
+        self.first = ds.checkout_version(self.ledger.version)  # a cleanup may have read further
         self.files: set[str] = set()  # that have to go
         self.done: list[str] = []
         self.notices: list[Message] = []  # of the last rewrite
 
     def run(self) -> Result:
         if due := self.ledger.begin():
+            self.job.count(unwritten_since_ms=milliseconds(due.at))
             try:
-                indexes = Cures(self.job, self.clear_fragments(), self.ledger, self.done)
+                base = self.clear_fragments()
+                self.ledger.advance(self.job.table, base.version)
+                if not self.ledger.has(due):
+                    raise brought_back()
+                indexes = Cures(self.job, base, self.ledger, self.done)
                 raise_all(indexes.run())
                 self.leave_predicate()
                 self.finish(due, indexes)
@@ -63,11 +69,11 @@ class Erasure:
         self.files = data_files(waste.wasteful(self.first)) | hidden.files
         if hidden.files:  # the history does not show these, so it proves nothing
             self.ledger.clean = {}
-            self.ledger.save(self.job.table)
+            self.ledger.save_beside_cleanups(self.job.table)
         self.rewrite(hidden)
         obstacles = list(hidden.obstacles)
-        if any(notice.code == Reason.OTHER_WORK_FIRST for notice in self.notices):  # they wait for an index
-            for name in Purge(self.job).stale(self.job.table.open()):
+        if names := self.indexes_in_the_way():
+            for name in names:
                 with cures.noted_in(obstacles, name):
                     cures.rebuild(self.job, name)
                     self.done.append(f"took deleted rows out of {name}")
@@ -75,10 +81,23 @@ class Erasure:
         ds = self.job.table.open()
         if left := self.left(ds):
             obstacles.append(self.why_left(len(left)))
-        elif not hidden.is_replaced_in(data_files(compaction.metadata(ds))):
+        elif not hidden.is_replaced_in(ds):
             obstacles.append(Failure(Outcome.CONFLICT, "others have moved removed values to new files", retry=True))
         raise_all(obstacles)
         return ds
+
+    def indexes_in_the_way(self) -> list[str]:
+        """Return those that keep fragments from a rewrite until they are rebuilt; see purge.py."""
+        ds = self.job.table.open()
+        left = self.left(ds)
+        if not left or not any(notice.code == Reason.OTHER_WORK_FIRST for notice in self.notices):
+            return []
+        names = [name for name, fragments in Purge(self.job).stale(ds).items() if fragments & left]
+        then, now = compaction.metadata(self.first), compaction.metadata(ds)
+        if names and any(then[n].num_deletions != now[n].num_deletions for n in left & then.keys()):
+            why = f"an older Lance needs {names[0]} rebuilt before the rewrite, and others keep deleting its rows"
+            raise Failure(Outcome.CONFLICT, why).then(AGAIN)
+        return names
 
     def left(self, ds: LanceDataset) -> set[int]:
         """Return the fragments that still have one of the files."""
@@ -96,6 +115,8 @@ class Erasure:
 
     def why_left(self, count: int) -> Failure:
         lead = f"removed values stay in {counted(count, 'fragment')}"
+        if busy := next((notice for notice in self.notices if notice.code == Reason.TABLE_BUSY), None):
+            return Failure(Outcome.CONFLICT, f"{lead}: {busy.detail}").then(AGAIN)
         cures = {
             Reason.NOT_COMPACTABLE: "write their rows again",
             Reason.READER_TOO_OLD: readers.UPGRADE,
@@ -114,7 +135,10 @@ class Erasure:
             last = ledger.read(table, ds.version)
             if ds.version > self.first.version or (last and not last.quotes_values):
                 return
-            if file := Writers(table).at_work(ds):
+            file = Writers(table).at_work(ds)
+            if table.open().version > ds.version:
+                return
+            if file:
                 raise Failure(Outcome.CONFLICT, f"postponed: somebody is preparing a commit with {file}").then(AGAIN)
             if commit.barrier(self.job, Conflicts()):
                 self.done.append("committed a version without the last predicate")
@@ -126,8 +150,12 @@ class Erasure:
         late = indexes.doubtful()
         ds = self.first.checkout_version(self.ledger.version)
         if late or self.left(ds) or not self.ledger.close(due):
-            raise Failure(Outcome.CONFLICT, "others have brought back removed values", retry=True)
-        self.ledger.save(table)
+            raise brought_back()
+        self.ledger.save_beside_cleanups(table)
+
+
+def brought_back() -> Failure:
+    return Failure(Outcome.CONFLICT, "others have brought back removed values", retry=True)
 
 
 def raise_all(obstacles: list[Failure]) -> None:

@@ -9,7 +9,7 @@ from datetime import timedelta
 
 from lance import LanceDataset
 
-from engine.erasure import kept, ledger
+from engine.erasure import census, kept, ledger, retries
 from engine.erasure.holders import Holders, Kept
 from engine.erasure.ledger import Ledger
 from engine.job import Job
@@ -20,6 +20,8 @@ from engine.outcome import Failure
 from engine.safety import owner
 from engine.safety.liveness import Liveness
 from engine.safety.permit import Permit
+
+AFTER_THE_ROWS = ("_deletions/", "_transactions/")  # a write makes these last
 
 
 def ledger_of(job: Job, ds: LanceDataset) -> Ledger:
@@ -35,15 +37,35 @@ def keep_history(job: Job, live: Liveness) -> Ledger | None:
     if job.erasure is None and ledger.PATH not in live.files:
         return None
     found = ledger_of(job, live.ds)
-    save(job, found)
-    return found
+    unnamed = live.dead()[1]
+    found.copies = {file.path: found.copies[file.path] for file in unnamed if file.path in found.copies}
+    found.copies |= retries.originals(live, [file for file in unnamed if file.path not in found.copies], live.files)
+    return save(job, found, found.last_free)
 
 
-def save(job: Job, found: Ledger) -> None:
-    """No lack of space or of rights may stop a cleanup. The old ledger stays true."""
+def without_short_writes(job: Job, live: Liveness, found: Ledger, unnamed: list[Entry]) -> list[Entry]:
+    """Leave out the young files of writes that have ended. On a busy table they would pass for one endless write."""
+    quiet = time.time() - job.request["orphan_age_ms"] / 1000
+    old = [file for file in unnamed if file.arrived <= quiet]
+    if not old:
+        return unnamed
+    young = [file for file in unnamed if file.arrived > quiet and not file.path.startswith(AFTER_THE_ROWS)]
+    young = census.after_running_writes(live, young, live.files, found.copies)
+    return old + [file for file in young if not live.is_named(file.path) and file.path not in found.copies]
+
+
+def save(job: Job, found: Ledger, judged: int) -> Ledger:
+    """Return the ledger with what an erasure has saved meanwhile. The cleanup knows better up to the version `judged`.
+
+    No lack of space or of rights may stop a cleanup. The old ledger stays true.
+    """
+    if found.is_overtaken(job.table):
+        ours, found = found, Ledger.of(job.table, found.version)
+        found.adopt(ours, judged)
     with contextlib.suppress(Failure, OSError, ValueError):
         owner.check_creates(job.table.uri)
         found.save(job.table)
+    return found
 
 
 def remove_kept(
@@ -66,14 +88,15 @@ def remove_kept(
 def settle(job: Job, live: Liveness, found: Ledger, removed: set[str], why: Kept) -> list[Message]:
     """Strike the removals that are erased, and name what holds the others. The master gets the time of the oldest."""
     found.advance(job.table, live.ds.version)  # a restore during the cleanup would have kept old files alive
-    holders = Holders(job, live, removed, why)
+    holders = Holders(job, live, removed, why, found.copies)
     notices: list[Message] = []
-    waiting = found.rewritten
+    judged = found.last_free
+    waiting = found.rewritten_by(live.ds.version)
     while waiting and (named := holders.of(waiting[-1])):  # what holds a removal also holds the later ones
         notices = notices or named
         waiting.pop()
     found.removals = [removal for removal in found.removals if removal not in waiting]
-    save(job, found)
+    found = save(job, found, judged)
     branches = list(holders.in_branches())
     notices += [notice for _, notice in branches]
     notices.sort(key=lambda notice: notice.severity != Severity.WARNING)

@@ -1,0 +1,163 @@
+"""An erasure ends beside a writer, and claims no more than what was removed before it began."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import time
+from pathlib import Path
+
+import lance
+import pyarrow as pa
+import pytest
+from lance.fragment import write_fragments
+
+from engine import operations
+from engine.erasure import ledger
+from engine.erasure.holders import Holders
+from engine.lancelib.table import Table
+from engine.outcome import Outcome
+from engine.protocol import Supervisor
+from engine.tests import test_erasure, test_orphans
+from engine.tests.conftest import rows
+from engine.tests.test_engine import append, request
+from engine.tests.test_erasure import DAY, HIDING, SECRET, clean, forget, having, holders, rewrite, segments
+from engine.tests.test_maintenance import keep, versions
+
+indexed, no_waiting, settled = test_erasure.indexed, test_erasure.no_waiting, test_orphans.settled
+ERASE = {"erasure_json": "{}"}
+
+
+def compact_while(uri: str, at: str, work, **more) -> dict:
+    class Busy(Supervisor):
+        def progress(self, stage: str, *_: object) -> None:
+            if stage == at and pending:
+                pending.pop()()
+
+    pending = [work]
+    ended = operations.run(request(uri, "COMPACT", index_name="", **more), Busy())
+    assert not pending
+    return ended
+
+
+def retried_update(uri: str, overtake, where: str = "id = 124") -> None:
+    stale = lance.dataset(uri)
+    overtake()
+    before = set(os.listdir(f"{uri}/data"))
+    stale.update({"id": "id"}, where)
+    assert len(set(os.listdir(f"{uri}/data")) - before) == 2
+
+
+@pytest.mark.parametrize("stage", ["looking for removed values", "compacting", "updating indexes", "committing"])
+def test_a_delete_that_is_carried_over_is_for_the_next_erasure(indexed, stage):
+    forget(indexed)
+    ended = compact_while(indexed, stage, lambda: lance.dataset(indexed).delete("id = 124"), **ERASE)
+    assert ended["message"].count("rebuilt") == 3
+    cleaned = clean(indexed)
+    assert (holders(cleaned), having(indexed)) == ([], [])
+    assert cleaned["figures"]["unerased_since_ms"] > ended["figures"]["unwritten_since_ms"]
+    rewrite(indexed)
+    assert ("unerased_since_ms" in clean(indexed)["figures"], having(indexed, "word124")) == (False, [])
+
+
+def test_an_older_compaction_brings_back_the_rows_of_a_fragment_that_was_erased(uri):
+    def erase_a_whole_fragment() -> None:
+        lance.dataset(uri).delete(f"_rowaddr < {1 << 32}")
+        covered.append(rewrite(uri)["figures"]["unwritten_since_ms"])
+
+    covered: list[int] = []
+    assert compact_while(uri, "committing", erase_a_whole_fragment)["outcome"] == Outcome.DONE
+    assert lance.dataset(uri).get_fragments()[0].num_deletions
+    assert [clean(uri)["figures"]["unwritten_since_ms"]] == covered
+    assert ledger.Ledger.saved(Table(uri, None)).floor > versions(uri)[-1]
+    rewrite(uri)
+    assert (holders(clean(uri)), having(uri)) == ([], [])
+
+
+def test_no_index_is_rebuilt_for_a_rewrite_that_has_not_landed(indexed):
+    forget(indexed)
+    before = segments(indexed)
+    ended = compact_while(indexed, "compacting", lambda: lance.dataset(indexed).add_columns({"n": "id"}), **ERASE)
+    assert (ended["outcome"], segments(indexed)) == (Outcome.CONFLICT, before)
+
+
+def test_a_later_delete_does_not_put_a_clean_index_in_doubt(indexed):
+    every = lance.dataset(indexed).to_table(["id"], filter="id IS NOT NULL")
+    changed = every.append_column("text", pa.array(["new"] * len(every)))
+    lance.dataset(indexed).merge_insert("id").when_matched_update_all().execute(changed)
+    ended = test_erasure.during_the_rebuilds(indexed, lambda: lance.dataset(indexed).delete("id = 5"))
+    assert (ended["outcome"], ended["message"].count("rebuilt")) == (Outcome.DONE, 1)
+
+
+def test_a_fragment_with_hidden_values_that_is_deleted_meanwhile(tmp_path):
+    uri = str(tmp_path)
+    lance.write_dataset(pa.table({"id": range(300), "value": HIDING["text"]}), uri, max_rows_per_file=100)
+    lance.dataset(uri).delete("id = 299")
+    ended = compact_while(uri, "looking for removed values", lambda: lance.dataset(uri).delete("id < 200"), **ERASE)
+    assert (ended["outcome"], holders(clean(uri)), having(uri)) == (Outcome.DONE, [], [])
+
+
+def test_the_first_attempt_of_a_retried_write_holds_only_later_removals(uri):
+    forget(uri)
+    retried_update(uri, lambda: rewrite(uri))
+    lance.dataset(uri).delete("id = 124")  # so the committed copy goes with the next cleanup
+    assert (holders(clean(uri)), having(uri)) == ([], [])
+    rewrite(uri)
+    assert "1 uncommitted file" in holders(clean(uri))[0]
+    assert having(uri, "word124")
+
+
+def test_an_earlier_retry_holds_nothing_while_the_table_has_its_rows(uri):
+    retried_update(uri, lambda: keep(uri, "COMPACT"))
+    forget(uri)
+    rewrite(uri)
+    assert (holders(clean(uri)), having(uri)) == ([], [])
+
+
+def test_a_file_of_the_same_size_is_no_copy(uri):
+    forget(uri)
+    rewrite(uri)
+    other = Path(uri, "data/other.lance")
+    began = time.time() - 1
+    lance.dataset(uri).update({"id": "id"}, "id = 124")
+    committed = Path(uri, "data", lance.dataset(uri).get_fragments()[-1].data_files()[0].path)
+    other.write_bytes(committed.read_bytes().replace(b"word124", SECRET.encode()))
+    os.utime(other, (began, began))
+    assert "data/other.lance" in holders(clean(uri))[0]
+
+
+@pytest.mark.parametrize(("earlier", "holds"), [(0, False), (1, True)])
+def test_a_lost_transaction_counts_by_the_version_that_it_has_read(uri, earlier, holds):
+    forget(uri)
+    began = versions(uri)[-1]
+    shutil.copy(max(Path(uri, "_transactions").iterdir()), f"{uri}/_transactions/{began - earlier}-lost.txn")
+    rewrite(uri)
+    assert bool(holders(clean(uri))) == holds
+
+
+@pytest.mark.parametrize("long_write", [False, True])
+def test_retries_do_not_keep_old_orphans(uri, long_write):
+    (old,) = test_orphans.orphan(uri, days=2)
+    forget(uri)
+    retried_update(uri, lambda: rewrite(uri))
+    if long_write:
+        write_fragments(rows(10), uri)
+    assert (bool(holders(clean(uri, orphan_age_ms=DAY))), old.exists()) == (long_write, long_write)
+
+
+def test_a_cleanup_keeps_the_work_of_an_erasure_beside_it(uri, monkeypatch):
+    forget(uri)
+    append(uri)
+    with monkeypatch.context() as patch:
+        patch.setattr(Holders, "_read_branches", lambda _: rewrite(uri) and {})
+        figures = clean(uri)["figures"]
+    assert ("unerased_since_ms" in figures, "unwritten_since_ms" in figures) == (True, False)
+    assert ("unerased_since_ms" in clean(uri)["figures"], having(uri)) == (False, [])
+
+
+def test_an_erasure_keeps_the_work_of_a_cleanup_beside_it(uri):
+    forget(uri)
+    rewrite(uri)
+    lance.dataset(uri).delete("id = 500")
+    compact_while(uri, "looking for removed values", lambda: clean(uri), **ERASE)
+    assert len(ledger.Ledger.saved(Table(uri, None)).removals) == 1
