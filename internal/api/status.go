@@ -1,7 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -38,6 +40,9 @@ type Status struct {
 	RunningAll int         `json:"running_jobs"`
 	Waiting    int         `json:"waiting_jobs"`
 	Workers    int         `json:"workers" doc:"that are online and take jobs"`
+
+	Delays     []report.Delay `json:"delays,omitzero" doc:"jobs that wait for another attempt, and tables whose work waits for writers or for space; 10 of them, by table"`
+	MoreDelays int            `json:"more_delays,omitzero"`
 
 	Gains report.Gains `json:"gains" doc:"of the last 30 days; recall, query times and sizes are the current ones"`
 }
@@ -93,11 +98,19 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (Status, error) {
 		out.Degraded = s.cfg.Upkeep.List(report.Query{Condition: report.Degraded, Limit: statusRows, Scope: scope(ctx)}).Tables
 	}
 	s.addWork(&out, s.sees(ctx))
+	addDelays(&out, tables.Summary.Delays)
 	if err := s.addFailed(&out, s.sees(ctx)); err != nil {
 		return Status{}, err
 	}
 	out.Gains, err = s.cfg.Upkeep.Gains(ctx, scope(ctx))
 	return out, err
+}
+
+func addDelays(s *Status, ofTables []report.Delay) {
+	byName := func(a, b report.Delay) int { return cmp.Compare(a.Table, b.Table) }
+	all := slices.Concat(s.Delays, slices.SortedFunc(slices.Values(ofTables), byName))
+	s.Delays = all[:min(len(all), statusRows)]
+	s.MoreDelays = len(all) - len(s.Delays)
 }
 
 func (s *Server) addWork(out *Status, sees func(job.Target) bool) {
@@ -109,6 +122,10 @@ func (s *Server) addWork(out *Status, sees func(job.Target) bool) {
 		case r.State.Terminal(), !sees(r.Target):
 		case r.State == job.StatePending || r.Waiting():
 			out.Waiting++
+			if why := r.Why(); why.Code != "" {
+				why.Detail = fmt.Sprintf("job %d waits for attempt %d: %s", r.ID, len(r.Attempts)+1, why.Text())
+				out.Delays = append(out.Delays, report.Delay{Table: r.Target.DisplayName(), Locator: r.Target.Locator, Reason: why})
+			}
 		default:
 			if out.RunningAll++; len(out.Running) < statusRows {
 				out.Running = append(out.Running, s.view(r))
@@ -132,7 +149,7 @@ func (s *Server) addFailed(out *Status, sees func(job.Target) bool) error {
 		out.Losses = append(out.Losses, s.view(r))
 	}
 	out.Failed = []FailedJob{}
-	for _, f := range unresolvedFailures(page.Jobs) {
+	for _, f := range unresolvedFailures(page.Jobs, s.plannerStatus) {
 		switch {
 		case f.Result.At < since:
 		case len(out.Failed) < statusRows:
@@ -159,23 +176,53 @@ func lossyRepairs(ended []*job.Record) (repairs []*job.Record) {
 	return repairs
 }
 
-// unresolvedFailures returns the failures among ended jobs, the newest first, after which the same task has not gone well.
-func unresolvedFailures(ended []*job.Record) (failed []*FailedJob) {
-	type task struct {
-		table    job.TableKey
-		index    string
-		mutation mutation.Kind
+// plannerStatus is empty for a table without one. If it cannot be read, the jobs alone decide.
+func (s *Server) plannerStatus(table job.TableKey) *job.PlannerStatus {
+	record, _ := s.cfg.State.TableRecord(table)
+	return record.PlannerStatus().Clone()
+}
+
+// task is what a job was for.
+type task struct {
+	table    job.TableKey
+	index    string
+	mutation mutation.Kind
+	erasure  bool // the compaction that erases
+	keyOnly  bool
+}
+
+func taskOf(r *job.Record) task {
+	t := task{table: r.Target.TableKey(), index: r.Target.IndexName, mutation: r.Spec.Mutation, keyOnly: r.Spec.Integrity.KeyOnly}
+	t.erasure = t.mutation == mutation.Compact && r.Spec.Erase
+	if t.mutation.Builds() {
+		t.mutation = mutation.Create
 	}
+	return t
+}
+
+// unresolvedFailures returns the failures among ended jobs, the newest first, after which the same task has not gone well.
+// Of a rule's successes only the newest of each kind is kept, so the table's status has a say.
+func unresolvedFailures(ended []*job.Record, statusOf func(job.TableKey) *job.PlannerStatus) (failed []*FailedJob) {
 	mended, newest := map[task]bool{}, map[task]*FailedJob{}
 	for _, r := range ended {
-		t := task{r.Target.TableKey(), r.Target.IndexName, r.Spec.Mutation}
-		if t.mutation.Builds() {
-			t.mutation = mutation.Create
-		}
-		switch {
-		case r.WentWell():
+		t := taskOf(r)
+		if r.WentWell() {
 			mended[t] = true
-		case r.Result == nil, r.Result.Reason == job.ReasonCancelled, r.Cancelled != nil, mended[t], mended[task{t.table, "", t.mutation}]:
+			t.erasure = false // it takes the place of the last ordinary compaction
+			mended[t] = true
+			continue
+		}
+		if r.Result == nil || r.Result.Reason == job.ReasonCancelled || r.Cancelled != nil {
+			continue
+		}
+		status := statusOf(t.table)
+		backsOff := slices.ContainsFunc(status.Backoffs, func(b job.Backoff) bool {
+			return b.TriedAt == r.CreatedAt && b.Mutation == r.Spec.Mutation && b.Index == t.index
+		})
+		onAll := t
+		onAll.index = ""
+		switch {
+		case t.erasure && status.Erasure.RewrittenAt > r.Result.At, (mended[t] || mended[onAll]) && !backsOff:
 		case newest[t] != nil:
 			newest[t].Times++
 		default:

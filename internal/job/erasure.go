@@ -19,7 +19,7 @@ type Erasure struct {
 const (
 	FigureErasureChecked = "erasure_checked_version" // up to which it has read the history
 	FigureUnerasedSince  = "unerased_since_ms"       // the oldest removal whose values may be in any file
-	FigureUnwrittenSince = "unwritten_since_ms"      // the oldest whose values may be in the newest version
+	FigureUnwrittenSince = "unwritten_since_ms"      // the oldest whose values may be in the newest version; of a compaction, at its start
 )
 
 // ErasureStatus is what the jobs that erase have said of a table. Its worker keeps the details in the table itself.

@@ -27,6 +27,9 @@ const (
 	RoutineLevel int32 = 4
 	// BulkMergeLevel is the first at which a compaction may have Routine.MergeRoom. Older masters would charge it.
 	BulkMergeLevel int32 = 5
+	// BusyLevel is the first at which a status says what compactions have lost to other writers, and at which an erasure has
+	// its own backoff and no charge.
+	BusyLevel int32 = 6
 )
 
 // FieldLevel returns the feature level that added a field.

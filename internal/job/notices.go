@@ -59,6 +59,20 @@ func (r *Result) Idle() reason.Reason {
 	return why
 }
 
+// leftToWriters says why a compaction has left out fragments because of other writers, or nothing.
+func (r *Result) leftToWriters() string {
+	if len(r.Remarks) == 0 {
+		return oldtext.Busy(r.Message)
+	}
+	var details []string
+	for _, remark := range r.Remarks {
+		if remark.Code == reason.TableBusy {
+			details = append(details, remark.Parts.Detail)
+		}
+	}
+	return strings.Join(details, "; ")
+}
+
 // Shown returns a copy of the record for the API: its notices name the table, and the released lists of texts have their
 // lines.
 func (r *Record) Shown() Record {

@@ -11,7 +11,7 @@ import (
 )
 
 func statusAfter(r *Record) *PlannerStatus {
-	s := (&PlannerStatus{Indexes: []IndexStatus{{Name: "a"}}}).After(r, time.Minute)
+	s := (&PlannerStatus{Indexes: []IndexStatus{{Name: "a"}}}).After(r, CurrentLevel, time.Minute)
 	s.noteRefusals(r, CurrentLevel, time.Minute)
 	return s
 }

@@ -29,7 +29,7 @@ func (c *Change) NoteEnd(v View) {
 		if stored.Status == nil && r.Creator != ActorSystem && !r.informsRules(v.Cluster().Level) {
 			return
 		}
-		status := stored.Status.After(r, v.Settings().UpkeepInterval)
+		status := stored.Status.After(r, v.Cluster().Level, v.Settings().UpkeepInterval)
 		if v.Cluster().Level >= 3 {
 			status.noteRefusals(r, v.Cluster().Level, v.Settings().UpkeepInterval)
 		}
@@ -53,26 +53,34 @@ func (r *Record) informsRules(level int32) bool {
 }
 
 // After returns the status once a job has ended on the table. interval is the first wait after a failure.
-func (s *PlannerStatus) After(r *Record, interval time.Duration) *PlannerStatus {
+func (s *PlannerStatus) After(r *Record, level int32, interval time.Duration) *PlannerStatus {
 	s = s.Clone()
 	if r.Result == nil {
 		return s.Next()
 	}
-	s.charge(r)
+	if level < BusyLevel {
+		s.charge(r, r.Result.Work.Wasted)
+	} else {
+		s.noteCost(r)
+	}
 	s.noteIntegrity(r)
 	s.release(r)
 	s.Erasure.after(r, s.cleanedAt(r))
 	switch {
 	case r.WentWell() && !r.lacksReport(): // without one, the same task is due again at once
-		s.clearBackoff(r.Spec.Mutation, r.Target.IndexName)
-		s.succeeded(r)
+		s.clearBackoff(r.backoff(level))
+		s.succeeded(r, level)
 	case r.Creator == ActorSystem && !r.Stopped:
-		s.failed(r, interval)
+		s.failed(r, level, interval)
 	}
 	return s.Next()
 }
 
-func (s *PlannerStatus) succeeded(r *Record) {
+func (r *Record) backoff(level int32) Backoff {
+	return BackoffFor(r.Spec.Mutation, r.Target.IndexName, r.Spec.Options, level)
+}
+
+func (s *PlannerStatus) succeeded(r *Record, level int32) {
 	switch m := r.Spec.Mutation; {
 	case m.Builds():
 		s.built(r)
@@ -84,6 +92,9 @@ func (s *PlannerStatus) succeeded(r *Record) {
 		s.checked(r)
 	case m == mutation.Compact && !r.Spec.Routine.MergeOnly && !r.Spec.Erase: // that says nothing of the fragments which it has left
 		s.Compaction.Ended = r.State
+		if level >= BusyLevel {
+			s.Compaction.Busy = safetext.Cut(r.Result.leftToWriters(), safetext.MaxMessage)
+		}
 	case m == mutation.Cleanup:
 		s.cleaned(r)
 	}
@@ -99,11 +110,11 @@ func (s *PlannerStatus) cleaned(r *Record) {
 	}
 }
 
-func (s *PlannerStatus) failed(r *Record, interval time.Duration) {
-	b := Backoff{
-		Mutation: r.Spec.Mutation, Index: r.Target.IndexName, TriedAt: r.CreatedAt,
-		Cause: CauseFailed, Message: failedAs(r.ID, r.Result.Message),
-	}
+func (s *PlannerStatus) failed(r *Record, level int32, interval time.Duration) {
+	b := r.backoff(level)
+	b.TriedAt = r.CreatedAt
+	b.Cause = CauseFailed
+	b.Message = failedAs(r.ID, r.Result.Message)
 	switch {
 	case r.Cancelled != nil && r.Cancelled.Actor == ActorSystem:
 		b.Cause = CausePreempted
@@ -117,8 +128,8 @@ func (s *PlannerStatus) failed(r *Record, interval time.Duration) {
 		b.Cause = CauseRejected
 	case r.Result.Outcome.Permanent():
 		b.Cause = CausePermanent
-	case r.Result.Work.Amount > 0 && r.Spec.Mutation != mutation.Cleanup: // it has done a part, and the next one may, too
-		s.clearBackoff(b.Mutation, b.Index)
+	case r.Result.Work.Amount > 0 && r.Spec.Mutation != mutation.Cleanup && !b.Erasure: // it has done a part, and the next one may, too
+		s.clearBackoff(b)
 	}
 	s.BackOff(b, r.Result.At, interval)
 }
@@ -199,16 +210,28 @@ func (s *PlannerStatus) optimized(r *Record) {
 // smallOptimize is how many bytes an optimize may write and count as usual at once.
 const smallOptimize = 1_000_000
 
+// noteCost keeps the files of a lost commit apart from the charges, since they do not go with old versions. An erasure is no
+// charge: it may rewrite the whole table, and all other work would wait for that to expire.
+func (s *PlannerStatus) noteCost(r *Record) {
+	if wasted := r.Result.Work.Wasted; wasted > 0 {
+		s.Compaction.Wasted += wasted
+		s.Compaction.WastedAt = r.Result.At
+	}
+	if !r.Spec.Erase {
+		s.charge(r, 0)
+	}
+}
+
 // charge notes what a job wrote in the place of other files, also if it failed halfway. A new index is no charge: somebody
 // asked for it.
-func (s *PlannerStatus) charge(r *Record) {
+func (s *PlannerStatus) charge(r *Record, wasted int64) {
 	figures := r.Result.Figures
 	c := Charge{
 		First: r.Dispatch.StartedAt, Last: r.Result.At,
-		Written: figures.Get(FigureBytesWritten) + r.Result.Work.Wasted, Replaced: figures.Get(FigureBytesReplaced),
+		Written: figures.Get(FigureBytesWritten) + wasted, Replaced: figures.Get(FigureBytesReplaced),
 	}
 	if r.Spec.mergesNewRows() {
-		c.Written, c.Replaced = r.Result.Work.Wasted, 0
+		c.Written, c.Replaced = wasted, 0
 	}
 	if c.Written == 0 || r.Spec.Mutation == mutation.Create {
 		return

@@ -49,7 +49,7 @@ func (s *PlannerStatus) noteIdle(result *Result) {
 func (s *PlannerStatus) noteFailure(r *Record, level int32) {
 	for i := range s.Backoffs {
 		b := &s.Backoffs[i]
-		if r.Creator != ActorSystem || b.Mutation != r.Spec.Mutation || b.Index != r.Target.IndexName {
+		if r.Creator != ActorSystem || !b.SameTask(r.backoff(level)) {
 			continue
 		}
 		b.Outcome = r.Result.Outcome

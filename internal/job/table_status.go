@@ -128,6 +128,18 @@ type Backoff struct {
 	Code reason.Code `cbor:"12,keyasint,omitzero" json:"code,omitzero" level:"4"`
 	// Parts are those of Message. nil: it has only text.
 	Parts *reason.Parts `cbor:"13,keyasint,omitzero" json:"-" level:"5"`
+	// Erasure tells the compaction that erases from the ordinary one.
+	Erasure bool `cbor:"14,keyasint,omitzero" json:"erasure,omitzero" level:"6" doc:"the task is the compaction that erases"`
+}
+
+// BackoffFor returns an empty backoff that names a task.
+func BackoffFor(m mutation.Kind, index string, o Options, level int32) Backoff {
+	return Backoff{Mutation: m, Index: index, Erasure: m == mutation.Compact && o.Erase && level >= BusyLevel}
+}
+
+// SameTask reports whether both are about one task.
+func (b Backoff) SameTask(o Backoff) bool {
+	return b.Mutation == o.Mutation && b.Index == o.Index && b.Erasure == o.Erasure
 }
 
 // CompactionStatus keeps a compaction from being repeated for fragments that the last one could not improve.
@@ -140,6 +152,11 @@ type CompactionStatus struct {
 	// Why is the message of the last one that found nothing to do, unless Remark has its fields. Read them with Idle.
 	Why    string         `cbor:"5,keyasint,omitzero" level:"3"`
 	Remark *reason.Remark `cbor:"6,keyasint,omitzero" level:"5"`
+	// Busy is why the last one has left fragments to other writers, in its worker's words. Empty: it has not.
+	Busy string `cbor:"7,keyasint,omitzero" level:"6"`
+	// Wasted are the bytes that lost commits have left behind, the last at WastedAt, less those that are known to be gone.
+	Wasted   int64        `cbor:"8,keyasint,omitzero" level:"6"`
+	WastedAt times.Millis `cbor:"9,keyasint,omitzero" level:"6"`
 }
 
 // Fragments counts those that a compaction is for.
@@ -218,7 +235,11 @@ func (s *PlannerStatus) Index(name string) *IndexStatus {
 
 // Backoff returns that of a task; the zero value if it has none.
 func (s *PlannerStatus) Backoff(m mutation.Kind, index string) Backoff {
-	if i := slices.IndexFunc(s.Backoffs, func(b Backoff) bool { return b.Mutation == m && b.Index == index }); i >= 0 {
+	return s.backoffOf(Backoff{Mutation: m, Index: index})
+}
+
+func (s *PlannerStatus) backoffOf(task Backoff) Backoff {
+	if i := slices.IndexFunc(s.Backoffs, task.SameTask); i >= 0 {
 		return s.Backoffs[i]
 	}
 	return Backoff{}
@@ -226,7 +247,7 @@ func (s *PlannerStatus) Backoff(m mutation.Kind, index string) Backoff {
 
 // BackOff counts one more failure of a task, which then waits twice as long as the last time.
 func (s *PlannerStatus) BackOff(b Backoff, now times.Millis, interval time.Duration) {
-	b.Failures = s.Backoff(b.Mutation, b.Index).Failures
+	b.Failures = s.backoffOf(b).Failures
 	wait := min(interval<<min(b.Failures, 10), LongestBackoff)
 	if b.Cause == CausePreempted {
 		wait = time.Minute
@@ -235,12 +256,12 @@ func (s *PlannerStatus) BackOff(b Backoff, now times.Millis, interval time.Durat
 	}
 	b.RetryAt = now + times.Millis(wait.Milliseconds())
 	b.Message = safetext.Cut(b.Message, safetext.MaxMessage)
-	s.clearBackoff(b.Mutation, b.Index)
+	s.clearBackoff(b)
 	s.Backoffs = append(s.Backoffs[max(len(s.Backoffs)-maxBackoffs+1, 0):], b)
 }
 
-func (s *PlannerStatus) clearBackoff(m mutation.Kind, index string) {
-	s.Backoffs = slices.DeleteFunc(s.Backoffs, func(b Backoff) bool { return b.Mutation == m && b.Index == index })
+func (s *PlannerStatus) clearBackoff(task Backoff) {
+	s.Backoffs = slices.DeleteFunc(s.Backoffs, task.SameTask)
 }
 
 // Next makes an edited Clone the successor of the status that it was made from. Empty lists become nil, so that equal

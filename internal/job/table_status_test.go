@@ -19,7 +19,7 @@ func TestBackoffDoublesUnlessAPartWasDone(t *testing.T) {
 	for amount, want := range map[int64]time.Duration{0: 160 * time.Minute, 5: 10 * time.Minute} {
 		var s *PlannerStatus
 		for range 5 {
-			s = s.After(ended(mutation.Optimize, 1, Result{Work: Work{Amount: amount}, Message: strings.Repeat("é", safetext.MaxMessage/2)}), 10*time.Minute)
+			s = s.After(ended(mutation.Optimize, 1, Result{Work: Work{Amount: amount}, Message: strings.Repeat("é", safetext.MaxMessage/2)}), CurrentLevel, 10*time.Minute)
 		}
 		b := s.Backoff(mutation.Optimize, "")
 		if wait := b.RetryAt.Time().Sub(times.Millis(1).Time()); wait != want || len(b.Message) > safetext.MaxMessage || s.Revision != 5 {
@@ -36,7 +36,7 @@ func TestChargesAreBoundedAndLoseNothing(t *testing.T) {
 			Figures: Figures{{FigureBytesReplaced, 1}, {FigureBytesWritten, 3}},
 		})
 		r.Creator = "ann"
-		s = s.After(r, time.Minute)
+		s = s.After(r, CurrentLevel, time.Minute)
 	}
 	var sum Charge
 	for _, c := range s.Charges {
@@ -54,7 +54,7 @@ func TestAMergeOfNewRowsIsChargedOnlyForWhatItWastes(t *testing.T) {
 		r := ended(mutation.Compact, 1, Result{Work: Work{Wasted: c.wasted}, Figures: Figures{{FigureBytesReplaced, 92}, {FigureBytesWritten, 90}}})
 		r.Spec.Routine = Routine{MergeOnly: true, MergeRoom: 100, MergeFloor: c.floor}
 		var sum Charge
-		for _, charge := range new(PlannerStatus).After(r, time.Minute).Charges {
+		for _, charge := range new(PlannerStatus).After(r, BusyLevel-1, time.Minute).Charges {
 			sum = sum.Plus(charge)
 		}
 		if sum.Written != c.want {
@@ -68,7 +68,7 @@ func TestOnlyAFinishedOptimizeLowersTheEstimate(t *testing.T) {
 	for state, want := range map[State]int64{StateCommitted: 10, StateNotCommitted: 900} {
 		r := ended(mutation.Optimize, 1, Result{Figures: Figures{{FigureBytesWritten, 10}}})
 		r.State = state
-		if got := (&PlannerStatus{OptimizeBytes: 900}).After(r, time.Minute).OptimizeBytes; got != want {
+		if got := (&PlannerStatus{OptimizeBytes: 900}).After(r, CurrentLevel, time.Minute).OptimizeBytes; got != want {
 			t.Errorf("after a job that is %s the estimate is %d", state, got)
 		}
 	}
@@ -81,7 +81,7 @@ func TestOnlyRepeatedBulkAppendsBecomeTheUsualOptimize(t *testing.T) {
 	r.Spec.Routine.MergeFloor = 1
 	s := &PlannerStatus{}
 	for i, want := range []int64{1e6, 2e6, 4e6, 6e6, 6e6} {
-		if s = s.After(r, time.Minute); s.OptimizeBytes != want {
+		if s = s.After(r, CurrentLevel, time.Minute); s.OptimizeBytes != want {
 			t.Errorf("after %d jobs the estimate is %d, want %d", i+1, s.OptimizeBytes, want)
 		}
 	}
@@ -90,7 +90,7 @@ func TestOnlyRepeatedBulkAppendsBecomeTheUsualOptimize(t *testing.T) {
 func TestACleanupCorrectsTheCutoffOfAWrongClock(t *testing.T) {
 	r := ended(mutation.Cleanup, 9000, Result{})
 	r.State, r.CreatedAt, r.Spec.OlderThan = StateCommitted, 8000, times.Duration(time.Second)
-	if got := (&PlannerStatus{CleanedBefore: 1e12}).After(r, time.Minute).CleanedBefore; got != 7000 {
+	if got := (&PlannerStatus{CleanedBefore: 1e12}).After(r, CurrentLevel, time.Minute).CleanedBefore; got != 7000 {
 		t.Errorf("the cutoff is %d", got)
 	}
 }

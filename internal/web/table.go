@@ -12,7 +12,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
-	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -82,19 +81,20 @@ func (t *table) Remarks() (list reason.Notices) {
 	}
 	for _, n := range t.Notices {
 		if n.Code != t.BlockedWhy.Code {
+			n.Reason = report.OnOwnPage(n.Reason)
 			list = append(list, n)
 		}
 	}
 	for _, trouble := range t.Troubles {
 		if trouble.Condition == report.Late {
-			list = append(list, trouble.Then(remedy.Step{}).As(reason.Warning)) // its usual step leads to this page
+			list = append(list, report.OnOwnPage(trouble.Reason).As(reason.Warning))
 		}
 	}
 	return list
 }
 
 func cannot(task planner.Chore) reason.Reason {
-	why := task.Refusal()
+	why := report.OnOwnPage(task.Refusal())
 	why.Detail = "Cannot " + why.Detail
 	return why
 }

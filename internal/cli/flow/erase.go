@@ -20,7 +20,10 @@ type Erasure struct {
 	Erased  bool            `json:"erased"`           // no file of the table has a value that was removed before the command
 	Holders []reason.Reason `json:"holders,omitzero"` // what may still have some, each with its cure
 
-	forbidden bool // by the rule
+	forbidden bool  // by the rule
+	first     bool  // it comes before all other work on the table
+	covers    int64 // the time of the oldest removal that the compaction was for, in milliseconds
+	written   bool  // the application has removed more since
 }
 
 // Rewrites reports whether the table may be rewritten for it.
@@ -45,9 +48,28 @@ func (e *Erasure) forbid(why string) {
 	e.Holders = []reason.Reason{reason.RuleForbids.With(why).Then(remedy.Do("to override it this once, add --ignore-rules"))}
 }
 
+// eraseFirst erases the tables that need no cleanup before, and cleans up the others. Any earlier commit of ours could make
+// a write retry, and the files of its first attempt would be older than the erasure.
+func (r *reclaimer) eraseFirst(ctx context.Context, tables []*ReclaimedTable, roomy bool) error {
+	for _, t := range tables {
+		t.Erasure.first = roomy && t.Before.Orphans == 0 // those could pass for a write in flight
+	}
+	if err := r.cleanUp(ctx, only(tables, erasedLast)); err != nil {
+		return err
+	}
+	return r.erase(ctx, only(tables, func(t *ReclaimedTable) bool { return t.Erasure.first }))
+}
+
+func erasedLast(t *ReclaimedTable) bool { return t.Erasure != nil && !t.Erasure.first }
+
+// erasedWhileWritten reports whether the table is done, since the dead space that it has now came after the command.
+func (t *ReclaimedTable) erasedWhileWritten() bool {
+	return t.Erasure != nil && t.Erasure.Erased && t.Erasure.written
+}
+
 // erase rewrites what has removed values and deletes the old files. That cleanup names what still has some.
-func (r *reclaimer) erase(ctx context.Context) error {
-	tables := only(r.result.Tables, func(t *ReclaimedTable) bool { return t.State == ReclaimPlanned || t.State == ReclaimDone })
+func (r *reclaimer) erase(ctx context.Context, tables []*ReclaimedTable) error {
+	tables = only(tables, func(t *ReclaimedTable) bool { return t.State == ReclaimPlanned || t.State == ReclaimDone })
 	for some := range slices.Chunk(tables, r.roomFor(tables)) {
 		rewritten := only(some, func(t *ReclaimedTable) bool { return t.Erasure.Rewrites() })
 		tasks, err := r.runJobs(ctx, rewritten, func(t *ReclaimedTable) intake.Submission {
@@ -61,6 +83,8 @@ func (r *reclaimer) erase(ctx context.Context) error {
 		for i, t := range rewritten {
 			if failure := r.failure(tasks[i]); failure != nil {
 				t.Erasure.Holders = append(t.Erasure.Holders, failure.Why)
+			} else if j := tasks[i].Job; j != nil && j.Result != nil {
+				t.Erasure.covers = j.Result.Figures.Get(job.FigureUnwrittenSince)
 			}
 		}
 		if err := r.cleanUp(ctx, some); err != nil {
@@ -85,6 +109,10 @@ func (r *reclaimer) judgeErasure(t *ReclaimedTable) {
 			e.Holders = append(e.Holders, r.Locate(notice.Reason, text.TableName(last.Target), last.Target.Locator))
 		}
 	}
+	if unwritten != 0 && unwritten <= e.covers {
+		e.Holders = append(e.Holders, reason.NotErased.With("another program has brought removed values back, as a restore does").Then(remedy.Do("erase again")))
+	}
+	e.written = unwritten != 0
 	checked := last.Result.Figures.Get(job.FigureErasureChecked) > 0
 	e.Erased = checked && len(e.Holders) == 0 && unerased == unwritten
 }

@@ -121,10 +121,10 @@ func (r *reclaimer) free(ctx context.Context) (err error) {
 
 // freeFirst cleans up all tables. Where the disk has room, it compacts the small ones before that, which saves each a cleanup.
 func (r *reclaimer) freeFirst(ctx context.Context, planned []*ReclaimedTable) error {
-	if r.Erase { // this cleanup notes what the fragments show of overwritten values, before any compaction
-		return r.cleanUp(ctx, planned)
-	}
 	roomy := !r.Copied && r.hasRoomToCompact(planned)
+	if r.Erase {
+		return r.eraseFirst(ctx, planned, roomy)
+	}
 	small := func(t *ReclaimedTable) bool {
 		// The files of a compaction that fails would keep the orphans from going.
 		return roomy && t.Compacts && t.Before.Live <= smallTable && t.Before.ExpiredVersions < longHistory && t.Before.Orphans == 0
@@ -236,7 +236,7 @@ func (r *reclaimer) cleanUp(ctx context.Context, tables []*ReclaimedTable) error
 // compactable returns the tables that a compaction would shrink, the smallest first: each makes room for the next.
 func (r *reclaimer) compactable() []*ReclaimedTable {
 	tables := only(r.result.Tables, func(t *ReclaimedTable) bool {
-		return t.Compacts && t.State != ReclaimFailed && t.Space().CompactionSaves
+		return t.Compacts && t.State != ReclaimFailed && t.Space().CompactionSaves && !t.erasedWhileWritten()
 	})
 	slices.SortStableFunc(tables, func(a, b *ReclaimedTable) int { return cmp.Compare(a.Space().Live, b.Space().Live) })
 	return tables
@@ -253,11 +253,12 @@ func (r *reclaimer) compact(ctx context.Context) (err error) {
 		}
 	}
 	if r.Erase {
-		if err := r.erase(ctx); err != nil {
+		if err := r.erase(ctx, only(r.result.Tables, erasedLast)); err != nil {
 			return err
 		}
 	}
-	return r.cleanUp(ctx, only(r.result.InState(ReclaimDone), hasRemovable)) // such as the version before a cleanup's own commit
+	left := func(t *ReclaimedTable) bool { return hasRemovable(t) && !t.erasedWhileWritten() }
+	return r.cleanUp(ctx, only(r.result.InState(ReclaimDone), left)) // such as the version before a cleanup's own commit
 }
 
 // roomFor returns how many of the tables to rewrite at once.
@@ -325,7 +326,7 @@ func (t *ReclaimedTable) compareWithPlan() {
 	if t.Compacts && !t.futile {
 		left += now.Compactable()
 	}
-	if !clearlyLess(planned-left, planned, t.Before.Stored) {
+	if t.erasedWhileWritten() || !clearlyLess(planned-left, planned, t.Before.Stored) {
 		t.Message = cmp.Or(t.Message, "less than planned: the estimate was too high, or the table was written meanwhile")
 		return
 	}

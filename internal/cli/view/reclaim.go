@@ -234,7 +234,7 @@ func (r *Reclaim) freed(out *output.Page, res *flow.ReclaimResult) {
 	erased := slices.DeleteFunc(slices.Clone(res.Tables), func(t *flow.ReclaimedTable) bool { return t.Erasure == nil || !t.Erasure.Erased })
 	said := fmt.Sprintf("Erased %d of %s", len(erased), text.Counted(len(res.Tables), "table"))
 	if len(erased) == len(res.Tables) {
-		said += ": no removed value is left in any file."
+		said += ": no value that was removed before this command is left in any file."
 	} else {
 		said += "; the rest may still have removed values."
 	}

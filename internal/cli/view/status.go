@@ -33,6 +33,7 @@ func Status(out *output.Page, s *local.Session, status api.Status) {
 	out.Blank()
 	conditionText(out, s, status, report.Degraded, output.Degraded)
 	conditionText(out, s, status, report.Late, output.Behind)
+	delaysText(out, s, status)
 	for _, j := range status.Losses {
 		subject := fmt.Sprintf("job %d, %s, %s ago", j.ID, text.TableName(j.Target), out.Age(j.Result.At))
 		out.Notice(lossNotice(subject, j))
@@ -62,6 +63,16 @@ func statusCard(out *output.Page, s *local.Session, status api.Status) {
 	c.Addf("jobs", "%d running, %d waiting, %s online", status.RunningAll, status.Waiting, text.Counted(status.Workers, "worker"))
 	for _, j := range output.First(out, output.Few, status.Running) {
 		c.Addf(fmt.Sprint("job ", j.ID), "%s: %s%s, for %s", subjectOf(j), text.Happened(j), text.HowFar(j), text.Duration(text.Took(j, out.Now)))
+	}
+}
+
+func delaysText(out *output.Page, s *local.Session, status api.Status) {
+	shown := output.First(out, output.Few, status.Delays)
+	for _, d := range shown {
+		out.Notice(output.Notice{Label: output.Deferred, Subject: d.Table, Reason: s.Locate(d.Reason, d.Table, d.Locator)})
+	}
+	if more := len(status.Delays) + status.MoreDelays - len(shown); more > 0 {
+		out.Printf("%s: and %d more\n", output.Deferred, more)
 	}
 }
 

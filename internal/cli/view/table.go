@@ -229,10 +229,10 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 		c.Reason("problem", why)
 	}
 	for _, n := range v.Failures() {
-		c.Reason("problem", n.Reason)
+		c.Reason("problem", report.OnOwnPage(n.Reason))
 	}
 	for _, n := range v.Notices.OrTexts(reason.Warning, v.Warnings) {
-		c.Reason("warning", n.Reason)
+		c.Reason("warning", report.OnOwnPage(n.Reason))
 	}
 	nextLines(out, c, v)
 	for _, n := range v.Notices.OrTexts(reason.Note, v.Notes) {
@@ -260,7 +260,7 @@ func verifiedText(out *output.Page, v report.TableHealth) string {
 }
 
 func refusalOf(out *output.Page, task planner.Chore) reason.Reason {
-	why := task.Refusal()
+	why := report.OnOwnPage(task.Refusal())
 	if !task.Stuck && task.At.Time().After(out.Now) {
 		why.Detail += "; it is tried again in " + out.Age(task.At)
 	}
@@ -281,7 +281,7 @@ func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 		if n.Waits != "" && i > 0 && n.Waits == v.Next[i-1].Waits {
 			text += "; it waits likewise"
 		} else if n.Waits != "" {
-			text += "; it waits: " + inOneLine(n.Why.Or(reason.Reason{Detail: n.Waits}))
+			text += "; it waits: " + inOneLine(report.OnOwnPage(n.Why).Or(reason.Reason{Detail: n.Waits}))
 		}
 		c.Add("next", text)
 		if out.Wide {

@@ -144,3 +144,8 @@ func Backend(eventReason string) string { return strings.TrimPrefix(eventReason,
 func CancelNote(eventReason string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(eventReason, "CANCELLED_BEFORE_DISPATCH"), ": ")
 }
+
+var leftOut = regexp.MustCompile(`left out [^;]* that others were changing|postponed: [^;]*`)
+
+// Busy returns the part of a compaction's message that tells of other writers, or nothing.
+func Busy(message string) string { return leftOut.FindString(message) }

@@ -71,6 +71,14 @@ func (s Step) Or(other Step) Step {
 	return s
 }
 
+// Unless returns no step if this one only leads to a command. A page calls it with its own.
+func (s Step) Unless(shown Command) Step {
+	if len(s.Command) >= len(shown) && slices.Equal(s.Command[:len(shown)], shown) {
+		return Step{}
+	}
+	return s
+}
+
 // Preceded returns the step after some words, which end with their own punctuation.
 func (s Step) Preceded(words string) Step { return Run(words+s.Words(), s.Command) }
 

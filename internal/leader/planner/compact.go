@@ -14,16 +14,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
-const (
-	// lossPauses is how many intervals pass after a compaction that lost; twice as many after each further one.
-	lossPauses = 6
-	// wastedShare is how much of a table's size, or of leastBudget, the files of lost compactions may have.
-	wastedShare = 0.5
-	// worthAllRoom is the share of deleted rows from which a rewrite may take all that is left of the space budget.
-	worthAllRoom = 0.5
-	// leftovers is how long Lance keeps such files.
-	leftovers = 7 * 24 * time.Hour
-)
+// worthAllRoom is the share of deleted rows from which a rewrite may take all that is left of the space budget.
+const worthAllRoom = 0.5
 
 func (p *planner) fragments() job.Fragments {
 	return job.Fragments{Small: int32(p.report.SmallFragments), ManyDeleted: int32(p.report.WornFragments)} //nolint:gosec // a manifest's are bounded
@@ -48,7 +40,7 @@ func (p *planner) compact(builds, optimizes []Chore) []Chore {
 }
 
 func (p *planner) neededCompaction(builds []Chore) []Chore {
-	small, manyDeleted, interval := p.report.SmallFragments, p.report.WornFragments, p.Settings.UpkeepInterval
+	small, manyDeleted := p.report.SmallFragments, p.report.WornFragments
 	if !p.worseThan(job.Fragments{}) {
 		return nil
 	}
@@ -66,28 +58,11 @@ func (p *planner) neededCompaction(builds []Chore) []Chore {
 	if p.stopFutile(&c); c.Stuck {
 		return []Chore{c}
 	}
-	if !p.worseThan(p.status.Compaction.Left) {
-		c.notBefore(p.appWrote().Add(interval), reason.TableBusy.With("the last compaction left them, and the table is not quiet yet"))
-	}
+	p.waitForQuiet(&c)
 	p.waitAfterLosses(&c)
 	c.spared = p.sparedIndexes(builds)
 	c.notBefore(p.roomToCompact(health.NextCompaction(p.Manifest, health.Policy{Floor: p.floor, Spared: c.spared}), gain), reason.SpaceBudget.With(waitsForSpace))
 	return []Chore{c}
-}
-
-// waitAfterLosses puts a compaction off when earlier ones have lost against other writers.
-func (p *planner) waitAfterLosses(c *Chore) {
-	interval := p.Settings.UpkeepInterval
-	if p.Record != nil && p.Record.Lost > 0 {
-		// A table that is quiet since then is tried sooner.
-		lost, pause := p.Record.LostAt.Time(), min(interval<<min(p.Record.Lost-1, 16), leftovers)
-		quiet := times.Later(p.Written.Add(interval), lost.Add(pause))
-		c.notBefore(times.Earlier(quiet, lost.Add(min(lossPauses*pause, leftovers))), reason.TableBusy.With("others were changing the fragments"))
-	}
-	wasted := p.Record.Wasted(times.MillisOf(p.Now.Add(-leftovers)))
-	if p.report.LiveBytes > 0 && float64(wasted) > wastedShare*max(float64(p.report.LiveBytes), leastBudget) {
-		c.notBefore(p.Now.Add(24*time.Hour), reason.SpaceBudget.With("compactions that lost have left many files, which go after 7 days"))
-	}
 }
 
 // sparedIndexes returns those that a compaction must not rewrite, if it has work outside of them. It waits for one that is

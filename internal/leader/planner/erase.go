@@ -17,6 +17,9 @@ import (
 // Under a deadline, each cleanup reports the oldest removal that is still in the table's files. Nothing is rewritten before
 // the deadline needs it, and ordinary compactions may have done most of the work by then.
 
+// triesInReserve is how often a job of an erasure can be tried between its first turn and the deadline.
+const triesInReserve = 8
+
 // Deadline is when a table misses its rule's erase_within, unless its jobs report otherwise before.
 type Deadline struct {
 	At  time.Time // zero: nothing waits to be erased
@@ -49,9 +52,13 @@ func (p *planner) observeErasure() {
 	}
 }
 
-func (p *planner) deadline() Deadline {
+func (p *planner) deadline(tasks []Chore) Deadline {
 	e := p.status.Erasure
 	d := Deadline{At: p.due(), Why: p.overdue(), ErasedUntil: e.ErasedUntil}
+	waits := func(c Chore) bool { return c.Options.Erase && c.Why.Code != "" }
+	if i := slices.IndexFunc(tasks, waits); i >= 0 && (e.Holder == nil || e.Holder.Severity != reason.Warning) {
+		d.Why = tasks[i].Explain(d.Why)
+	}
 	runBegan := p.CatchUp.Add(-min(time.Minute, p.Rule.Reserve()/2)) // its master reads the tables a little before it asks
 	if d.Missed(p.Now).Code == "" && !p.CatchUp.IsZero() && e.MissedAt.Time().After(runBegan) {
 		d.At = p.CatchUp // the run that has caught up is the only one to tell of it
@@ -100,11 +107,11 @@ func (p *planner) holderWarnings() reason.Notices {
 	return reason.Notices{why.As(reason.Warning)}
 }
 
-// withErasure adds the compaction that erases to the ordinary one. They share a backoff, so they take turns while it lasts.
-func (p *planner) withErasure(compactions []Chore) []Chore {
+// withErasure adds the compaction that erases to the other work. It comes first, unless new rows have had no turn since the last one.
+func (p *planner) withErasure(compactions, indexing []Chore) []Chore {
 	e := p.status.Erasure
 	if e.Unwritten == 0 {
-		return compactions
+		return slices.Concat(compactions, indexing)
 	}
 	c := Chore{
 		Mutation: mutation.Compact, Text: "rewrite the fragments and indexes that have removed values",
@@ -112,10 +119,28 @@ func (p *planner) withErasure(compactions []Chore) []Chore {
 		At:     times.MillisOf(max(e.Unwritten, e.Since).Time().Add(p.Rule.RewriteAfter())), Options: job.Options{Erase: true},
 	}
 	c.spared = p.sparedIndexes(nil)
-	if backoff := p.status.Backoff(mutation.Compact, ""); !c.Due(p.Now) || backoff.TriedAt != 0 && backoff.TriedAt == e.TriedAt {
-		return append(compactions, c)
+	shared := p.status.Backoff(mutation.Compact, "") // below job.BusyLevel, where the two compactions take turns
+	switch {
+	case c.Due(p.Now) && slices.ContainsFunc(indexing, p.waitedForErasure):
+		return slices.Concat(indexing, []Chore{c}, compactions)
+	case !c.Due(p.Now), shared.TriedAt != 0 && shared.TriedAt == e.TriedAt:
+		return slices.Concat(compactions, []Chore{c}, indexing)
 	}
-	return slices.Insert(compactions, 0, c)
+	return slices.Concat([]Chore{c}, compactions, indexing)
+}
+
+// waitedForErasure reports whether a task would index new rows now, for the first time since an erasure was tried.
+func (p *planner) waitedForErasure(c Chore) bool {
+	return c.Mutation == mutation.Optimize && p.index(c.Index).OptimizedAt < p.status.Erasure.TriedAt && p.beginsNow(c)
+}
+
+// retryAt is when a backoff ends for a task. A failed erasure does not sit out a deadline that it can still meet.
+func (p *planner) retryAt(b job.Backoff, c Chore) time.Time {
+	tried := b.TriedAt.Time()
+	if !c.Options.Erase || b.Cause != job.CauseFailed || !tried.Before(p.due()) {
+		return b.RetryAt.Time()
+	}
+	return times.Earlier(b.RetryAt.Time(), tried.Add(p.Rule.Reserve()/triesInReserve))
 }
 
 // erasing has the cleanup of a plan erase, and adds one or brings it forward where the deadline needs that.
@@ -145,6 +170,9 @@ func (p *planner) nextErasingCleanup(keep times.Duration) time.Time {
 		return checked.Add(p.Rule.RewriteAfter())
 	}
 	next := p.paced(checked, rule.CleanupEvery(keep))
+	if due := p.due(); e.Unerased != e.Unwritten && checked.Before(due) { // a write in flight may be all that holds the removal
+		next = times.Earlier(next, checked.Add(max(due.Sub(checked)/2, p.Rule.Reserve()/triesInReserve)))
+	}
 	if released := e.RewrittenAt.Time().Add(time.Duration(keep) + time.Second); e.RewrittenAt != 0 && checked.Before(released) {
 		return times.Earlier(next, released)
 	}

@@ -218,7 +218,7 @@ func TestAMergeDoesNotRestartTheWaitOfACompaction(t *testing.T) {
 	after := before.After(&job.Record{
 		State: job.StateCommitted, Spec: job.Spec{Mutation: mutation.Compact, Options: job.Options{Routine: job.Routine{MergeFloor: 1, MergeOnly: true}}},
 		Result: &job.Result{At: 9, Work: job.Work{Amount: 8}, Figures: job.Figures{{Name: job.FigureBytesWritten, Value: 1}}},
-	}, time.Minute)
+	}, job.CurrentLevel, time.Minute)
 	if after.Compaction != before.Compaction || len(after.Charges) != 1 {
 		t.Errorf("got %+v", after)
 	}

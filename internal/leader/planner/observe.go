@@ -44,6 +44,7 @@ func (p *planner) observe() {
 		s.CleanedBefore = min(s.CleanedBefore, times.MillisOf(times.Earlier(p.SparedSince, p.Written)))
 	}
 	s.Charges = slices.DeleteFunc(s.Charges, p.lapsed)
+	p.observeWaste(&s.Compaction)
 }
 
 // keeps reports whether the status of an index is still needed: it exists, or the rule is about to bring it back.

@@ -159,7 +159,7 @@ func For(in Input) Plan {
 		out.Quality[i].MetricSource = p.metricOf(p.index(q.Index).Column, q.Index).Source
 	}
 	out.Damage = p.damage()
-	out.Erasure = p.deadline()
+	out.Erasure = p.deadline(out.Tasks)
 	out.VerifyAt = p.nextVerification()
 	out.Status, out.Transition = p.nextStatus()
 	return out
@@ -176,7 +176,7 @@ func (p *planner) nextStatus() (_ *job.PlannerStatus, changed bool) {
 func (p *planner) tasks() []Chore {
 	builds := p.build()
 	optimizes := p.optimize(builds)
-	list := slices.Concat(p.withErasure(p.compact(builds, optimizes)), builds, optimizes)
+	list := p.withErasure(p.compact(builds, optimizes), slices.Concat(builds, optimizes))
 	cleanup, overdue := p.cleanup()
 	cleanup = p.inSteps(p.erasing(cleanup))
 	overdue = overdue || len(cleanup) > 0 && cleanup[0].Options.Erase && cleanup[0].Due(p.Now)
@@ -242,18 +242,21 @@ func (p *planner) schedule(c *Chore) {
 		if b.TriedAt.Time().Before(p.CatchUp) && worthRetrying(b) {
 			continue
 		}
-		c.notBefore(b.RetryAt.Time(), b.Why())
+		c.notBefore(p.retryAt(b, *c), b.Why())
 		if c.noTypeIsSafe(b) {
 			c.Refused = !c.Due(p.Now)
 		} else if needsPerson(b) {
 			c.Wrong = true
+			c.WaitFor(b.Why())
+		} else if keepsFailing(b) {
+			c.Refused = true
 			c.WaitFor(b.Why())
 		}
 	}
 	if !c.AnyHour {
 		c.notBefore(p.Rule.Opens(c.At.Time()), reason.OutsideHours.With("work may begin in the hours "+p.Rule.HoursText()))
 	}
-	if c.Due(p.Now) && !c.Wrong {
+	if c.Due(p.Now) && !c.Wrong && !c.Refused {
 		c.WaitFor(reason.Reason{})
 	}
 	if p.Hold.Stops(job.ActorSystem, c.Mutation, c.Options.Erase) {
@@ -273,15 +276,17 @@ func needsPerson(b job.Backoff) bool {
 	if b.Cause != job.CauseFailed {
 		return b.Cause == job.CausePermanent
 	}
-	// A compaction loses for as long as others write, which is no fault.
-	mayHaveLost := b.Mutation == mutation.Compact && (b.Outcome == job.OutcomeConflict || b.Outcome == "" && !b.OutOfMemory)
-	return b.Outcome == job.OutcomeRefused || b.Failures >= attention && !mayHaveLost
+	// A compaction loses for as long as others write, which is no fault unless a deadline depends on it.
+	mayHaveLost := b.Mutation == mutation.Compact && !b.Erasure && (b.Outcome == job.OutcomeConflict || b.Outcome == "" && !b.OutOfMemory)
+	return b.Outcome == job.OutcomeRefused || keepsFailing(b) && !mayHaveLost
 }
+
+func keepsFailing(b job.Backoff) bool { return b.Cause == job.CauseFailed && b.Failures >= attention }
 
 // holdsBack reports whether a backoff is about a task. That of a job on all indexes is about each, until it was tried alone.
 func (p *planner) holdsBack(b job.Backoff, c Chore) bool {
 	if b.Mutation != c.Mutation || b.Index != "" || c.Index == "" {
-		return b.Mutation == c.Mutation && b.Index == c.Index
+		return b.SameTask(job.BackoffFor(c.Mutation, c.Index, c.Options, p.Level))
 	}
 	return max(p.index(c.Index).OptimizedAt, p.status.Backoff(c.Mutation, c.Index).TriedAt) <= b.TriedAt
 }

@@ -85,7 +85,7 @@ func TestPlansArePureAndSettle(t *testing.T) {
 				t.Fatalf("%+v is due", due[i])
 			}
 			if len(due) > 0 {
-				in.Status = in.Status.After(drawEnd(t, due[0], in.Now), settings.UpkeepInterval)
+				in.Status = in.Status.After(drawEnd(t, due[0], in.Now), job.CurrentLevel, settings.UpkeepInterval)
 			}
 		}
 	})

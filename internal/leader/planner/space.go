@@ -131,7 +131,7 @@ func (p *planner) roomToCompact(next health.Compaction, gain float64) time.Time 
 	if !binds {
 		return time.Time{}
 	}
-	room := a.budget - float64(a.spent.Written)
+	room := a.budget - float64(a.spent.Written+p.status.Compaction.Wasted)
 	if len(p.report.Indexes) > 0 { // new rows come first
 		room -= max(a.reserved(), indexShare*a.budget+2*a.optimize)
 	}

@@ -42,7 +42,7 @@ func (s spent) waitsWith(m mutation.Kind, change func(*Input)) bool {
 			At: at, Figures: job.Figures{
 				{Name: job.FigureBytesNextOptimize, Value: s.forecast}, {Name: job.FigureBytesReplaced, Value: bytes}, {Name: job.FigureBytesWritten, Value: bytes},
 			},
-		}}, time.Minute)
+		}}, job.CurrentLevel, time.Minute)
 	}
 	in := Input{Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now}
 	change(&in)
@@ -111,6 +111,7 @@ func TestFilesOfLostCompactionsHaveTheFloorToo(t *testing.T) {
 			Rule: &rule.Rule{Tables: "lake/t"}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
 			Manifest: &lance.Dataset{Version: 1, Rows: 500, Fragments: []lance.Fragment{{Rows: 1000, Deleted: 500, Bytes: 5e6}}},
 			Record:   &job.TableRecord{Days: []job.MaintenanceDay{{Day: times.MillisOf(now), Wasted: wasted}}},
+			Status:   &job.PlannerStatus{Compaction: job.CompactionStatus{Wasted: wasted}},
 		})
 		if plan.Tasks[0].Due(now) == waits {
 			t.Errorf("after %d wasted bytes the tasks are %+v", wasted, plan.Tasks)
@@ -169,7 +170,7 @@ func TestAChargeLastsAsLongAsTheReplacedFiles(t *testing.T) {
 			Rule: &rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(time.Hour)}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel,
 			Manifest: &lance.Dataset{Version: 9, Timestamp: minute(c.written).Time()}, Now: minute(110).Time(),
 			Record: &job.TableRecord{Newest: []job.LatestJob{{Mutation: mutation.Cleanup, At: minute(105)}}},
-			Status: new(job.PlannerStatus).After(compaction, time.Minute).After(cleanup, time.Minute),
+			Status: new(job.PlannerStatus).After(compaction, job.CurrentLevel, time.Minute).After(cleanup, job.CurrentLevel, time.Minute),
 		})
 		if lasts := len(plan.Status.Charges) > 0; lasts != c.lasts || len(plan.Tasks) > 0 != c.cleansAgain {
 			t.Errorf("%s: the charges are %+v, and the tasks %+v", c.name, plan.Status.Charges, plan.Tasks)

@@ -70,6 +70,25 @@ func (c *Chore) Refusal() reason.Reason {
 	return why
 }
 
+// Delay says what waits and why, if the table needs the task and other writers or its space budget put it off. That can last for days.
+func (c *Chore) Delay() reason.Reason {
+	if c.Refused || c.Options.Routine.MergeOnly || c.Why.Code != reason.TableBusy && c.Why.Code != reason.SpaceBudget {
+		return reason.Reason{}
+	}
+	why := c.Why
+	why.Detail = c.Text + ": " + why.Text()
+	return why
+}
+
+// Explain adds to a trouble what the task against it waits for, if anything.
+func (c *Chore) Explain(trouble reason.Reason) reason.Reason {
+	if c.Why.Code == "" {
+		return trouble
+	}
+	trouble.Detail = trouble.Text() + "; the task to " + c.Text + " waits: " + c.Why.Text()
+	return trouble.Then(c.Why.Step.Or(trouble.Step))
+}
+
 // asAsked are the codes of waits that a person has asked for, or can expect. Waits has no next step for them.
 var asAsked = []reason.Code{reason.FirstCleanup, reason.OutsideHours, reason.RuleForbids, reason.JobUndone, reason.RunEnded}
 
@@ -116,7 +135,7 @@ func (c *Chore) notBefore(at time.Time, why reason.Reason) {
 	if times.MillisOf(at) <= c.At {
 		return
 	}
-	if c.At = times.MillisOf(at); !c.Wrong {
+	if c.At = times.MillisOf(at); !c.Wrong && !c.Refused {
 		c.WaitFor(why)
 	}
 }

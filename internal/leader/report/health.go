@@ -121,6 +121,7 @@ func (v TableHealth) Why() reason.Reason {
 	lockOut := slices.IndexFunc(failures, func(n reason.Notice) bool { return n.Code == reason.LockedOut })
 	overdue := slices.IndexFunc(failures, func(n reason.Notice) bool { return n.Code == reason.ErasureOverdue })
 	undone := slices.IndexFunc(v.Next, isWrong)
+	late := slices.IndexFunc(v.Troubles, func(t Trouble) bool { return t.Code == reason.IndexLag && t.Detail != "" })
 	refusals := v.Refusals()
 	switch {
 	case v.Error != "":
@@ -133,12 +134,19 @@ func (v TableHealth) Why() reason.Reason {
 		return failures[overdue].Reason
 	case undone >= 0:
 		return v.Next[undone].Refusal()
+	case v.Condition == Late && late >= 0:
+		return v.Troubles[late].Reason
 	case v.Condition == Degraded && len(refusals) > 0: // a worse condition has another cause
 		return refusals[0]
 	case len(failures) > 0:
 		return failures[0].Reason
 	}
 	return reason.Reason{}
+}
+
+// OnOwnPage returns a reason for the page of its table: without a next step that only leads there.
+func OnOwnPage(why reason.Reason) reason.Reason {
+	return why.Then(why.Unless(remedy.Lancemaster("table", "show")))
 }
 
 // Trouble is Why in one line.

@@ -36,10 +36,19 @@ type Summary struct {
 	Troubled map[reason.Code]int `json:"troubled,omitzero" doc:"how many tables have each trouble, also damaged ones under no rule"`
 	Delayed  map[reason.Code]int `json:"-"`
 	Troubles []Trouble           `json:"-"`
+	// Delays has the first task of each table that waits for writers or for space.
+	Delays []Delay `json:"-"`
 
 	// For the metrics of the worst tables and indexes.
 	Worst   []Standing    `json:"-"`
 	Recalls []IndexRecall `json:"-"`
+}
+
+// Delay is work that waits, and why. Nobody has to act.
+type Delay struct {
+	Table   string `json:"table"`
+	Locator string `json:"locator"`
+	reason.Reason
 }
 
 // Standing is how far a table is behind its rule.
@@ -71,6 +80,12 @@ func (s *Summary) Add(t *Table, now time.Time) {
 	for i := range t.Outlook.Tasks {
 		if code := t.Outlook.Tasks[i].Why.Code; code != "" {
 			count(&s.Delayed, code)
+		}
+	}
+	for i := range t.Outlook.Tasks {
+		if why := t.Outlook.Tasks[i].Delay(); why.Code != "" {
+			s.Delays = append(s.Delays, Delay{t.Name, t.Locator, why})
+			break
 		}
 	}
 	if t.Polled.IsZero() && t.Failed.Code != reason.TableDamaged {

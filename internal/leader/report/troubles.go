@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/alert"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -107,7 +108,7 @@ func (t *Table) Troubles(now time.Time) []Trouble {
 		ts.add(Attention, code.With(""), 0)
 	}
 	if t.Rule != nil && t.Overdue(now) > 0 {
-		ts.add(Late, reason.IndexLag.With(""), t.Overdue(now).Seconds())
+		ts.add(Late, t.whyLate(), t.Overdue(now).Seconds())
 	}
 	for i := range o.Tasks {
 		if o.Tasks[i].Refused {
@@ -115,6 +116,16 @@ func (t *Table) Troubles(now time.Time) []Trouble {
 		}
 	}
 	return ts.list
+}
+
+func (t *Table) whyLate() reason.Reason {
+	late := reason.IndexLag.With("")
+	for i := range t.Outlook.Tasks {
+		if c := &t.Outlook.Tasks[i]; c.Mutation == mutation.Optimize && !c.Options.Routine.MergeOnly && c.Why.Code != "" {
+			return c.Explain(late)
+		}
+	}
+	return late
 }
 
 // WorstTroubles sorts a list, catalogs and damage first, and keeps at most n tables and n catalogs of each code. Ties go by

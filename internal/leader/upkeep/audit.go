@@ -10,6 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -20,6 +21,8 @@ const (
 	auditPace                 = time.Minute
 	soonestAudit, latestAudit = 24 * time.Hour, 7 * 24 * time.Hour
 	auditLocally              = 10 * time.Minute
+	// auditWaste is how soon it is seen that another program has deleted the files of lost commits.
+	auditWaste = time.Hour
 	// askedAudits is how many tables are audited for one list, and askedWait how long the list waits for that.
 	askedAudits, askedWait = 20, 2 * time.Second
 )
@@ -33,7 +36,7 @@ func auditPause(tables int) time.Duration {
 func (v *visit) auditDue(work bool) bool {
 	age := v.began.Sub(v.Audited)
 	switch {
-	case v.events.suspect, work && age >= inspectEvery:
+	case v.events.suspect, work && age >= inspectEvery, v.wasteMayBeGone():
 		return true
 	case v.Loss.String() != "":
 		return v.events.outdated() || age >= auditLocally
@@ -46,6 +49,14 @@ func (v *visit) auditDue(work bool) bool {
 		return v.began.Sub(v.firstRead) >= time.Duration(turn)*auditPace%latestAudit
 	}
 	return age >= auditPause(v.tables)
+}
+
+// wasteMayBeGone reports whether the files of lost commits, for which compactions wait, may have been deleted since the audit.
+func (v *visit) wasteMayBeGone() bool {
+	if v.input.Status == nil || v.input.Status.Compaction.Wasted == 0 {
+		return false
+	}
+	return v.input.Record.Last(mutation.Cleanup).Time().After(v.Audited) || v.began.Sub(v.Audited) >= auditWaste
 }
 
 // missedFiles reports whether an earlier leader or a verification has. The status may be nil.

@@ -24,7 +24,7 @@ func TestRefusedWorkStaysVisible(t *testing.T) {
 		{job.OutcomeRefused, 5 * time.Minute, report.Attention},
 		{job.OutcomeFailed, day, report.Attention},
 		{job.OutcomeNothingToDo, 5 * time.Minute, report.Degraded},
-		{job.OutcomeConflict, day, report.Due},
+		{job.OutcomeConflict, day, report.Degraded},
 	} {
 		play(t, func(w *world) {
 			for range 60 {
@@ -34,20 +34,19 @@ func TestRefusedWorkStaysVisible(t *testing.T) {
 			w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return c.outcome.Code(), job.Work{} }
 			w.keep(rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
 			w.wait(c.after)
-			refused := c.want != report.Due
 			for range 5 {
-				if v := w.show("t"); v.Condition != c.want || strings.Contains(v.Trouble(), "told") != refused {
+				if v := w.show("t"); v.Condition != c.want || !strings.Contains(v.Trouble(), "told") {
 					t.Fatalf("%s: the table is %s: %s", c.outcome, v.Condition, v.Trouble())
 				}
 				w.expectAgreement()
 				w.restart()
 				w.wait(time.Minute)
 				_, b := w.catchUp("s3://lake", nil)
-				if len(b.Report.Refused) == 1 != refused || len(b.Report.Attention) == 1 != (c.want == report.Attention) {
+				if len(b.Report.Refused) != 1 || len(b.Report.Attention) == 1 != (c.want == report.Attention) {
 					t.Fatalf("%s: a run leaves %+v", c.outcome, b.Report)
 				}
 			}
-			if jobs := w.jobs(); c.want == report.Degraded && jobs["compact t"] != 1 {
+			if jobs := w.jobs(); c.outcome == job.OutcomeNothingToDo && jobs["compact t"] != 1 {
 				t.Errorf("the jobs were %v", jobs)
 			}
 			w.locked(func() { w.outcome = nil })

@@ -143,7 +143,7 @@ func (r *run) released(rec *job.Record, ended bool) {
 		return
 	}
 	if r.places.level < 2 {
-		t.volatile = t.volatile.After(rec, r.places.settings.UpkeepInterval)
+		t.volatile = t.volatile.After(rec, r.places.level, r.places.settings.UpkeepInterval)
 	}
 	t.Unused = unusedAfter(t.Unused, rec)
 	t.events.ended = max(t.events.ended, routineJob)

@@ -205,7 +205,9 @@ func (v *visit) submit(s intake.Submission) verdict {
 	ctx, cancel := context.WithTimeout(v.ctx, submitTime)
 	defer cancel()
 	outcome, err := v.cfg.Submit(ctx, s)
-	b := job.Backoff{Mutation: s.Mutation, Index: s.IndexName, TriedAt: times.MillisOf(v.began), Cause: job.CauseFailed}
+	b := job.BackoffFor(s.Mutation, s.IndexName, s.Options, v.places.level)
+	b.TriedAt = times.MillisOf(v.began)
+	b.Cause = job.CauseFailed
 	switch refusal, refused := refuse.As(err); {
 	case err == nil && outcome.Kind != intake.SubmissionNoop:
 		return admitted

@@ -170,6 +170,7 @@ func TestPausesAfterFailures(t *testing.T) {
 		for range 60 {
 			w.write("t", 100)
 		}
+		w.loss.Unused = 1e6
 		w.outcome = func(r *job.Record) (job.ResultCode, job.Work) {
 			if r.Spec.Mutation == mutation.Compact {
 				return job.CodeNativeCommitConflict, job.Work{Wasted: 100}

@@ -47,7 +47,7 @@ func largestStatus() *job.PlannerStatus {
 			case job.MaxSamples + 1:
 				r.Spec.Queries = "own"
 			}
-			status = status.After(r, time.Minute)
+			status = status.After(r, job.CurrentLevel, time.Minute)
 		}
 		status.Indexes[i].Type = m.Type
 		status.Indexes[i].Set = set

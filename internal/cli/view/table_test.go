@@ -1,0 +1,36 @@
+package view
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+func TestTableShowDoesNotAdviseItself(t *testing.T) {
+	for _, code := range []reason.Code{reason.ErasureOverdue, reason.IndexLag, reason.IndexWrong, reason.RecallLow} {
+		why := code.With("").For("lake/t")
+		var out output.Page
+		TableHealth(&out, report.TableHealth{
+			Notices: reason.Notices{why.As(reason.Failure), why.As(reason.Warning)},
+			Next:    []planner.Chore{{Why: why, Waits: why.Line()}, {Why: why, Refused: true}},
+		})
+		if page := out.String(); strings.Count(page, string(code)) != 4 || strings.Contains(page, "table show") {
+			t.Errorf("the page is:\n%s", page)
+		}
+	}
+}
+
+func TestStatusNamesWorkThatWaits(t *testing.T) {
+	var out output.Page
+	delay := report.Delay{Table: "lake/t", Reason: reason.TableBusy.With("others write")}
+	delaysText(&out, &local.Session{}, api.Status{Delays: []report.Delay{delay}, MoreDelays: 2})
+	if page := out.String(); page != "deferred: lake/t: others write\ndeferred: and 2 more\n" {
+		t.Errorf("the page is:\n%s", page)
+	}
+}
