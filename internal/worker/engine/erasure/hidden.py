@@ -46,7 +46,7 @@ class Hidden:
         self.files = set() if self.obstacles else found  # that are to be rewritten
 
     def is_replaced_in(self, ds: LanceDataset) -> bool:
-        """Say whether each file gave way to our own copy, or lost all its rows. Another compaction keeps such values."""
+        """Say whether each file gave way to our own copy, or lost all rows. Another compaction keeps such values."""
         files = paths_in(fragment.metadata for fragment in ds.get_fragments())
         others = {path for path in self.files if not self._successors.get(path, set()) & files}
         for version in range(self.ds.version + 1, ds.version + 1) if others else ():

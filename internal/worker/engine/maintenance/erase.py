@@ -5,6 +5,8 @@ On a busy table no version is without them for long, so a job answers for what w
 
 from __future__ import annotations
 
+from itertools import groupby
+
 from lance import LanceDataset
 from lance.fragment import FragmentMetadata
 
@@ -25,6 +27,7 @@ from engine.safety import readers
 from engine.safety.writers import Writers
 
 IDLE = note(Reason.NOT_WORTHWHILE, "the newest version has no removed values")
+TINY = 256 << 10  # bytes of a fragment that cost less to rewrite than a commit does
 
 
 def compact(job: Job) -> Result:
@@ -60,7 +63,7 @@ class Erasure:
                 raise failure.after(self.done) from failure
         if not self.done:
             return {"outcome": Outcome.NOTHING_TO_DO, "message": str(IDLE), "notices": [IDLE]}
-        return done_result(self.done, self.notices)
+        return done_result(self.done, [notice for notice in self.notices if notice.code != Reason.OTHER_WORK_FIRST])
 
     def clear_fragments(self) -> LanceDataset:
         """Return a version whose data files have no removed values. An index could take them from any earlier one."""
@@ -104,7 +107,17 @@ class Erasure:
         return {number for number, f in compaction.metadata(ds).items() if data_files({number: f}) & self.files}
 
     def choose(self, _: Job, ds: LanceDataset, fragments: list[tiers.Fragment]) -> list[tiers.Group]:
-        return waste.groups(fragments, self.left(ds))
+        """A busy table has many tiny unindexed fragments. Those between the chosen ones join them in one commit."""
+        left = self.left(ds)
+        stored = compaction.metadata(ds)
+        proofs = {original.path.removeprefix("data/") for original in self.ledger.copies.values()}
+        chosen = set(left)
+        for is_new, run in groupby(fragments, lambda f: not f.segments and f.weight < TINY):
+            ids = [f.id for f in run]
+            places = [at for at, number in enumerate(ids) if is_new and number in left]
+            between = ids[places[0] : places[-1]] if places else []
+            chosen.update(number for number in between if not data_files({number: stored[number]}) & proofs)
+        return waste.groups(fragments, chosen)
 
     def rewrite(self, hidden: Hidden) -> None:
         if self.left(self.job.table.open()):

@@ -43,9 +43,9 @@ def compact_while(uri: str, at: str, work, **more) -> dict:
 def retried_update(uri: str, overtake, where: str = "id = 124") -> None:
     stale = lance.dataset(uri)
     overtake()
-    before = set(os.listdir(f"{uri}/data"))
+    before = set(Path(uri, "data").iterdir())
     stale.update({"id": "id"}, where)
-    assert len(set(os.listdir(f"{uri}/data")) - before) == 2
+    assert len(set(Path(uri, "data").iterdir()) - before) == 2
 
 
 @pytest.mark.parametrize("stage", ["looking for removed values", "compacting", "updating indexes", "committing"])
@@ -161,3 +161,9 @@ def test_an_erasure_keeps_the_work_of_a_cleanup_beside_it(uri):
     lance.dataset(uri).delete("id = 500")
     compact_while(uri, "looking for removed values", lambda: clean(uri), **ERASE)
     assert len(ledger.Ledger.saved(Table(uri, None)).removals) == 1
+
+
+def test_scattered_new_fragments_share_one_commit(tmp_path):
+    uri = str(tmp_path)
+    lance.write_dataset(pa.table({"id": range(100)}), uri, max_rows_per_file=10).delete("id IN (15, 45, 75)")
+    assert rewrite(uri)["message"] == "rewrote 7 fragments into 1"
