@@ -31,7 +31,8 @@ func TestCompatibilityPage(t *testing.T) {
 	}
 	b.WriteString(compatibilityFlags)
 	for _, r := range table.Releases {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", r.Lance.Version().Number(), r.LanceDB, r.Node,
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s | %s |\n", r.Lance.Version().Number(), r.LanceDB, r.Node,
+			cmp.Or(strings.Join(r.FailsAfterCompaction, ", "), "none"),
 			map[bool]string{true: "bypasses it", false: "gets its distances"}[r.ChecksMetric], bitRanges(r.Flags.Reader), bitRanges(r.Flags.Writer))
 	}
 	b.WriteString(compatibilityBetween)
@@ -114,12 +115,13 @@ No commit may add a feature flag that the oldest reader or a later release rejec
 The last columns have the bits that each release accepts; where all are, it does not check them. The Node client is
 ` + "`@lancedb/lancedb`, or `vectordb`" + `, which has the same version numbers.
 
-| Lance | lancedb for Python | Node client | a cosine query on an l2 index | flags to read | flags to append |
-|---|---|---|---|---|---|
+| Lance | lancedb for Python | Node client | writes that fail if a compaction commits first | a cosine query on an l2 index | flags to read | flags to append |
+|---|---|---|---|---|---|---|
 `
 
 const compatibilityBetween = `
 A release between two rows counts as the one before it. The tables of one before the first row only get cleanup.
+A compaction carries deletes over only for applications in which no write fails.
 `
 
 const compatibilityMethod = `
@@ -159,6 +161,10 @@ from the release's file in ` + "`measured/`" + `.
 
 With the finished table, the worker then maintains each release's own BTREE, BITMAP, LABEL_LIST, full-text and IVF_PQ indexes. Any
 harm fails the run; ` + "`ONLY=guards`" + ` runs only this.
+
+Every client appends, deletes, updates and upserts through a handle that was opened before a compaction, with and without a BTREE
+and stable row ids. Those that retry also write during a compaction, and then run the probes, with their own BTREE, BITMAP, full-text
+and IVF_FLAT indexes. Any harm fails the run; ` + "`ONLY=races`" + ` runs only these.
 
 Repair and undo are tried with the Python clients, and with their guards on, so they add no findings: a refusal is printed, and any harm fails the run. The
 table has the application's BTREE, BITMAP, full-text and vector indexes, with and without stable row ids. The cases drop a fragment,

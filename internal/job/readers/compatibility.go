@@ -30,6 +30,8 @@ type LanceDBRelease struct {
 	Lance        measuredVersion
 	Flags        struct{ Reader, Writer uint64 } // the feature flags that it accepts
 	ChecksMetric bool                            `json:"checks_metric"` // a query for another metric does not use an index
+
+	FailsAfterCompaction []string `json:"fails_after_compaction"` // the writes that do not retry if a compaction commits first
 }
 
 // Finding says that a job harms applications up to a version of Lance, on tables that have all of the features.

@@ -33,6 +33,7 @@ class Measured(TypedDict):
     checks_metric: bool  # a query for another metric does not use the index
     cases: Results
     shared: Shared
+    fails_after_compaction: list[str]  # the writes that do not retry if one commits first
 
 
 def numbers(version: str) -> list[int]:
@@ -110,7 +111,12 @@ def summary(lance: str, releases: dict[str, Measured]) -> dict[str, Any]:
     reader = set.intersection(*(set(m["reader_flags"]) for m in same.values()))
     writer = set.intersection(*(set(m["writer_flags"]) for m in same.values()))
     flags = {"reader": mask(reader), "writer": mask(writer)}
-    return names | {"lance": lance, "flags": flags, "checks_metric": all(m["checks_metric"] for m in same.values())}
+    return names | {
+        "lance": lance,
+        "flags": flags,
+        "checks_metric": all(m["checks_metric"] for m in same.values()),
+        "fails_after_compaction": sorted({write for m in same.values() for write in m["fails_after_compaction"]}),
+    }
 
 
 def findings(releases: dict[str, Measured], case: Case, job: str) -> Iterator[dict[str, Any]]:

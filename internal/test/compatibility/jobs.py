@@ -64,9 +64,9 @@ def maintain(table: Path, job: str, split: bool) -> None:
         raise Failed(result["message"])
 
 
-def guarded(table: Path, job: str, reader: str) -> None:
+def guarded(table: Path, job: str, reader: str, supervisor: Supervisor | None = None) -> None:
     """Run a job with the table of findings. It may be refused, but must not fail."""
-    result = operations.run(request(table, job.upper(), reader), Supervisor())
+    result = operations.run(request(table, job.upper(), reader), supervisor or Supervisor())
     if result["outcome"] not in (Outcome.DONE, Outcome.NOTHING_TO_DO, Outcome.REFUSED):
         raise Failed(result["message"])
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import lance
 
-from compatibility import findings, guards, handles, plans, repairs
+from compatibility import findings, guards, handles, plans, races, repairs
 from compatibility.cases import CASES, VECTOR_SEARCH, Case
 from compatibility.findings import Measured, Results, Shared
 from compatibility.release import Release, Wrong, is_shared
@@ -63,6 +63,7 @@ class Measurement:
             "checks_metric": self.release.checks_metric(),
             "cases": {str(case): self.results[str(case)] for case in CASES if str(case) in self.results},
             "shared": {str(case): self.shared[str(case)] for case in CASES if str(case) in self.shared},
+            "fails_after_compaction": races.failing_writes(self.release),
         }
 
     def known(self) -> list[Results]:
@@ -163,7 +164,8 @@ def main() -> None:
     guarded = {e: cases for e in newest_first if (cases := guards.selected(e, args.only))}
     held = [e for e in newest_first if handles.is_selected(e, args.only)]
     logging = [e for e in [*newest_first, *args.identify] if plans.is_selected(e, args.only)]
-    if work and not any([*work.values(), *scenarios.values(), identified, guarded, held, logging]):
+    raced = [e for e in [*newest_first, *args.identify] if races.is_selected(e, args.only)]
+    if work and not any([*work.values(), *scenarios.values(), identified, guarded, held, logging, raced]):
         parser.error("nothing to run; check --only")
     for environment, cases in work.items():
         if cases:
@@ -171,13 +173,14 @@ def main() -> None:
         # A finding that is gone uncovers cases which it had ruled out.
         if uncovered := [case for name, case in findings.gaps(findings.measured()) if name == environment.name]:
             measure(environment, uncovered, args.verbose)
-    for environment in identified:
+    for environment in dict.fromkeys([*identified, *(e for e in raced if not work.get(e))]):
         measure(environment, [], args.verbose)
     findings.write(findings.TABLE, findings.table())
     with ProcessPoolExecutor(PROCESSES, get_context("spawn")) as pool:
         checks = [pool.submit(guards.check, environment, cases) for environment, cases in guarded.items()]
         checks += [pool.submit(repairs.check, *table, names) for table, names in scenarios.items() if names]
         checks += [pool.submit(handles.check, environment) for environment in held]
+        checks += [pool.submit(races.check, environment) for environment in raced]
         harmful = sum(check.result() for check in checks)
     if wrong := plans.measure(logging):
         sys.exit(f"the plan reader has {wrong} faults")

@@ -79,16 +79,21 @@ def findings(request: Request, job: str, index_type: str) -> Iterator[Finding]:
                 yield finding
 
 
+def possible_releases(request: Request) -> list[dict[str, Any]]:
+    """Return the releases from the oldest reader on. One that was not measured counts as the one before it."""
+    releases: list[dict[str, Any]] = table()["releases"]
+    first = max(0, sum(version(r["lance"]) <= reader(request) for r in releases) - 1)
+    return releases[first:]
+
+
 def unknown_flags(request: Request, flags: Flags) -> Flags:
     """Return those of the flags that some release from the oldest reader on does not accept."""
-    releases = table()["releases"]
-    first = max(0, sum(version(r["lance"]) <= reader(request) for r in releases) - 1)
     unknown = Flags()
-    for release in releases[first:]:
+    for release in possible_releases(request):
         unknown |= flags - Flags(**release["flags"])
     return unknown
 
 
 def retries_after_compaction(request: Request) -> bool:
     """Say whether the application repeats a delete, an update or an upsert whose fragments were compacted meanwhile."""
-    return reader(request) >= (0, 38)
+    return not any(release["fails_after_compaction"] for release in possible_releases(request))

@@ -249,3 +249,10 @@ def test_another_pylance_only_checks(uri, monkeypatch, distance):
         assert f"changes tables only with {pin.PYLANCE}" in job(uri, mutation, None)["message"]
     assert f"changes tables only with {pin.PYLANCE}" in job(uri, "CREATE", None, settle=True)["message"]
     assert (done(uri, "CHECK", None)["outcome"], len(lance.dataset(uri).versions())) == (Outcome.DONE, 2)
+
+
+@pytest.mark.parametrize(
+    ("reader", "retries"), [("0.8.0", False), ("0.33.0", False), ("0.38.2", False), ("0.39.0", True), ("", True)]
+)
+def test_only_measured_releases_are_trusted_to_retry(reader, retries):
+    assert compatibility.retries_after_compaction({"oldest_reader": reader}) == retries
