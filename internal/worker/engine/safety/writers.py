@@ -32,14 +32,12 @@ class Writers:
     def __init__(self, table: Table) -> None:
         self.table = table
         self.own: set[str] = set()  # paths that the job has written, or knows to be committed
-        self.waited = False  # the last check took time, so the table may have a newer version
         self._dead: set[Entry] = set()
         self._settled: set[str] = set()  # data files that no sync is bringing
         self._next_listing = 0.0
 
     def at_work(self, ds: LanceDataset) -> str:
         """Return a file that somebody is still writing or has yet to commit, or nothing."""
-        self.waited = False
         began = time.monotonic()
         if began < self._next_listing:
             return ""
@@ -50,9 +48,11 @@ class Writers:
             self._next_listing = began + (1 + REST) * (time.monotonic() - began)
         if not before:
             return ""
-        self.waited = True
-        committed = self._commits_rows(ds.version, early=all(map(is_data, before)))
+        only_data = all(map(is_data, before))
+        committed = self._commits_rows(ds.version, early=only_data)
         # An index build survives a commit of rows. A backfill has ended with it, one way or the other.
+        if committed and only_data:
+            return ""
         after = {file for file in self._uncommitted(self.table.open()) if not (committed and is_data(file))}
         for file in sorted(after, key=lambda file: -file.modified):
             if file not in before or self._unfinished(ds, file):
@@ -78,11 +78,11 @@ class Writers:
         """Wait briefly, and say whether rows were committed meanwhile. With early, that ends the wait."""
         deadline = time.monotonic() + PATIENCE
         while True:
-            time.sleep(POLL if early and disk.local(self.table.uri) else PATIENCE / 3)
             ds = self.table.open()
             committed = ds.version > version and last_row_change(ds) > version
             if (committed and early) or time.monotonic() >= deadline:
                 return committed
+            time.sleep(POLL if early else PATIENCE / 3)
 
     def _uncommitted(self, ds: LanceDataset) -> set[Entry]:
         known = self.own | data_files(ds)
