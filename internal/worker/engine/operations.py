@@ -12,7 +12,6 @@ from engine import commit, failures, pin
 from engine.commit import Change
 from engine.indexes.create import abandon, create
 from engine.indexes.drop import drop
-from engine.indexes.overtaken import caught_up
 from engine.integrity.repair import repair
 from engine.integrity.undo import undo
 from engine.integrity.verify import verify
@@ -21,6 +20,7 @@ from engine.lancelib import disk, manifest
 from engine.maintenance.cleanup import cleanup
 from engine.maintenance.erase import compact
 from engine.maintenance.optimize import optimize
+from engine.maintenance.overwritten import caught_up
 from engine.message import Message, Reason, Severity
 from engine.outcome import Failure, LackOfMemory, Outcome, Refusal
 from engine.protocol import Request, Result, Supervisor, failure_result
@@ -111,7 +111,10 @@ def perform(job: Job, operation: Operation) -> Result:
         else:
             commit.check(job, ds, Change(commits=0))
         readers.check_maintenance(job, ds)
-        with contextlib.nullcontext() if operation.frees_space else diskwatch.watched(job.table.uri, job.admitted):
+        with contextlib.ExitStack() as precautions:
+            if not operation.frees_space:
+                precautions.enter_context(diskwatch.watched(job.table.uri, job.admitted))
+                precautions.enter_context(caught_up(job))
             return operation.run(job)
 
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import tempfile
 import uuid
-from collections.abc import Iterator
 from pathlib import Path
 
 from lance import LanceDataset
@@ -31,20 +30,6 @@ FIXED_IN = (10, 0)
 
 class CoveredError(Exception):
     """No fragment is left to add."""
-
-
-@contextlib.contextmanager
-def caught_up(job: Job) -> Iterator[None]:
-    """Catch up after a job on a table that may be damaged."""
-    before = None
-    if compatibility.reader(job.request) < FIXED_IN:
-        with contextlib.suppress(BaseException):  # a panic in Lance is no Exception
-            before = job.table.open()
-    try:
-        yield
-    finally:
-        if before is not None and applies(job, before):
-            catch_up(job, before.version)
 
 
 def applies(job: Job, ds: LanceDataset) -> bool:

@@ -12,6 +12,7 @@ from engine import operations
 from engine.indexes import overtaken
 from engine.lancelib import manifest, recommit, transactions
 from engine.lancelib.table import Table
+from engine.maintenance import overwritten
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
 from engine.safety import permit
@@ -42,6 +43,7 @@ WRITES = {
 @pytest.fixture
 def uri(tmp_path, monkeypatch) -> str:
     monkeypatch.setattr(permit, "LIFETIME", 3600)  # the writes come while the job waits for one
+    monkeypatch.setattr(overwritten, "TRIES", 0)  # a merge would hide a wrong coverage
     ds = lance.write_dataset(rows(range(100)), tmp_path / "table", enable_stable_row_ids=True)
     ds.create_scalar_index("text", "INVERTED", name="idx", format_version=1)
     ds.insert(rows(range(100, 120)))
@@ -87,6 +89,12 @@ def test_the_coverage_is_that_of_the_other_order(uri, between):
 @pytest.mark.parametrize("mutation", ["OPTIMIZE", "REPLACE"])
 def test_updates_that_never_pause(uri, mutation):
     index(uri, *[["move"]] * 50, mutation=mutation)
+    assert unindexed(uri) == set()
+
+
+def test_overwritten_rows_are_merged_once(uri, monkeypatch):
+    monkeypatch.setattr(overwritten, "TRIES", 1)
+    index(uri, ["upsert"], ["move another"])
     assert unindexed(uri) == set()
 
 
