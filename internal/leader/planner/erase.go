@@ -92,6 +92,8 @@ func (p *planner) overdue() reason.Reason {
 	case e.RewrittenAt > e.CheckedAt:
 		now := remedy.Lancemaster("reclaim", remedy.Table, "--erase", "--ignore-rules")
 		why.Step = remedy.Run("they go with the first cleanup after the retention, or now with", now)
+	case e.Unwritten != 0:
+		why.Detail += ": their rewrite has not ended"
 	}
 	return why
 }
