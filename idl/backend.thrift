@@ -140,6 +140,8 @@ struct TLanceIndexJobDispatch {
   20033: optional bool rechecks_clones
   /** CLEANUP: remove no further version, only the files of those that are retired. */
   20034: optional bool files_only
+  /** COMPACT: the space budget has room for all fragments with many deleted rows, so none waits for the small ones. */
+  20035: optional bool all_worn
 }
 
 /**
@@ -206,7 +208,7 @@ struct TBackendInfo {
   /**
    * 2: it heeds the dispatch's fields up to 20016, and a REPLACE takes from the
    * old index what properties_json leaves out. 3: it heeds filter_columns, too.
-   * 4: and erasure_json. 5: and the fields up to files_only.
+   * 4: and erasure_json. 5: and the fields up to all_worn.
    */
   20009: optional i32 protocol
   /** How many jobs that build no index it runs beside the builds. */

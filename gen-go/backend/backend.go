@@ -104,6 +104,7 @@ var _ = shared.GoUnusedProtection__
 //   - NeedsPermits: Call permitLanceIndexJob before each commit and each delete.
 //   - RechecksClones: CLEANUP: keep_versions may be outdated, so call findLanceIndexJobClones before deleting the files of any version.
 //   - FilesOnly: CLEANUP: remove no further version, only the files of those that are retired.
+//   - AllWorn: COMPACT: the space budget has room for all fragments with many deleted rows, so none waits for the small ones.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -159,6 +160,7 @@ type TLanceIndexJobDispatch struct {
 	NeedsPermits         *bool             `thrift:"needs_permits,20032" db:"needs_permits" json:"needs_permits,omitempty"`
 	RechecksClones       *bool             `thrift:"rechecks_clones,20033" db:"rechecks_clones" json:"rechecks_clones,omitempty"`
 	FilesOnly            *bool             `thrift:"files_only,20034" db:"files_only" json:"files_only,omitempty"`
+	AllWorn              *bool             `thrift:"all_worn,20035" db:"all_worn" json:"all_worn,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -566,6 +568,15 @@ func (p *TLanceIndexJobDispatch) GetFilesOnly() bool {
 	}
 	return *p.FilesOnly
 }
+
+var TLanceIndexJobDispatch_AllWorn_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetAllWorn() bool {
+	if !p.IsSetAllWorn() {
+		return TLanceIndexJobDispatch_AllWorn_DEFAULT
+	}
+	return *p.AllWorn
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -728,6 +739,10 @@ func (p *TLanceIndexJobDispatch) IsSetRechecksClones() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetFilesOnly() bool {
 	return p.FilesOnly != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetAllWorn() bool {
+	return p.AllWorn != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1292,6 +1307,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20034:
 			if fieldTypeId == thrift.BOOL {
 				if err := p.ReadField20034(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20035:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20035(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1905,6 +1930,15 @@ func (p *TLanceIndexJobDispatch) ReadField20034(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20035(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20035: ", err)
+	} else {
+		p.AllWorn = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -2067,6 +2101,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20034(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20035(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -2896,6 +2933,21 @@ func (p *TLanceIndexJobDispatch) writeField20034(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20035(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetAllWorn() {
+		if err := oprot.WriteFieldBegin(ctx, "all_worn", thrift.BOOL, 20035); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20035:all_worn: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.AllWorn)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.all_worn (20035) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20035:all_worn: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -3268,6 +3320,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.FilesOnly) != (*other.FilesOnly) {
+			return false
+		}
+	}
+	if p.AllWorn != other.AllWorn {
+		if p.AllWorn == nil || other.AllWorn == nil {
+			return false
+		}
+		if (*p.AllWorn) != (*other.AllWorn) {
 			return false
 		}
 	}
@@ -4448,7 +4508,7 @@ func (p *TLanceIndexJobProgress) String() string {
 //   - Protocol: 2: it heeds the dispatch's fields up to 20016, and a REPLACE takes from the
 //
 // old index what properties_json leaves out. 3: it heeds filter_columns, too.
-// 4: and erasure_json. 5: and the fields up to files_only.
+// 4: and erasure_json. 5: and the fields up to all_worn.
 //   - ShortSlots: How many jobs that build no index it runs beside the builds.
 type TBackendInfo struct {
 	BePort      int32   `thrift:"be_port,1,required" db:"be_port" json:"be_port"`

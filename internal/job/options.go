@@ -34,4 +34,5 @@ type Routine struct {
 	MergeOnly  bool    `cbor:"2,keyasint,omitzero" json:"merge_only,omitzero" doc:"it only merges what is small, and the table can do without it"`
 	Target     float64 `cbor:"3,keyasint,omitzero" json:"target,omitzero" doc:"CHECK: it stops once it is certain on which side of this the recall is"`
 	MergeRoom  int64   `cbor:"4,keyasint,omitzero" json:"merge_room,omitzero" doc:"the bytes that the space budget has left for merges; a COMPACT with it merges one group of larger fragments"`
+	AllWorn    bool    `cbor:"5,keyasint,omitzero" json:"all_worn,omitzero" level:"6" doc:"COMPACT: the space budget has room for all fragments with many deleted rows"`
 }

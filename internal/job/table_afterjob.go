@@ -59,7 +59,7 @@ func (s *PlannerStatus) After(r *Record, level int32, interval time.Duration) *P
 		return s.Next()
 	}
 	if level < BusyLevel {
-		s.charge(r, r.Result.Work.Wasted)
+		s.charge(r, r.Result.Work.Wasted, false)
 	} else {
 		s.noteCost(r)
 	}
@@ -218,13 +218,13 @@ func (s *PlannerStatus) noteCost(r *Record) {
 		s.Compaction.WastedAt = r.Result.At
 	}
 	if !r.Spec.Erase {
-		s.charge(r, 0)
+		s.charge(r, 0, r.Spec.Origin.Rule != "" && !r.Spec.Routine.AllWorn)
 	}
 }
 
 // charge notes what a job wrote in the place of other files, also if it failed halfway. A new index is no charge: somebody
-// asked for it.
-func (s *PlannerStatus) charge(r *Record, wasted int64) {
+// asked for it. After a partial compaction, the wait for the rest goes on.
+func (s *PlannerStatus) charge(r *Record, wasted int64, partial bool) {
 	figures := r.Result.Figures
 	c := Charge{
 		First: r.Dispatch.StartedAt, Last: r.Result.At,
@@ -251,7 +251,7 @@ func (s *PlannerStatus) charge(r *Record, wasted int64) {
 	if r.Spec.Mutation == mutation.Compact && r.Result.Work.Amount > 0 {
 		c.Fragments = r.Result.Work.Amount
 	}
-	if c.Fragments > 0 && !r.Spec.Routine.MergeOnly {
+	if c.Fragments > 0 && !r.Spec.Routine.MergeOnly && !partial {
 		s.Compaction.NeededSince = 0
 	}
 	s.Charges = append(s.Charges, c)

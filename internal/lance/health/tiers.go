@@ -43,8 +43,9 @@ type fragment struct {
 
 // Policy is what a compaction is told.
 type Policy struct {
-	Floor  int64
-	Spared []string // the indexes whose fragments it leaves out
+	Floor   int64
+	Spared  []string // the indexes whose fragments it leaves out
+	AllWorn bool     // no large fragment with many deleted rows waits for the small ones
 }
 
 func (p Policy) moves(d *lance.Dataset, f fragment) bool {
@@ -137,7 +138,7 @@ func NextCompaction(d *lance.Dataset, policy Policy) Compaction {
 		}
 	}
 	for _, f := range all {
-		waits := most >= crowd && f.size > mergedSize && 2*f.Deleted < f.Rows
+		waits := !policy.AllWorn && most >= crowd && f.size > mergedSize && 2*f.Deleted < f.Rows
 		if !merged[f.ID] && worn(f.Fragment) && !waits && policy.moves(d, f) {
 			groups = append(groups, []fragment{f})
 		}

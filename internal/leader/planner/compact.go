@@ -51,7 +51,7 @@ func (p *planner) neededCompaction(builds []Chore) []Chore {
 	c.Options.Routine.MergeFloor = p.floor
 	gain := 1.0
 	if small < health.SmallFragments || p.report.Tiered {
-		gain = min(1, health.DeletedShareOfWorn(p.Manifest)/worthAllRoom)
+		gain = p.gainOfWorn()
 		c.Text = "compact " + counted(manyDeleted, "fragment") + " with many deleted rows"
 		c.Reason = fmt.Sprintf("over %.0f %% of the rows are deleted in %s", 100*health.DeletedShare, counted(manyDeleted, "fragment"))
 	}
@@ -61,8 +61,17 @@ func (p *planner) neededCompaction(builds []Chore) []Chore {
 	p.waitForQuiet(&c)
 	p.waitAfterLosses(&c)
 	c.spared = p.sparedIndexes(builds)
-	c.notBefore(p.roomToCompact(health.NextCompaction(p.Manifest, health.Policy{Floor: p.floor, Spared: c.spared}), gain), reason.SpaceBudget.With(waitsForSpace))
+	next := health.NextCompaction(p.Manifest, health.Policy{Floor: p.floor, Spared: c.spared})
+	c.notBefore(p.roomToCompact(next, gain), reason.SpaceBudget.With(waitsForSpace))
+	// A busy table always has small fragments, so a large one that waited for those would never get its turn.
+	all := health.NextCompaction(p.Manifest, health.Policy{Floor: p.floor, Spared: c.spared, AllWorn: true})
+	c.Options.Routine.AllWorn = p.Level >= job.BusyLevel && (all == next || !p.roomToCompact(all, p.gainOfWorn()).After(p.Now))
 	return []Chore{c}
+}
+
+// gainOfWorn returns the share of the room that a rewrite for deleted rows may take.
+func (p *planner) gainOfWorn() float64 {
+	return min(1, health.DeletedShareOfWorn(p.Manifest)/worthAllRoom)
 }
 
 // sparedIndexes returns those that a compaction must not rewrite, if it has work outside of them. It waits for one that is

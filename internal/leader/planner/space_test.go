@@ -26,6 +26,10 @@ type spent struct {
 func (s spent) waits(m mutation.Kind) bool { return s.waitsWith(m, func(*Input) {}) }
 
 func (s spent) waitsWith(m mutation.Kind, change func(*Input)) bool {
+	return s.task(m, change).Why.Detail == waitsForSpace
+}
+
+func (s spent) task(m mutation.Kind, change func(*Input)) Chore {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	d := &lance.Dataset{
 		Version: 1, Timestamp: now, Rows: 10_000 + s.newRows, Fields: []lance.Field{{ParentID: -1, Name: "id", LogicalType: "int64"}},
@@ -47,7 +51,31 @@ func (s spent) waitsWith(m mutation.Kind, change func(*Input)) bool {
 	in := Input{Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now}
 	change(&in)
 	plan := For(in)
-	return plan.Tasks[slices.IndexFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == m })].Why.Detail == waitsForSpace
+	return plan.Tasks[slices.IndexFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == m })]
+}
+
+func TestSmallFragmentsDoNotStarveALargeOne(t *testing.T) {
+	for name, c := range map[string]struct {
+		written int64
+		waited  time.Duration
+		all     bool
+	}{
+		"with room":         {1e6, 0, true},
+		"without":           {150e6, 0, false},
+		"after a retention": {150e6, 10 * times.Day, true},
+	} {
+		task := spent{600, 1e6, c.written, 0}.task(mutation.Compact, func(in *Input) {
+			in.Manifest.Fragments[0].Deleted = 4900
+			in.Status.Compaction.NeededSince = times.MillisOf(in.Now.Add(-c.waited))
+			in.Status = in.Status.After(&job.Record{
+				State: job.StateCommitted, Spec: job.Spec{Mutation: mutation.Compact, Origin: job.Origin{Rule: "lake/t"}},
+				Result: &job.Result{Work: job.Work{Amount: 60}, Figures: job.Figures{{Name: job.FigureBytesWritten, Value: 1}}},
+			}, job.CurrentLevel, time.Minute)
+		})
+		if task.Options.Routine.AllWorn != c.all || task.Why.Detail == waitsForSpace {
+			t.Errorf("%s, the task is %+v", name, task)
+		}
+	}
 }
 
 // The table's budget is 360 MB, of which optimize leaves 36 MB to compaction.

@@ -271,6 +271,9 @@ func addRoutine(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 		d.MergeFloorBytes = &routine.MergeFloor
 		d.MergeRoomBytes = &routine.MergeRoom
 		d.MergeOnly = &routine.MergeOnly
+		if routine.AllWorn {
+			d.AllWorn = new(true)
+		}
 	case mutation.Check:
 		d.Routine, d.MinRecall = new(true), &routine.Target
 	default:

@@ -59,6 +59,7 @@ class Request(TypedDict, total=False):
     merge_floor_bytes: int
     merge_room_bytes: int
     merge_only: bool
+    all_worn: bool
     routine: bool
     choose: bool
     min_recall: float

@@ -59,8 +59,11 @@ def what_pays(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment]) -> li
         group = tiers.bulk(fragments)
         fits = group and tiers.written([group]) <= room and (floor or not group[0].segments)
         return [group] if fits else []
-    tiered = tiers.below_floor if job.request.get("merge_only") else tiers.compaction
-    groups = [part for group in tiered(fragments, floor) for part in tiers.bounded(group)]
+    if job.request.get("merge_only"):
+        tiered = tiers.below_floor(fragments, floor)
+    else:
+        tiered = tiers.compaction(fragments, floor, all_worn=job.request.get("all_worn", False))
+    groups = [part for group in tiered for part in tiers.bounded(group)]
     if not removes_waste(job):
         return groups
     others = {f.id for f in fragments if not f.placed} - tiers.ids(groups)

@@ -56,7 +56,7 @@ class Segment:
 Group = list[Fragment]
 
 
-def compaction(fragments: list[Fragment], floor: int = 0) -> list[Group]:
+def compaction(fragments: list[Fragment], floor: int = 0, *, all_worn: bool = False) -> list[Group]:
     """Return the groups to rewrite: the lowest tier, those below the floor, and fragments with many deleted rows.
 
     All tiers are merged at once if that writes less than twice as much.
@@ -72,7 +72,7 @@ def compaction(fragments: list[Fragment], floor: int = 0) -> list[Group]:
     size = written(groups)
     for f in fragments:
         # A large rewrite that frees little gets a job of its own, or the merges would wait for space along with it.
-        waits = most >= CROWD and f.size > size and 2 * f.deleted < f.rows
+        waits = not all_worn and most >= CROWD and f.size > size and 2 * f.deleted < f.rows
         if f.id not in merged and sparse(f) and not waits:
             groups.append([f])
     return groups

@@ -184,6 +184,15 @@ def test_a_large_bitmap_of_deletions_is_carried_over(tmp_path):
     assert ("carried over 40,000 " in others.compact()["message"], rows(ds.uri)) == (True, others.rows)
 
 
+@pytest.mark.parametrize("room", [False, True])
+def test_a_large_fragment_waits_for_small_ones_only_without_room(tmp_path, room):
+    ds = lance.write_dataset(pa.table({"id": range(90_000)}), tmp_path)
+    ds.delete("id % 3 = 0")
+    ds.insert(pa.table({"id": range(30)}), max_rows_per_file=1)
+    ended = Others(ds.uri, {}).compact(merge_floor_bytes=0, all_worn=room)
+    assert ended["figures"]["fragments_rewritten"] == 30 + room
+
+
 def test_a_stale_handle_brings_back_no_row(worn):
     stale = lance.dataset(worn)
     Others(worn, {"committing": [delete("id = 5")]}).compact()
