@@ -50,6 +50,10 @@ class Commit:
         is_born_masked = any(fragment_id(f) not in known and masks_of(f) for f in self.stored.fragments())
         return 1 if is_born_masked else 0  # any version, since the transaction is gone
 
+    def changed_files(self, before: ManifestFile) -> set[str]:
+        """Return the data files of the fragments that it has changed or removed."""
+        return {path for old, _ in self._changed(before) for _, path in files_of(old)}
+
     def updated_rows(self) -> set[str]:
         """Return the data files of the fragments that an update or an upsert has added."""
         if self.operation != Operation.UPDATE:

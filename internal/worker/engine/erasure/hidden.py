@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import uuid
 from collections.abc import Iterable, Iterator
+from itertools import pairwise
 from typing import Any
 
 import pyarrow as pa
@@ -17,12 +18,12 @@ from lance.fragment import DataFile, FragmentMetadata
 from lance.optimize import RewriteResult
 
 from engine import budget
-from engine.erasure import arrays
+from engine.erasure import arrays, ledger
 from engine.lancelib import disk, fieldpaths, fields, pages, transactions
 from engine.lancelib.files import open_store
 from engine.lancelib.table import Table
 from engine.message import Reason
-from engine.outcome import Failure, Refusal
+from engine.outcome import Failure, Outcome, Refusal
 
 PACKED = ("packed", "lance-encoding:packed")  # keys in the metadata of a struct
 COPYING = ("", "Merge", "DataReplacement", "Overwrite", "Restore")  # commits that may copy whole columns
@@ -44,6 +45,19 @@ class Hidden:
         found = {file.path for file in stored if self.hides(file)}
         self.obstacles = self._obstacles(found)
         self.files = set() if self.obstacles else found  # that are to be rewritten
+        self._followed = ds.version
+
+    def follow(self, ds: LanceDataset) -> None:
+        """Add the files into which updates have moved rows of those. A row takes its whole dictionary along."""
+        if not self.files:
+            return
+        versions = range(self._followed, ds.version + 1)
+        for before, commit in pairwise(ledger.read(self.table, version) for version in versions):
+            if not before or not commit:
+                raise Failure(Outcome.CONFLICT, "others have removed versions during the erasure", retry=True)
+            if commit.changed_files(before.stored) & self.files:
+                self.files |= {path.removeprefix("data/") for path in commit.updated_rows()}
+        self._followed = ds.version
 
     def is_replaced_in(self, ds: LanceDataset) -> bool:
         """Say whether each file gave way to our own copy, or lost all rows. Another compaction keeps such values."""

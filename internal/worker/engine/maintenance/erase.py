@@ -81,12 +81,24 @@ class Erasure:
                     cures.rebuild(self.job, name)
                     self.done.append(f"took deleted rows out of {name}")
             self.rewrite(hidden)
-        ds = self.job.table.open()
+        ds = self.follow_updates(hidden)
         if left := self.left(ds):
             obstacles.append(self.why_left(len(left)))
         elif not hidden.is_replaced_in(ds):
             obstacles.append(Failure(Outcome.CONFLICT, "others have moved removed values to new files", retry=True))
         raise_all(obstacles)
+        return ds
+
+    def follow_updates(self, hidden: Hidden) -> LanceDataset:
+        """Rewrite the files to which hidden values have spread meanwhile, and return the version that was last read."""
+        for rounds_left in reversed(range(ROUNDS)):
+            ds = self.job.table.open()
+            hidden.follow(ds)
+            is_stuck = self.left(ds)
+            self.files |= hidden.files
+            if is_stuck or not self.left(ds) or not rounds_left:
+                break
+            self.rewrite(hidden)
         return ds
 
     def indexes_in_the_way(self) -> list[str]:

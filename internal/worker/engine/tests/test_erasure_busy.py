@@ -167,3 +167,18 @@ def test_scattered_new_fragments_share_one_commit(tmp_path):
     uri = str(tmp_path)
     lance.write_dataset(pa.table({"id": range(100)}), uri, max_rows_per_file=10).delete("id IN (15, 45, 75)")
     assert rewrite(uri)["message"] == "rewrote 7 fragments into 1"
+
+
+def test_an_update_during_the_erasure_takes_no_removed_value_along(tmp_path):
+    names = pa.array([SECRET, "b", "c", "d"]).dictionary_encode()
+    uri = lance.write_dataset(pa.table({"id": range(4), "name": names}), tmp_path).uri
+    lance.dataset(uri).delete("id = 0")
+
+    def write() -> None:
+        lance.dataset(uri).update({"id": "11"}, "id = 1")
+        new = pa.table({"id": [2], "name": pa.array(["new"]).dictionary_encode()})
+        lance.dataset(uri).merge_insert("id").when_matched_update_all().execute(new)
+
+    assert compact_while(uri, "committing", write, **ERASE)["outcome"] == Outcome.DONE
+    assert (holders(clean(uri)), having(uri)) == ([], [])
+    assert lance.dataset(uri).to_table().sort_by("id")["name"].to_pylist() == ["new", "d", "b"]
