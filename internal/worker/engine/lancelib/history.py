@@ -35,3 +35,7 @@ def written(ds: LanceDataset, version: int) -> float:
         return cast(datetime, ds.checkout_version(version).get_version()["timestamp"]).timestamp()
     except (OSError, ValueError):
         return 0
+
+
+def is_gone(ds: LanceDataset, version: int) -> bool:
+    return not any(ref["version"] == version for ref in ds.version_refs())

@@ -6,6 +6,7 @@ Lance remaps the indexes within its commit, which is then too long to win agains
 from __future__ import annotations
 
 import contextlib
+import shutil
 import uuid
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
@@ -15,7 +16,7 @@ import lance
 from lance import LanceDataset
 from lance.optimize import Compaction, RewriteResult
 
-from engine.lancelib import deletions, disk, manifest, protobuf, remap, successors, transactions
+from engine.lancelib import deletions, disk, errors, manifest, protobuf, remap, successors, transactions
 from engine.lancelib.clone import lacks_indexes, previewed
 from engine.lancelib.conflicts import fragment_id
 from engine.lancelib.manifest import Flags, ManifestFile, StoredSegment
@@ -30,6 +31,7 @@ from engine.lancelib.transactions import Operation
 # Fields of Rewrite, and of both its groups and its indexes.
 GROUPS, REWRITTEN_INDEXES = 3, 4
 OLD, NEW = 1, 2
+LEGACY_FILE = "index.idx"
 OF_THE_CLONE = manifest.BASE_PATHS | manifest.HAS_CONFIG
 OLD_WRITER = "the table has files or indexes of a very old Lance"
 
@@ -75,6 +77,7 @@ class Rehearsal:
         self.old = {number for group in self.groups for number in group.old}
         self.new = {fragment_id(fragment) for group in self.groups for fragment in group.new}
         self.added_flags: Flags = made.flags - sources.planned.flags - OF_THE_CLONE
+        self._dropped_flags = sources.planned.flags - made.flags - OF_THE_CLONE
         self._sources = sources
         self._rewritten = {segment_id(index, OLD): index for index in repeated(operation, REWRITTEN_INDEXES)}
         entries = {StoredSegment.parse(entry).id: entry for entry in made.index_entries()}
@@ -102,13 +105,19 @@ class Rehearsal:
             operation += delimited(GROUPS, b"".join([*parts, *(delimited(NEW, fragment) for fragment in new)]))
         indexes = [self._rewritten[segment.id] for segment in head.segments() if segment.id in self._rewritten]
         operation += b"".join(delimited(REWRITTEN_INDEXES, index) for index in indexes)
-        flags = (head.flags | self.added_flags) - manifest.DELETION_FILES
-        if files or any(repeated(fragment, manifest.DELETIONS) for fragment in fragments.values()):
-            flags |= manifest.DELETION_FILES
+        flags = self._flags(head, fragments)
         entries = [self._entry(entry, self.old & now.keys()) for entry in head.index_entries()]
         made = head.with_fragments(fragments).with_flags(flags).with_index_entries(entries)
         carried = transactions.rows_of_property(self._sources.rows_of) if files else b""
         return replace(successors.of(made, carried + delimited(Operation.REWRITE, operation)), deletions=files)
+
+    def _flags(self, head: ManifestFile, fragments: dict[int, bytes]) -> Flags:
+        """A flag that Lance has dropped may be needed by what others have written since. Their next commit tells."""
+        flags, planned = head.flags | self.added_flags, self._sources.planned
+        if (head.fragments(), successors.shape(head)) == (planned.fragments(), successors.shape(planned)):
+            flags -= self._dropped_flags
+        has_deletions = any(repeated(fragment, manifest.DELETIONS) for fragment in fragments.values())
+        return flags | manifest.DELETION_FILES if has_deletions else flags - manifest.DELETION_FILES
 
     def carried_in(self, landed: ManifestFile) -> int:
         """Count the deleted rows of the new fragments."""
@@ -159,7 +168,13 @@ def rehearse(table: Table, ds: LanceDataset, sources: Sources, results: list[Rew
         raise ObstacleError(OLD_WRITER)
     scratch = Table(staged.address, None)
     with index_folder(table, Path(staged.address, "_indices"), remap.Affected(ds).segments(old)) as folder:
-        Compaction.commit(clone, results, {"defer_index_remap": False})
+        fetch_legacy_segments(table, sources.planned, old, folder)
+        try:
+            Compaction.commit(clone, results, {"defer_index_remap": False})
+        except OSError as error:
+            if errors.says(error, errors.NO_FILE) and staged.address.lstrip("/") in str(error):
+                raise ObstacleError("Lance cannot remap one of the indexes in a clone") from error
+            raise
         _, made = manifest.stored(scratch, clone.version)
         rehearsal = Rehearsal(sources, made, manifest.transaction(scratch.files, made))
         if rehearsal.new != set(range(first, first + len(rehearsal.new))):
@@ -170,6 +185,17 @@ def rehearse(table: Table, ds: LanceDataset, sources: Sources, results: list[Rew
                 table.files.adopt(f"_indices/{segment.id}", folder / segment.id)
             undo.pop_all()
     return rehearsal
+
+
+def fetch_legacy_segments(table: Table, stored: ManifestFile, old: set[int], folder: Path) -> None:
+    """Lance looks for an IVF_PQ of the first format, which has one file, in the clone itself."""
+    for segment in stored.segments():
+        if segment.fragments & old and segment.base is None:
+            names = segment.files or [Path(path).name for path in table.files.under(f"_indices/{segment.id}")]
+            if list(names) == [LEGACY_FILE]:
+                (folder / segment.id).mkdir(parents=True)
+                with table.files.fetched(f"_indices/{segment.id}/{LEGACY_FILE}") as file:
+                    shutil.copyfile(file, folder / segment.id / LEGACY_FILE)
 
 
 def cloned(table: Table, stored: ManifestFile) -> tuple[Staged, LanceDataset]:

@@ -31,6 +31,7 @@ from engine.job import Job
 from engine.lancelib import disk, pages, remap, reuse, rowids, sources, widths
 from engine.lancelib.errors import is_conflict
 from engine.lancelib.fields import leaves
+from engine.lancelib.history import is_gone
 from engine.lancelib.table import own_bases
 from engine.maintenance import copying, deferred, tiers, waste
 from engine.maintenance.blobs import Blobs
@@ -186,7 +187,7 @@ class Run:
             return f", and {commit.NO_GAP}"
         if self.tally.caution:
             return f", and deletes are not carried over since {self.tally.caution}"
-        return " by more than deletes, as with a partial upsert, a new column, an index build or optimize()"
+        return " by more than deletes, as with a partial upsert, a new column, an index build or a cleanup"
 
     def notices(self, waiting: int) -> list[Message]:
         """`waiting` is how many fragments with many deleted rows were not chosen."""
@@ -353,10 +354,6 @@ def lone_task(plan: CompactionPlan, fragment: FragmentMetadata) -> CompactionTas
 
 def metadata(ds: LanceDataset) -> dict[int, FragmentMetadata]:
     return {f.fragment_id: f.metadata for f in ds.get_fragments()}
-
-
-def is_gone(ds: LanceDataset, version: int) -> bool:
-    return not any(ref["version"] == version for ref in ds.version_refs())
 
 
 def changed_since(ds: LanceDataset, version: int, *, carrying: bool) -> set[int]:

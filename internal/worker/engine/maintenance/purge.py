@@ -17,7 +17,7 @@ from lance import LanceDataset, LanceFragment
 from lance.fragment import RowIdSequence
 
 from engine.job import Job
-from engine.lancelib import descriptions, entries, errors, manifest, sources
+from engine.lancelib import descriptions, entries, errors, history, manifest, sources
 from engine.lancelib.table import Table, new_session
 from engine.maintenance.segments import Index
 from engine.safety import compatibility, readers
@@ -102,7 +102,9 @@ def with_rows_of(table: Table, ds: LanceDataset, earlier: LanceDataset | None) -
 
     On a busy table, no version has indexes that lack all of its own deleted rows. The handle must not commit.
     """
-    if earlier is None or earlier.version == ds.version or earlier.lance_schema != ds.lance_schema:
+    if earlier is None or earlier.version == ds.version:
+        return ds, ds.version
+    if earlier.lance_schema != ds.lance_schema or history.is_gone(ds, earlier.version):
         return ds, ds.version
     mixed = manifest.stored(table, ds.version)[1].with_fragments(sources.fragments_of(earlier))
     handle = LanceDataset(

@@ -95,7 +95,9 @@ COMMITS: dict[str, Callable[[Any], object]] = {
         ds.merge_insert("id").when_matched_update_all().execute(rows(90, 20).select(["id", "text"]))
     ),
     "add columns": lambda ds: ds.add_columns({"twice": "id * 2"}),
-    "add columns with metadata": lambda ds: ds.add_columns(pa.table({"new": range(300)}, NOTED).to_reader()),
+    "add columns with metadata": lambda ds: ds.add_columns(
+        pa.table({"new": range(ds.count_rows())}, NOTED).to_reader()
+    ),
     "add empty columns": lambda ds: ds.add_columns(NOTED),
     "add null columns": lambda ds: ds.add_columns({"new": "CAST(NULL AS bigint)"}),
     "merge": lambda ds: ds.merge(pa.table({"id": [1, 2], "new": [3, 4]}, metadata={"note": "merged"}), "id"),

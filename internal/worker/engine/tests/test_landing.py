@@ -193,6 +193,25 @@ def test_a_large_fragment_waits_for_small_ones_only_without_room(tmp_path, room)
     assert ended["figures"]["fragments_rewritten"] == 30 + room
 
 
+def test_a_vector_index_of_the_first_format_is_remapped(tmp_path):
+    ds = commits.create(str(tmp_path))
+    ds.create_index("vector", "IVF_PQ", num_partitions=1, num_sub_vectors=1, index_file_version="Legacy")
+    assert [file.name for file in tmp_path.glob("_indices/*/*")] == ["index.idx"]
+    others = Others(ds.uri, {"committing": [delete("id = 5")]})
+    assert ("carried over 1 " in others.compact()["message"], others.leftovers()) == (True, set())
+    check_indexes(ds.uri)
+
+
+def test_a_flag_goes_with_the_last_fragment_that_needs_it(tmp_path):
+    ds = commits.create(str(tmp_path))
+    before = manifest.flags(ds)
+    ds.update_config({"lance.deletions.inline_max_bytes": "999"})
+    ds.delete("id % 3 = 0")
+    ds.update_config({"lance.deletions.inline_max_bytes": None})
+    Others(ds.uri, {}).compact()
+    assert manifest.flags(lance.dataset(ds.uri)) == before
+
+
 def test_a_stale_handle_brings_back_no_row(worn):
     stale = lance.dataset(worn)
     Others(worn, {"committing": [delete("id = 5")]}).compact()
