@@ -77,17 +77,7 @@ func (s *Summary) Add(t *Table, now time.Time) {
 	if t.Rule == nil {
 		return
 	}
-	for i := range t.Outlook.Tasks {
-		if code := t.Outlook.Tasks[i].Why.Code; code != "" {
-			count(&s.Delayed, code)
-		}
-	}
-	for i := range t.Outlook.Tasks {
-		if why := t.Outlook.Tasks[i].Delay(); why.Code != "" {
-			s.Delays = append(s.Delays, Delay{t.Name, t.Locator, why})
-			break
-		}
-	}
+	s.addDelays(t)
 	if t.Polled.IsZero() && t.Failed.Code != reason.TableDamaged {
 		s.Unread++
 		// A table with an error of its own may have it for good, and must not hide the totals of all others.
@@ -124,6 +114,20 @@ func (s *Summary) Add(t *Table, now time.Time) {
 	}
 	if rows > 0 || late > 0 {
 		s.Worst = append(s.Worst, Standing{t.Name, rows, max(late, 0)})
+	}
+}
+
+func (s *Summary) addDelays(t *Table) {
+	for i := range t.Outlook.Tasks {
+		if code := t.Outlook.Tasks[i].Why.Code; code != "" {
+			count(&s.Delayed, code)
+		}
+	}
+	for i := range t.Outlook.Tasks {
+		if why := t.Outlook.Tasks[i].Delay(); why.Code != "" {
+			s.Delays = append(s.Delays, Delay{t.Name, t.Locator, why})
+			break
+		}
 	}
 }
 
