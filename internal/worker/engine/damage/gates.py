@@ -19,11 +19,8 @@ from engine.outcome import Failure, Outcome
 def check_compaction(job: Job, ds: LanceDataset, fragments: set[int]) -> None:
     """Check the files that a compaction would copy. It decodes them itself, but trusts their sizes and deletions."""
     if fragments and (version := History(Roots(job.table)).at(ds.version)):
-        refuse(
-            version,
-            structure(version, (version.fragments[number] for number in sorted(fragments & version.fragments.keys()))),
-            "",
-        )
+        live = sorted(fragments & version.fragments.keys())
+        refuse(version, structure(version, (version.fragments[number] for number in live)), "")
 
 
 def check_cleanup(job: Job, ds: LanceDataset, going: set[int]) -> None:

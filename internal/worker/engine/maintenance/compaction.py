@@ -28,7 +28,7 @@ from engine import budget, commit, figures
 from engine.commit import Change
 from engine.damage import gates
 from engine.job import Job
-from engine.lancelib import disk, pages, remap, reuse, rowids, sources, widths
+from engine.lancelib import disk, errors, pages, remap, reuse, rowids, sources, widths
 from engine.lancelib.errors import is_conflict
 from engine.lancelib.fields import leaves
 from engine.lancelib.history import is_gone
@@ -80,6 +80,17 @@ def removes_waste(job: Job) -> bool:
 def compact(job: Job, choice: Choice = what_pays, finish: Finish | None = None) -> Result:
     """Compact the table. Fragments of which others change more than their deletions are left out."""
     ds = job.table.open()
+    try:
+        return compact_from(job, ds, choice, finish)
+    except (OSError, RuntimeError, ValueError) as error:
+        is_missing = isinstance(error, FileNotFoundError) or errors.says(error, errors.NO_FILE)
+        if is_missing and is_gone(job.table.open(), ds.version):
+            why = "another program's cleanup has removed the version that the compaction read"
+            raise Failure(Outcome.CONFLICT, why, retry=True) from error
+        raise
+
+
+def compact_from(job: Job, ds: LanceDataset, choice: Choice, finish: Finish | None) -> Result:
     commit.check(job, ds, replace(commit.any_compaction(job, ds), commits=0))
     if job.request.get("reclaim"):  # without the cleanup that follows, the table would only grow
         links.check_all(job, ds)
@@ -187,7 +198,7 @@ class Run:
             return f", and {commit.NO_GAP}"
         if self.tally.caution:
             return f", and deletes are not carried over since {self.tally.caution}"
-        return " by more than deletes, as with a partial upsert, a new column, an index build or a cleanup"
+        return " by more than deletes, as with a partial upsert, a new column, an index build or optimize()"
 
     def notices(self, waiting: int) -> list[Message]:
         """`waiting` is how many fragments with many deleted rows were not chosen."""
@@ -230,7 +241,7 @@ class Run:
         """Rewrite and commit some fragments. Whether that lands or not, fewer remain."""
         tally = self.tally
         affected = remap.Affected(ds)
-        tasks = self.tasks(ds, affected.reach(self.groups[0]))
+        tasks = self.tasks(ds, self.reach(affected))
         first = next(tasks, None)
         if not first:
             return
@@ -241,14 +252,21 @@ class Run:
         try:
             for task in self.batch(affected, itertools.chain([first], tasks)):
                 self.execute(landing, task)
-                newest = landing.sift()
-            if landing.results and not self.yields(newest):
+                if tally.caution:
+                    landing.sift()
+            if landing.results and not self.yields(self.job.table.open()):
                 landing.commit()
         finally:
             landing.discard(landing.results)
         self.take(tally.removed | tally.busy | tally.gone)
         if tally.outraced:  # so would the other commits be
             self.leave_out(set().union(*self.groups))
+
+    def reach(self, affected: remap.Affected) -> set[int]:
+        """Return the fragments that may share the next commit. A busy table has many tiny unindexed groups."""
+        if self.tally.caution or affected.segments(self.groups[0]):
+            return affected.reach(self.groups[0])
+        return set().union(*(group for group in self.groups if not affected.segments(group)))
 
     def tasks(self, ds: LanceDataset, reach: set[int]) -> Iterator[CompactionTask]:
         """Plan the groups that have some of these fragments."""
@@ -309,7 +327,8 @@ class Run:
             ids |= more
             data += size
             hurried = self.tally.busy or time.monotonic() - began > CHECKPOINT
-            if not affected.segments(ids) or (hurried and affected.outweighed(ids, data)):
+            worth_a_commit = not affected.segments(ids) and (self.tally.caution or data >= tiers.FLOOR)
+            if worth_a_commit or (hurried and affected.outweighed(ids, data)):
                 return
 
     def execute(self, landing: Landing, task: CompactionTask) -> None:
@@ -322,7 +341,7 @@ class Run:
                 landing.sources.remember(ids)
             result = pages.compact(job.table, ds, task)
         except BaseException as error:
-            if not is_conflict(error) and not (isinstance(error, OSError) and is_gone(ds, landing.sources.rows_of)):
+            if not is_conflict(error):
                 raise
             self.leave_out(ids)
             return
