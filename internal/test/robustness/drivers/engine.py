@@ -36,6 +36,7 @@ class Engine:
         try:
             result = self.process.call("run", table.uri, **request)
         except CallFailed as failure:
+            self.stages.settle()
             result = {"outcome": "killed" if "kill" in table.raced else "failed", "message": str(failure)}
         if result["outcome"] == "killed" and mutation == "REPAIR":  # other jobs leave their remains to the next steps
             result = self.process.call("run", table.uri, **request | {"attempt": 2})

@@ -15,13 +15,20 @@ class Stages(socketserver.TCPServer):
         super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
         self.on_stage: Callable[[list[str]], None] = lambda _: None
         self.waiting = 0  # the process of that job
+        self._in_stage = threading.Lock()
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def finish_request(self, request: socket.socket, _: object) -> None:
         process, *words = request.makefile().readline().split() or [0]
         self.waiting = int(process)
-        self.on_stage(words)
+        with self._in_stage:
+            self.on_stage(words)
         self.waiting = 0
+
+    def settle(self) -> None:
+        """Wait for the steps that follow a kill at the same stage."""
+        with self._in_stage:
+            pass
 
     def kill(self) -> None:
         if self.waiting:
