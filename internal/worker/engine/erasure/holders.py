@@ -246,7 +246,7 @@ class Holders:
             )
         if paths := left[Kind.UNCOMMITTED]:
             what = f"{counted(len(paths), 'uncommitted file')}, such as {min(paths)}, may have removed values"
-            cure = "beside a writer, give an age above its longest write; if nothing writes, delete them with"
+            cure = "beside a writer, give an age above its longest write, or if nothing writes, delete them with"
             yield passing(what, cure, "reclaim", TABLE, "--erase", "--orphan-age", "1s")
         if names := sorted(self.joined(left[Kind.UNSWEPT] + left[Kind.UNKNOWN]) | self.set_aside_tables()):
             what = f"no cleanup deletes {listed('the path', names)}, which may have removed values"

@@ -128,7 +128,7 @@ def compact_from(job: Job, ds: LanceDataset, choice: Choice, finish: Finish | No
         raise Failure(Outcome.CONFLICT, run.postponed).after(caught_up)
     if tally.busy and not tally.removed:
         why = f"others were changing {counted(len(tally.busy), 'fragment')}{run.cause()}"
-        raise Failure(Outcome.CONFLICT, why).then("try again when the table is less busy").after(caught_up)
+        raise Failure(Outcome.CONFLICT, why).then("try again while those writes pause").after(caught_up)
     notices = run.notices(waiting=sum(tiers.sparse(f) and f.id not in chosen | held for f in fragments))
     if tally.removed:
         notices += readers.warnings(job.request, ds, {d.name for d in ds.describe_indices()} - unsafe.keys())

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 OPENS_EMPTY_VECTOR_INDEXES = (7, 0)
 TRAININGS = 3  # each is random, and may fall behind the old one
-AGAIN = "try again when the table is less busy"
+AGAIN = "try again while those writes pause"
 
 
 class Cures:

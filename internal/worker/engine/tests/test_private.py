@@ -47,6 +47,14 @@ def bitmap(ds):
     assert list(private.bitmap(roaring)) == [5, 7]
 
 
+def bitmap_of(ds):
+    assert list(private.bitmap_of([70_000, 7, 5]) - private.bitmap_of([7])) == [5, 70_000]
+
+
+def encoded_bitmap(ds):
+    assert private.encoded_bitmap([7, 5]) == struct.pack("<IIHHIHH", 12346, 1, 0, 1, 16, 5, 7)
+
+
 @pytest.mark.parametrize("name", [name for name, _ in inspect.getmembers(private, inspect.isfunction)])
 def test_a_private_call_works(uri, name):
     """A new function in private.py needs one of its name here."""

@@ -84,7 +84,7 @@ def test_a_denied_delete_is_seen_inside_a_200_answer(store, entry, denied):
     assert denies_deletes(table, "data") == denied
 
 
-def test_an_object_is_created_only_by_the_conditional_put_of_the_worker(store):
+def test_an_object_is_created_only_by_the_conditional_put_of_the_worker(store, monkeypatch):
     def put(uri: str, source: str) -> Upload:
         content = Path(source).read_bytes()
         return {"created": objects.setdefault(uri, content) == content}
@@ -92,6 +92,7 @@ def test_an_object_is_created_only_by_the_conditional_put_of_the_worker(store):
     objects: dict[str, bytes] = {}
     files = Table("s3://lake/t", store(HEAD=(404, "")), put).files  # a check would find the key free each time
     files.create("_versions/2.manifest", b"first")
+    monkeypatch.setattr(files, "content", lambda path: objects[f"s3://lake/t/{path}"])
     with pytest.raises(FileExistsError):
         files.create("_versions/2.manifest", b"second")
     assert objects == {"s3://lake/t/_versions/2.manifest": b"first"}
