@@ -48,7 +48,7 @@ class Copy:
         self.keys = dict(pairs(self.original.to_table(["id", "key"])))  # by id, after all acknowledged writes
         self.touched: list[int] = []  # the ids of those writes
         self.first_files = self.large_files()
-        self.added_files: dict[str, os.stat_result] = {}
+        self.added_files: dict[tuple[str, ...], os.stat_result] = {}
         os.sync()
 
     def large_files(self) -> set[str]:
@@ -59,7 +59,7 @@ class Copy:
     def note_files(self) -> None:
         for file in self.large_files() - self.first_files:
             with contextlib.suppress(FileNotFoundError):
-                self.added_files[file] = Path(file).stat()
+                self.added_files[Path(file).parts[-2:]] = Path(file).stat()  # a segment moves with its folder
 
     def written(self, until: float = math.inf) -> int:
         """Return the bytes that maintenance has added up to a time. A noted file counts even if it is gone."""
