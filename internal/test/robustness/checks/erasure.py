@@ -14,6 +14,7 @@ from robustness.values import MARKED, Row, marker, rows_of, vector
 HASHED = ("BLOOMFILTER", "MINHASHLSH", "FM")
 SHARED_BLOBS = "has managed blobs of removed rows"
 OLDER_CLIENT = "clients before Lance 15 after a change of columns"
+NOTHING_REMOVED = "the newest version has no removed values"
 LOST_TAG = "a tag that a repair has set aside"
 
 
@@ -49,8 +50,8 @@ def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
     if not named:
         nothing_left(table)
         table.outcomes += ["erased markers"] if had_markers else []
-        again = [result["outcome"] for result in table.driver.erase(table) if result["mutation"] == "COMPACT"]
-        require(table.raced or again[-1] == "nothing_to_do", "a second erasure has found work")
+        again = [result["message"] for result in table.driver.erase(table)]  # a reclaim may also merge fragments
+        require(table.raced or NOTHING_REMOVED in again, "a second erasure has found work")
     table.outcomes += ["holders named"] if named else [f"erased {kind}" for kind in model.indexed.values()]
     return " ".join(named)
 
