@@ -35,8 +35,8 @@ def arguments() -> argparse.Namespace:
 
 
 def deadline_for(store: str, rows: int) -> int:
-    """Return the default deadline. An erasure waits for half of it, so a longer one would only take time."""
-    return (180 if store == "s3" else 60) + 70 * rows // 1_000_000
+    """Return the default deadline. An erasure waits for half of it, and has to rebuild all indexes in the rest."""
+    return (360 if store == "s3" else 120) + 400 * rows // 1_000_000
 
 
 def compare(trials: Trials, store: str, options: argparse.Namespace) -> Iterator[Outcome]:
