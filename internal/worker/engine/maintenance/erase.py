@@ -14,8 +14,9 @@ from engine import commit
 from engine.erasure import kept, ledger
 from engine.erasure.hidden import Hidden
 from engine.job import ROUNDS, Job
+from engine.lancelib import reuse
 from engine.lancelib.conflicts import Conflicts
-from engine.maintenance import compaction, cures, tiers, waste
+from engine.maintenance import compaction, cures, deferred, tiers, waste
 from engine.maintenance.cures import AGAIN, Cures
 from engine.maintenance.erased import ledger_of, milliseconds
 from engine.maintenance.purge import Purge
@@ -74,6 +75,8 @@ class Erasure:
             self.ledger.clean = {}
             self.ledger.save_beside_cleanups(self.job.table)
         self.rewrite(hidden)
+        if not self.files:
+            self.finish_deferred_remap()
         obstacles = list(hidden.obstacles)
         if names := self.indexes_in_the_way():
             for name in names:
@@ -88,6 +91,17 @@ class Erasure:
             obstacles.append(Failure(Outcome.CONFLICT, "others have moved removed values to new files", retry=True))
         raise_all(obstacles)
         return ds
+
+    def finish_deferred_remap(self) -> None:
+        """Do so as a rewrite would. A rebuild can give the application's optimize() work, which Lance then refuses."""
+        ds = self.job.table.open()
+        if not reuse.entry(self.job.table, ds) or readers.unreadable(self.job.request, ds):
+            return
+        try:
+            self.done += deferred.finish(self.job, ds)
+        except Failure as failure:
+            if failure.outcome != Outcome.REFUSED:  # the erasure can do without
+                raise
 
     def follow_updates(self, hidden: Hidden) -> LanceDataset:
         """Rewrite the files to which hidden values have spread meanwhile, and return the version that was last read."""
