@@ -353,7 +353,10 @@ class LocalStore(Store):
         return (self.folder / path).read_bytes()
 
     def adopt(self, folder: str, source: Path) -> None:
+        for path in (*source.rglob("*"), source):
+            sync(path)
         source.rename(self.folder / folder)
+        sync((self.folder / folder).parent)
 
     def modified(self, path: str) -> float:
         """Return when a file was last written, or 0 if it is missing."""

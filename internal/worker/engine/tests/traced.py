@@ -1,4 +1,4 @@
-"""Checks with strace what Lance's option local_fsync covers. `make powercut` runs it; `make test` needs no strace."""
+"""Checks with strace that each write of a job syncs itself. `make powercut` runs it; `make test` needs no strace."""
 
 from __future__ import annotations
 
@@ -6,10 +6,12 @@ import re
 import subprocess
 import sys
 from pathlib import Path
+from unittest import mock
 
 import lance
 import pyarrow as pa
 
+from engine.lancelib.durability import Syncer
 from engine.outcome import Outcome
 from engine.tests.conftest import rows
 from engine.tests.test_engine import request, run
@@ -24,6 +26,7 @@ COLUMNS = {
 }
 
 
+@mock.patch.object(Syncer, "sync", lambda _: None)  # it would make up for any sync that a write leaves out
 def run_jobs(uri: str) -> None:
     """Build, optimize, remap and drop indexes, and rewrite blobs."""
 
@@ -43,8 +46,7 @@ def run_jobs(uri: str) -> None:
 def test_each_file_is_synced_before_it_is_named_and_each_name_before_a_manifest(tmp_path: Path) -> None:
     table, trace = tmp_path / "table", tmp_path / "trace"
     strace = ["strace", "-f", "--seccomp-bpf", "-y", "-o", str(trace), "-e", "trace=fsync,/^(rename|link)"]
-    # Without the engine's own calls, only Lance's are traced.
-    script = f"import os; os.fsync = id; from engine.tests.traced import run_jobs; run_jobs({str(table)!r})"
+    script = f"from engine.tests.traced import run_jobs; run_jobs({str(table)!r})"
     subprocess.run([*strace, sys.executable, "-c", script], cwd=Path(__file__).parents[2], check=True, timeout=900)
     synced: set[Path] = set()
     unsynced: set[Path] = set()  # folders
@@ -56,7 +58,7 @@ def test_each_file_is_synced_before_it_is_named_and_each_name_before_a_manifest(
             source, target = map(Path, call.groups())
             assert source in synced, line
             assert not (target.suffix == ".manifest" and unsynced), line
-            synced.add(target)
+            synced |= {target / path.relative_to(source) for path in synced if path.is_relative_to(source)}
             unsynced.add(target.parent)
     assert not unsynced
     assert synced.issuperset(table.rglob("*"))
