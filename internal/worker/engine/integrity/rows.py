@@ -96,7 +96,12 @@ class Rows:
         if found[0].strategy == ROLLBACK and not found[0].needs_consent:
             return found
         writes = self._writes() if not self.survey.options.get("strategy") else []
-        return [self._take_back(base, writes), *found] if writes else found
+        if not writes:
+            return found
+        back, best = self._take_back(base, writes), found[0].loss
+        # It also drops the other damaged fragments, which may be large.
+        is_worse = back.loss.rows_lost > best.rows_lost and back.loss.readable_rows_lost > best.readable_rows_lost
+        return found if is_worse and found[0].strategy == ROLLBACK else [back, *found]
 
     def _writes(self) -> list[Write]:
         """Find the updates whose lost files cost fewer rows if they are taken back."""
