@@ -8,7 +8,21 @@ import lance
 import pytest
 
 from engine.outcome import Outcome
-from engine.tests.damages import actions, append, content, harm, plain, repair, rows, undo, verify
+from engine.tests.damages import (
+    actions,
+    append,
+    content,
+    data_file,
+    deletion_file,
+    harm,
+    lose,
+    manifests,
+    plain,
+    repair,
+    rows,
+    undo,
+    verify,
+)
 from engine.tests.test_repair import loss, unasked, upsert
 
 WRITES = {
@@ -87,4 +101,20 @@ def test_a_strategy_keeps_its_meaning_and_the_repair_can_be_undone(tmp_path):
     assert loss(verify(uri, strategy="rollback")) == (230, 210)
     assert undo(repair(uri))["outcome"] == Outcome.DONE
     file.write_bytes(stored)
+    assert content(uri) == whole
+
+
+def test_a_rollback_comes_first_if_a_large_fragment_would_go_too(tmp_path):
+    uri = str(tmp_path)
+    plain(uri)
+    whole = content(uri)
+    upsert(uri, 295, 10)
+    upserted = data_file(uri)
+    append(uri, 1000)
+    lance.dataset(uri).delete("id < 5")
+    append(uri, 2000)
+    for file in (upserted, deletion_file(uri, 0)):
+        harm(file, "empty")
+    lose(manifests(uri)[1])
+    repair(uri)
     assert content(uri) == whole
