@@ -142,6 +142,11 @@ struct TLanceIndexJobDispatch {
   20034: optional bool files_only
   /** COMPACT: the space budget has room for all fragments with many deleted rows, so none waits for the small ones. */
   20035: optional bool all_worn
+  /**
+   * CREATE of an index that nobody has named: a JSON object with the application's calls. Unless
+   * one of them uses the index and none gets worse, build nothing, and report nothing_to_do.
+   */
+  20037: optional string calls_json
 }
 
 /**

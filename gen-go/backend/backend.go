@@ -105,6 +105,9 @@ var _ = shared.GoUnusedProtection__
 //   - RechecksClones: CLEANUP: keep_versions may be outdated, so call findLanceIndexJobClones before deleting the files of any version.
 //   - FilesOnly: CLEANUP: remove no further version, only the files of those that are retired.
 //   - AllWorn: COMPACT: the space budget has room for all fragments with many deleted rows, so none waits for the small ones.
+//   - CallsJSON: CREATE of an index that nobody has named: a JSON object with the application's calls. Unless
+//
+// one of them uses the index and none gets worse, build nothing, and report nothing_to_do.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -161,6 +164,8 @@ type TLanceIndexJobDispatch struct {
 	RechecksClones       *bool             `thrift:"rechecks_clones,20033" db:"rechecks_clones" json:"rechecks_clones,omitempty"`
 	FilesOnly            *bool             `thrift:"files_only,20034" db:"files_only" json:"files_only,omitempty"`
 	AllWorn              *bool             `thrift:"all_worn,20035" db:"all_worn" json:"all_worn,omitempty"`
+	// unused field # 20036
+	CallsJSON *string `thrift:"calls_json,20037" db:"calls_json" json:"calls_json,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -577,6 +582,15 @@ func (p *TLanceIndexJobDispatch) GetAllWorn() bool {
 	}
 	return *p.AllWorn
 }
+
+var TLanceIndexJobDispatch_CallsJSON_DEFAULT string
+
+func (p *TLanceIndexJobDispatch) GetCallsJSON() string {
+	if !p.IsSetCallsJSON() {
+		return TLanceIndexJobDispatch_CallsJSON_DEFAULT
+	}
+	return *p.CallsJSON
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -743,6 +757,10 @@ func (p *TLanceIndexJobDispatch) IsSetFilesOnly() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetAllWorn() bool {
 	return p.AllWorn != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetCallsJSON() bool {
+	return p.CallsJSON != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1317,6 +1335,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20035:
 			if fieldTypeId == thrift.BOOL {
 				if err := p.ReadField20035(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20037:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20037(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1939,6 +1967,15 @@ func (p *TLanceIndexJobDispatch) ReadField20035(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20037(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20037: ", err)
+	} else {
+		p.CallsJSON = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -2104,6 +2141,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20035(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20037(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -2948,6 +2988,21 @@ func (p *TLanceIndexJobDispatch) writeField20035(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20037(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetCallsJSON() {
+		if err := oprot.WriteFieldBegin(ctx, "calls_json", thrift.STRING, 20037); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20037:calls_json: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.CallsJSON)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.calls_json (20037) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20037:calls_json: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -3328,6 +3383,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.AllWorn) != (*other.AllWorn) {
+			return false
+		}
+	}
+	if p.CallsJSON != other.CallsJSON {
+		if p.CallsJSON == nil || other.CallsJSON == nil {
+			return false
+		}
+		if (*p.CallsJSON) != (*other.CallsJSON) {
 			return false
 		}
 	}

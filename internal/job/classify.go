@@ -45,3 +45,16 @@ func classify(m mutation.Kind, ifExists bool, code ResultCode, metadataAdvanced 
 	}
 	return Outcome{StateUnknown, RefreshNotRequired, ReasonNone}
 }
+
+// Classify says what the report of an attempt means. A build has nothing to do only if its trial has declined the index.
+func (s *Spec) Classify(code ResultCode, outcome WorkerOutcome, metadataAdvanced bool) Outcome {
+	if s.Goal.Calls != nil && outcome == OutcomeNothingToDo {
+		return Outcome{StateNotCommitted, RefreshNotRequired, ReasonIfConditionNoop}
+	}
+	return Classify(s.Mutation, s.IfExists, code, metadataAdvanced)
+}
+
+// Declined reports whether an ended build has found that the application is better off without its index. That is no failure.
+func (r *Record) Declined() bool {
+	return r.Spec.Goal.Calls != nil && r.State == StateNotCommitted && r.WentWell()
+}

@@ -34,7 +34,7 @@ func (r *Record) NeedsHistory(now times.Millis) bool {
 	}
 	return r.State == StateUnknown && mayRun(r.Dispatch.StartedAt) ||
 		!r.Spec.Mutation.Upkeep() && slices.ContainsFunc(r.Attempts, func(a Attempt) bool {
-			return !a.Settle && mayRun(a.StartedAt) && Classify(r.Spec.Mutation, false, a.Code, false).State == StateUnknown
+			return !a.Settle && mayRun(a.StartedAt) && r.Spec.Classify(a.Code, a.Outcome, false).State == StateUnknown
 		})
 }
 

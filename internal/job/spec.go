@@ -56,6 +56,8 @@ const (
 	PermitProtocol = 5
 	// RecheckProtocol adds the cleanups that retire versions, and then ask for clones.
 	RecheckProtocol = 5
+	// TrialProtocol adds the trial of an index on the application's calls.
+	TrialProtocol = 5
 	// WorkerProtocol is that of this build.
 	WorkerProtocol = PermitProtocol
 )

@@ -67,6 +67,8 @@ func (s *PlannerStatus) After(r *Record, level int32, interval time.Duration) *P
 	s.release(r)
 	s.Erasure.after(r, s.cleanedAt(r))
 	switch {
+	case r.Declined():
+		s.declined(r, level, interval)
 	case r.WentWell() && !r.lacksReport(): // without one, the same task is due again at once
 		s.clearBackoff(r.backoff(level))
 		s.succeeded(r, level)
@@ -108,6 +110,15 @@ func (s *PlannerStatus) cleaned(r *Record) {
 	if r.LeftFiles() {
 		s.RetiredAt = r.Result.At
 	}
+}
+
+func (s *PlannerStatus) declined(r *Record, level int32, interval time.Duration) {
+	b := r.backoff(level)
+	b.TriedAt = r.CreatedAt
+	b.Cause = CauseRejected
+	b.Code = reason.NotWorthwhile
+	b.Message = r.Result.Message
+	s.BackOff(b, r.Result.At, interval)
 }
 
 func (s *PlannerStatus) failed(r *Record, level int32, interval time.Duration) {
@@ -152,7 +163,7 @@ func (s *PlannerStatus) built(r *Record) {
 
 // noteChoice keeps the size of the table for which a worker has chosen an index. It follows After.
 func (s *PlannerStatus) noteChoice(r *Record) {
-	if x := s.Index(r.Target.IndexName); x != nil && r.Spec.Goal.Choose && r.Result != nil && r.WentWell() {
+	if x := s.Index(r.Target.IndexName); x != nil && r.Spec.Goal.Choose && r.Result != nil && r.WentWell() && !r.Declined() {
 		x.Quality.ChosenRows = max(x.TrainedRows, 1)
 	}
 }

@@ -42,6 +42,13 @@ type Creation struct {
 	Previous times.Millis `cbor:"3,keyasint,omitzero"`
 }
 
+// HasBuilt reports whether a job is remembered to have built an index of this name. The record may be nil.
+func (c *TableRecord) HasBuilt(index string) bool {
+	key := indextype.NormalizeName(index)
+	return c != nil && (slices.ContainsFunc(c.Built, func(b BuiltIndex) bool { return b.Key == key }) ||
+		slices.ContainsFunc(c.Facts.Creations, func(made Creation) bool { return made.Key == key }))
+}
+
 // CreatedTwice reports whether an index was created twice after a time, with no job between that dropped it.
 func (f SafetyFacts) CreatedTwice(index string, after times.Millis) bool {
 	return slices.ContainsFunc(f.Creations, func(c Creation) bool { return c.Key == indextype.NormalizeName(index) && c.Previous > after })

@@ -137,6 +137,9 @@ func BackoffFor(m mutation.Kind, index string, o Options, level int32) Backoff {
 	return Backoff{Mutation: m, Index: index, Erasure: m == mutation.Compact && o.Erase && level >= BusyLevel}
 }
 
+// Declined reports whether the task's index has not earned its place in a trial of the application's calls.
+func (b Backoff) Declined() bool { return b.Cause == CauseRejected && b.Code == reason.NotWorthwhile }
+
 // SameTask reports whether both are about one task.
 func (b Backoff) SameTask(o Backoff) bool {
 	return b.Mutation == o.Mutation && b.Index == o.Index && b.Erasure == o.Erasure

@@ -39,6 +39,7 @@ type Outline struct {
 
 	Segments       []Segment // of all indexes
 	Added, Removed []Segment // by a CreateIndex
+	RewrittenRows  int64     // whose columns an Update has replaced in place; not read with the refs
 }
 
 // Base is a place other than its own folder where a dataset has files.
@@ -163,6 +164,17 @@ func (o *outliner) file(ctx context.Context, object Object, withRefs bool) error
 			}
 			return o.err
 		})
+		if err == nil && o.Operation == OpUpdate && !withRefs {
+			section(transaction, func(field int32) bool { return field == OpUpdate }, func(field int32, v value) error {
+				if field == OpUpdate {
+					o.RewrittenRows = rewrittenRows(v)
+				}
+				return nil
+			})
+			if !IsIOError(err) { // it may be too large
+				err = ctx.Err()
+			}
+		}
 	}
 	return err
 }

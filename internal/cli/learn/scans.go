@@ -28,6 +28,9 @@ func (t *Table) Explain(r *rule.Rule, tasks []planner.Chore) {
 		if c.Kind == planlog.Search && !c.searchesIndex {
 			c.Scans = append(c.Scans, Scan{c.Column, cmp.Or(t.planned(c.Column, tasks), t.unusedBySearch(c))})
 		}
+		for _, column := range c.Texts {
+			c.Scans = append(c.Scans, Scan{column, cmp.Or(t.planned(column, tasks), "it has no full-text index")})
+		}
 		for _, condition := range c.Conditions {
 			if !c.Postfilter && !slices.Contains(c.indexed, condition.Column) { // a postfilter reads only the hits
 				t.explainCondition(c, condition, tasks)
@@ -93,6 +96,8 @@ func (t *Table) planned(column string, tasks []planner.Chore) string {
 			return task.Waits
 		case task.Metric != "":
 			return fmt.Sprintf("the rule builds %s, for %s", task.Index, task.Metric)
+		case task.Optional:
+			return fmt.Sprintf("the rule builds %s, if a trial shows that it is used and harms no call", task.Index)
 		default:
 			return "the rule builds " + task.Index
 		}
@@ -135,7 +140,7 @@ func answers(x api.Index, operator predicate.Operator) bool {
 
 // Shape describes a call in a few words.
 func (c Call) Shape() string {
-	var parts []string
+	parts := slices.Clone(c.Texts)
 	if c.Kind == planlog.Search {
 		parts = append(parts, strings.TrimSpace(c.Column+" "+c.Metric))
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -28,6 +29,8 @@ type Call struct {
 	MaxLimit int64  `json:"max_limit,omitzero"`
 	Range    bool   `json:"distance_range,omitzero"`
 	Pylance  bool   `json:"pylance,omitzero"` // it seems to come from there, and not from LanceDB
+
+	Texts []string `json:"texts,omitzero"` // the columns of a text search that have no full-text index
 
 	Conditions []predicate.Condition `json:"conditions,omitzero"`
 	Postfilter bool                  `json:"postfilter,omitzero"`
@@ -82,6 +85,14 @@ func (t *Table) AddQuery(q planlog.Query) {
 		c.searchesIndex = q.Index != ""
 		if x, indexed := t.indexOn(c.Column); indexed && q.Index == planlog.Unnamed {
 			c.Indexes = append(c.Indexes, x.Name)
+		}
+	}
+	for _, column := range q.Texts {
+		_, indexed := t.index(func(x api.Index) bool {
+			return t.path(x.Path) == t.path(column) && x.Type == string(indextype.Inverted)
+		})
+		if t.path(column) != "" && !indexed {
+			c.Texts = append(c.Texts, t.path(column))
 		}
 	}
 	if c.Column != "" || q.Kind == planlog.Text || q.Kind != planlog.Search && len(c.Conditions) > 0 {

@@ -21,6 +21,9 @@ func (t *Table) Uses(before []rule.Use) []rule.Use {
 		if c.Kind == planlog.Search {
 			list.change(c.Column, func(u *rule.Use) { t.addSearch(u, c) })
 		}
+		for _, column := range c.Texts {
+			list.change(column, func(u *rule.Use) { addTextSearch(u, c) })
+		}
 		if c.Kind == Upsert {
 			list.setKey(c)
 			continue
@@ -47,6 +50,15 @@ func (t *Table) addSearch(u *rule.Use, c Call) {
 	for _, condition := range c.Conditions {
 		_, refusal := planner.FilterColumn(t.schema, condition.Column)
 		if refusal == nil && !c.Postfilter && len(u.Filters) < indextype.MaxFilters {
+			u.Filters = with(u.Filters, condition.Column)
+		}
+	}
+}
+
+func addTextSearch(u *rule.Use, c Call) {
+	u.Text = true
+	for _, condition := range c.Conditions {
+		if !c.Postfilter && len(u.Filters) < indextype.MaxFilters {
 			u.Filters = with(u.Filters, condition.Column)
 		}
 	}

@@ -30,6 +30,8 @@ type Goal struct {
 	// NoFilters tells an empty list from a missing one, which leaves the index its filter columns.
 	NoFilters bool `cbor:"8,keyasint,omitzero" json:"no_filters,omitzero" level:"3" doc:"the request has an empty list of filters, so those of the index do not apply"`
 
+	Calls *Calls `cbor:"13,keyasint,omitzero" json:"calls,omitzero" level:"6" doc:"nobody has named the index, so it is built only if one of these calls uses it, and none gets worse"`
+
 	// Limits and ExactDistances come from the table's rule. They bind no dispatch, so older workers ignore them.
 	Limits         []int64 `cbor:"9,keyasint,omitzero" json:"limits,omitzero" level:"5" doc:"of the application's queries, other than 10; the recall must hold there, too"`
 	ExactDistances bool    `cbor:"10,keyasint,omitzero" json:"exact_distances,omitzero" level:"5" doc:"its queries need them, as for distance ranges, so the worker chooses no type that estimates distances"`
@@ -37,7 +39,7 @@ type Goal struct {
 
 // IsZero reports whether nothing is asked for.
 func (g Goal) IsZero() bool {
-	return !g.Choose && !g.Binding() && !g.NoWorse && !g.Inherited && !g.InheritedFilters && !g.NoFilters &&
+	return !g.Choose && !g.Binding() && !g.NoWorse && !g.Inherited && !g.InheritedFilters && !g.NoFilters && g.Calls == nil &&
 		len(g.Limits) == 0 && !g.ExactDistances
 }
 

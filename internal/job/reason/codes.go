@@ -22,6 +22,8 @@ var (
 		"enlarge the disk, or free space with", "reclaim", "FOLDER")
 	IndexWrong = define("INDEX_WRONG", "an index returns wrong rows or distances",
 		"see how to rebuild it with", "table", "show", remedy.Table)
+	IndexSlowsWrites = define("INDEX_SLOWS_WRITES", "an index makes the application's upserts rewrite whole fragments",
+		"see how to drop it with", "table", "show", remedy.Table)
 	RecallLow = define("RECALL_LOW", "an index is below its recall target, or has lost recall",
 		"see why it is not rebuilt with", "table", "show", remedy.Table)
 	RecallPoor = define("RECALL_POOR", "an index without a target has a recall below 0.9",

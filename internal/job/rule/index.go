@@ -110,5 +110,6 @@ func (r *Rule) StillAsksFor(earlier *Rule) bool {
 	}
 	now := r.Learned[0]
 	was := earlier.UseOf(now.Column)
-	return slices.Equal(now.Metrics, was.Metrics) && now.ExactDistances == was.ExactDistances
+	return slices.Equal(now.Metrics, was.Metrics) && now.ExactDistances == was.ExactDistances &&
+		(!was.Text || now.Text && slices.Equal(now.Filters, was.Filters))
 }

@@ -30,11 +30,14 @@ type Use struct {
 
 	Operators []predicate.Operator `cbor:"6,keyasint,omitzero" json:"operators,omitzero" doc:"by which filters, lookups and deletes compare it: equals, range, prefix, contains, labels or other"`
 	Key       bool                 `cbor:"7,keyasint,omitzero" json:"key,omitzero" doc:"upserts match rows by it; several such columns are one key"`
+
+	Text bool `cbor:"9,keyasint,omitzero" json:"text,omitzero" level:"6" doc:"text searches scan it; filters then has their prefilters"`
 }
 
 func sameUse(a, b Use) bool {
 	return a.Column == b.Column && slices.Equal(a.Metrics, b.Metrics) && slices.Equal(a.Filters, b.Filters) &&
-		slices.Equal(a.Limits, b.Limits) && a.ExactDistances == b.ExactDistances && slices.Equal(a.Operators, b.Operators) && a.Key == b.Key
+		slices.Equal(a.Limits, b.Limits) && a.ExactDistances == b.ExactDistances && slices.Equal(a.Operators, b.Operators) && a.Key == b.Key &&
+		a.Text == b.Text
 }
 
 // IsOf reports whether a path names the column. As in Lance, quotes and case do not matter.
@@ -67,6 +70,25 @@ func (r *Rule) Key() (columns []string) {
 		}
 	}
 	return columns
+}
+
+// Names reports whether the rule itself asks for an index on a column. The rule may be nil.
+func (r *Rule) Names(column string) bool {
+	return r != nil && slices.ContainsFunc(r.Indexes, func(x Index) bool { return Use{Column: column}.IsOf(x.Column) })
+}
+
+// CallsFor returns what a scalar or full-text index is tried on, or nil if it is not wanted only for what was learned.
+func (r *Rule) CallsFor(column string, t indextype.Type) *indextype.Calls {
+	use := r.UseOf(column)
+	switch {
+	case use.Column == "" || r.Names(column):
+		return nil
+	case t == indextype.Inverted && use.Text:
+		return &indextype.Calls{Text: true, Filters: use.Filters}
+	case t == indextype.Inverted: // it was the application's, and comes back after an overwrite
+		return nil
+	}
+	return &indextype.Calls{Operators: use.Operators, Key: r.Key()}
 }
 
 func (r *Rule) checkLearned(of string) *refuse.Refusal {

@@ -16,7 +16,7 @@ import (
 
 // endAttempt ends the job, or has it sent again.
 func endAttempt(v job.View, p job.Position, c job.Complete, r *job.Record) (job.Change, *refuse.Refusal) {
-	outcome := job.Classify(r.Spec.Mutation, r.Spec.IfExists, c.Code, c.MetadataAdvanced)
+	outcome := r.Spec.Classify(c.Code, c.Outcome, c.MetadataAdvanced)
 	over := r.Dispatch.EndedAt > 0
 	settling := r.Settling != "" && !r.Dispatch.Settle // the next attempt will
 	if over && (c.MayRetry || settling) && outcome.State != job.StateCommitted {

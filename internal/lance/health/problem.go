@@ -24,6 +24,7 @@ const (
 	Retarget Cure = "retarget" // a rebuild whose type the worker chooses
 	Cleanup  Cure = "cleanup"
 	Repair   Cure = "repair" // a person starts it, so it is not among Cures
+	Drop     Cure = "drop"   // of an index, likewise
 )
 
 // Cures are those of maintenance, in their order.
@@ -38,6 +39,9 @@ type Problem struct {
 	// Degree is how many times the limit is reached: 1 or more.
 	Degree float64
 }
+
+// NeedsPerson reports whether the table needs attention for it.
+func (p Problem) NeedsPerson() bool { return p.Cure == Repair || p.Cure == Drop }
 
 // NeedsRepair reports whether one of some problems calls for a repair.
 func NeedsRepair(problems []Problem) bool {

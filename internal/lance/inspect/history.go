@@ -17,14 +17,27 @@ import (
 // History is what the versions of a table say of the applications that write it.
 type History struct {
 	Writers     []job.Writer
-	Created     times.Millis // 0: version 1 was not seen
-	Overwritten times.Millis // when its content was last replaced, which drops all indexes
-	AutoCleanup bool         // the table has Lance clean up within commits
+	Created     times.Millis  // 0: version 1 was not seen
+	Overwritten times.Millis  // when its content was last replaced, which drops all indexes
+	Rewrite     ColumnRewrite // the newest large one
+	AutoCleanup bool          // the table has Lance clean up within commits
 	// Builds are the application's recent builds of indexes. DoubtfulBuilds may be an optimize of ours instead.
 	Builds, DoubtfulBuilds []job.AppBuild
 	Version                int64                // the newest one that was considered
 	marked                 readers.LanceVersion // the oldest reader at the last cleanup, if no version shows a writer
 	through                time.Time            // manifests that were stored earlier have been considered
+}
+
+// LargeRewrite is from how many rows a ColumnRewrite counts.
+const LargeRewrite = 5000
+
+// ColumnRewrite is an upsert that has written some columns again for all rows of the fragments in which it matched any.
+type ColumnRewrite struct {
+	Version int64
+	At      times.Millis
+	Writer  readers.LanceVersion
+	Rows    int64
+	Indexes []string // that the table had
 }
 
 // Of the newest historyDepth versions, up to historySamples are read at a time.
@@ -116,6 +129,12 @@ func addCommit(o *lance.Outline, h *History) {
 	}
 	if o.Version == 1 || o.Operation == lance.OpOverwrite {
 		h.Overwritten = max(h.Overwritten, at)
+	}
+	if o.RewrittenRows >= LargeRewrite && at > h.Rewrite.At {
+		h.Rewrite = ColumnRewrite{Version: o.Version, At: at, Writer: o.Writer, Rows: o.RewrittenRows}
+		for _, s := range o.Segments {
+			h.Rewrite.Indexes = append(h.Rewrite.Indexes, s.Name)
+		}
 	}
 	if o.Writer != 0 && !o.MayBeOurs() {
 		h.Writers = append(h.Writers, job.Writer{Version: o.Writer, At: at})

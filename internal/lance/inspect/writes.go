@@ -56,7 +56,7 @@ func (r *Reader) Writes(ctx context.Context, locator string, options map[string]
 		if err := reading.Wait(); err != nil {
 			return Writes{}, err
 		}
-		w := Writes{KeyIndexed: slices.ContainsFunc(d.Indexes, func(x lance.Index) bool { return findsKeys(d, x) })}
+		w := Writes{KeyIndexed: slices.ContainsFunc(d.Indexes, func(x lance.Index) bool { return FindsKeys(d, x) })}
 		for i := lastNewColumns(commits); i < len(commits); i++ {
 			w.add(d, commits[i], conditions[i])
 		}
@@ -114,8 +114,8 @@ func hasScalarIndex(d *lance.Dataset, path string) bool {
 	})
 }
 
-// findsKeys reports whether an upsert could look its keys up in an index. A bitmap is for few distinct values.
-func findsKeys(d *lance.Dataset, x lance.Index) bool {
+// FindsKeys reports whether an upsert could look its keys up in an index. A bitmap is for few distinct values.
+func FindsKeys(d *lance.Dataset, x lance.Index) bool {
 	if len(x.FieldIDs) == 0 || x.Type != indextype.BTree && x.Type != lance.OtherIndex {
 		return false
 	}

@@ -35,6 +35,8 @@ type Query struct {
 	Range    bool     `json:"range,omitempty"`   // a distance range; a plan shows it only for a flat search or a refine step
 	Pylance  bool     `json:"pylance,omitempty"` // a hint: a flat search lacks the limit that LanceDB always adds to its k
 
+	Texts []string `json:"texts,omitempty"` // the columns that a text search scans, wholly or for unindexed rows
+
 	Conditions    []predicate.Condition `json:"conditions,omitempty"`
 	Postfilter    bool                  `json:"postfilter,omitempty"`
 	ScalarIndexes []string              `json:"scalar_indexes,omitempty"` // older releases name none

@@ -50,7 +50,9 @@ func shape(root *node) (Query, verdict) {
 		if !slices.Contains(metrics, q.Metric) && (q.Metric != "" || q.Index == "") {
 			return q, isUnreadable
 		}
-	case q.Kind != Text && (len(q.Conditions) == 0 || isTraining(q, nodes)):
+	case q.Kind == Text:
+		q.readText(nodes)
+	case len(q.Conditions) == 0 || isTraining(q, nodes):
 		return q, isNoQuery
 	}
 	q.MaxLimit = q.MinLimit
@@ -153,6 +155,21 @@ func (q *Query) readSearch(nodes []*node) {
 		q.Metric = strings.ToLower(flat.find(metricField))
 		q.Read = columnsRead(flat.all(nil))
 		q.readOuterLimit(nodes, flat)
+	}
+}
+
+// readText takes a column's name only from the scan, since the words of the search follow it in the node above.
+func (q *Query) readText(nodes []*node) {
+	for _, n := range nodes {
+		if !n.isTextSearch() || !strings.HasPrefix(n.name, "Flat") {
+			continue
+		}
+		read := columnsRead(n.all(nil))
+		named := slices.DeleteFunc(slices.Clone(read), func(column string) bool { return !n.has("column=" + column + ", ") })
+		if len(named) > 0 {
+			read = named
+		}
+		q.Texts = sorted(append(q.Texts, read...))
 	}
 }
 

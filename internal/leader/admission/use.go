@@ -9,7 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// takeUse gives a build or a check of a vector index what the table's rule has learned of the queries on its column. The
+// takeUse gives a build, or a check of a vector index, what the table's rule has learned of the calls on its column. The
 // dataset is nil if this master cannot read it.
 func (s *Service) takeUse(p *plan, d *lance.Dataset) {
 	goal := &p.spec.Goal
@@ -19,6 +19,8 @@ func (s *Service) takeUse(p *plan, d *lance.Dataset) {
 		use := s.ruleOf(p).UseOf(p.spec.Column)
 		goal.Limits = indextype.OtherLimits(use.Limits)
 		goal.ExactDistances = use.ExactDistances
+	case p.sub.Mutation == mutation.Create && p.sub.Origin.Rule != "" && p.level >= indextype.TrialLevel:
+		goal.Calls = s.ruleOf(p).CallsFor(p.spec.Column, p.spec.IndexType)
 	case p.sub.Mutation == mutation.Check && d != nil:
 		goal.Limits = checkedLimits(p, d, s.ruleOf(p))
 	}

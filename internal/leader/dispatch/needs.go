@@ -22,6 +22,7 @@ type needs struct {
 	goal     bool // somebody has set a recall target or a size bound
 	filters  bool // job.FilterProtocol
 	erases   bool // job.ErasureProtocol
+	tries    bool // job.TrialProtocol
 	finishes bool // job.RecheckProtocol
 	writes   bool
 	nullable bool
@@ -44,6 +45,7 @@ func needsOf(rec *job.Record) needs {
 		return n
 	}
 	n.memory, n.protocol = rec.Memory, spec.NeedsProtocol()
+	n.tries = spec.Goal.Calls != nil && spec.Goal.Calls.Text // untried, such an index could change scores
 	n.goal = spec.Goal.Binding()
 	n.filters = len(spec.Goal.Filters) > 0
 	n.erases = spec.Erase
@@ -110,6 +112,8 @@ func (n *needs) unmetProtocol(protocol int32) string {
 	switch {
 	case n.finishes && protocol < job.RecheckProtocol:
 		return "is too old to delete the files of retired versions; upgrade it"
+	case n.tries && protocol < job.TrialProtocol:
+		return "is too old to try an index on text searches; upgrade it"
 	case n.erases && protocol < job.ErasureProtocol:
 		return "is too old to erase; upgrade it"
 	case n.filters && protocol < job.FilterProtocol:

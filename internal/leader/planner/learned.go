@@ -26,6 +26,8 @@ func wantedIndexes(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) []
 		}
 		at := slices.IndexFunc(list, func(x rule.Index) bool { return use.IsOf(x.Column) })
 		switch {
+		case use.Text && at < 0 && !holdsVectors(d, use.Column):
+			list = append(list, forTextSearches(use, column, d)...)
 		case !holdsVectors(d, use.Column):
 			x, serves := scalarIndex(use)
 			if slices.ContainsFunc(d.Indexes, func(has lance.Index) bool { return isOn(has, column) }) {
@@ -63,6 +65,43 @@ func forSearches(x rule.Index, use rule.Use, status *job.PlannerStatus) rule.Ind
 	return x
 }
 
+// likeAScan are the parameters with which a full-text index splits texts as Lance does without one. A scan finds phrases, too.
+var likeAScan = []string{
+	"ascii_folding=false", "base_tokenizer=simple", "lower_case=false", "max_token_length=65536", "remove_stop_words=false",
+	"stem=false", "with_position=true",
+}
+
+// The oldest Lance whose text searches are measured to give the same scores with and without an index. Before the second, a scan
+// ranks only among the rows that pass its prefilter.
+var (
+	scoresLikeAnIndex  = readers.Lance(11, 0)
+	filtersLikeAnIndex = readers.Lance(15, 0)
+)
+
+// forTextSearches returns the full-text index of a column, and the scalar one if it is filtered, too. The first has the usual
+// name if that is free, so that the application's own replaces it.
+func forTextSearches(use rule.Use, column lance.Column, d *lance.Dataset) []rule.Index {
+	text := rule.Index{Column: use.Column, Type: indextype.Inverted, Set: likeAScan}
+	scalar, serves := scalarIndex(use)
+	scalar.Name = use.Column + "_values_idx"
+	for _, has := range d.Indexes {
+		switch {
+		case !isOn(has, column):
+		case has.Type == indextype.Inverted:
+			text = rule.Index{Column: use.Column, Name: has.Name}
+		default:
+			scalar = rule.Index{Column: use.Column, Name: has.Name}
+		}
+	}
+	if indextype.NormalizeName(scalar.Name) == indextype.NormalizeName(text.IndexName()) {
+		text.Name = use.Column + "_fts"
+	}
+	if serves {
+		return []rule.Index{text, scalar}
+	}
+	return []rule.Index{text}
+}
+
 // scalarIndex returns the index that answers a column's operators. Without a type, the worker chooses BTREE or BITMAP.
 func scalarIndex(use rule.Use) (x rule.Index, serves bool) {
 	x = rule.Index{Column: use.Column}
@@ -82,9 +121,28 @@ func scalarIndex(use rule.Use) (x rule.Index, serves bool) {
 
 // optional reports whether a scalar index is wanted only for observed queries. Nobody has named it, so it may wait for ever.
 func (p *planner) optional(x rule.Index) bool {
-	use := p.Rule.UseOf(x.Column)
-	return use.Column != "" && !holdsVectors(p.Manifest, x.Column) &&
-		!slices.ContainsFunc(p.Rule.Indexes, func(named rule.Index) bool { return use.IsOf(named.Column) })
+	return p.Rule.UseOf(x.Column).Column != "" && !holdsVectors(p.Manifest, x.Column) && !p.Rule.Names(x.Column)
+}
+
+// decline stops the build of an index that has not earned its place.
+func (c *Chore) decline(b job.Backoff) {
+	c.Suspend(b.Why().Then(remedy.Do("to have it all the same, add " + c.build.Word() + " to the rule's --index")))
+}
+
+// changesTextSearches says why a full-text index would change the application's hits in a way that no trial shows, or nothing.
+func (p *planner) changesTextSearches(use rule.Use) reason.Reason {
+	if p.reader.Before(scoresLikeAnIndex) {
+		return reason.ScoresChange.Withf("%s ranks texts differently with an index", p.reader)
+	}
+	if len(use.Filters) > 0 && p.reader.Before(filtersLikeAnIndex) {
+		return reason.ScoresChange.Withf("%s ranks texts under a prefilter differently with an index", p.reader)
+	}
+	for _, x := range p.Manifest.Indexes {
+		if x.Type == indextype.Inverted && !p.useOf(x).Text {
+			return reason.ScoresChange.Withf("a search that names no column uses %s, and would then search this column, too", x.Name)
+		}
+	}
+	return reason.Reason{}
 }
 
 // notYet says why a learned scalar index has to wait, or nothing.
@@ -94,6 +152,9 @@ func (p *planner) notYet(x rule.Index) reason.Reason {
 	}
 	if p.report.Rows < rule.ScalarRows {
 		return reason.TooFewRows.Withf("an index pays for its maintenance only from %s on", counted(rule.ScalarRows, "row")).Then(remedy.Step{})
+	}
+	if why := p.changesTextSearches(p.Rule.UseOf(x.Column)); x.Type == indextype.Inverted && why.Code != "" {
+		return why.Then(remedy.Step{})
 	}
 	types := []indextype.Type{x.Type}
 	if x.Type == "" {

@@ -83,6 +83,8 @@ type Plan struct {
 	Erasure  Deadline
 	// Indexable means that a new vector index would not be refused: the table is whole, and some type is safe for its application.
 	Indexable bool
+	// IndexesKey means that upserts may use an index of ours, so the history matters.
+	IndexesKey bool
 	// Application is the one that the table's columns show, or the zero value.
 	Application application.Application
 	// Warnings say what a person should know of its indexes, and fail nothing.
@@ -144,7 +146,8 @@ func For(in Input) Plan {
 	p.qualities = Qualities(in.Rule, in.Manifest, p.status)
 	out := Plan{Report: p.report, Problems: p.report.Problems(in.StoredBytes), Blocked: p.blocked(), OldestReader: p.reader, Prunable: p.prunable()}
 	out.Quality, out.Problems = p.qualities, append(out.Problems, p.qualityProblems()...)
-	out.Problems = append(p.lockOut(), out.Problems...)
+	out.Problems = slices.Concat(p.lockOut(), p.slowedUpserts(), out.Problems)
+	out.IndexesKey = len(p.keyIndexes()) > 0
 	out.AppBuilds, out.AppManaged = appBuilds, p.managed
 	slices.SortStableFunc(out.Problems, func(a, b health.Problem) int { return cmp.Compare(b.Degree, a.Degree) })
 	if out.Tasks = p.tasks(); p.dropBackoffs(out.Tasks) {
@@ -232,6 +235,10 @@ func (p *planner) schedule(c *Chore) {
 	for _, b := range p.status.Backoffs {
 		if b.Cause != job.CausePreempted && !p.holdsBack(b, *c) {
 			continue
+		}
+		if b.Declined() && c.build != nil {
+			c.decline(b)
+			return
 		}
 		if b.Cause == job.CauseRejected {
 			c.At = times.MillisOf(p.Now)

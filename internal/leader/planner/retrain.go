@@ -111,6 +111,9 @@ func (p *planner) observeRejections() {
 		}
 	}
 	p.status.Backoffs = slices.DeleteFunc(p.status.Backoffs, func(b job.Backoff) bool {
+		if b.Declined() && p.Written.Sub(b.TriedAt.Time()) > harmMemory { // the application may write otherwise by now
+			return true
+		}
 		return b.Cause == job.CauseRejected && p.report.Rows > 0 && p.changedMuch(p.index(b.Index), b.Rows, b.AddedRows)
 	})
 }

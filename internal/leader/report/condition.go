@@ -116,7 +116,8 @@ func (t *Table) attention(now time.Time) int {
 	switch {
 	case t.Failed.Code != "":
 		return unreadable
-	case t.Outlook.Blocked.Code != "" || slices.ContainsFunc(t.Outlook.Tasks, isWrong), health.NeedsRepair(t.Outlook.Problems),
+	case t.Outlook.Blocked.Code != "" || slices.ContainsFunc(t.Outlook.Tasks, isWrong),
+		slices.ContainsFunc(t.Outlook.Problems, health.Problem.NeedsPerson),
 		t.Outlook.Erasure.Missed(now).Code != "",
 		slices.ContainsFunc(t.Outlook.Quality, func(q planner.IndexQuality) bool { return q.Wrong != "" }),
 		slices.ContainsFunc(t.Remembered, func(c reason.Code) bool { return c != reason.RecallLow && c != reason.RecallPoor }):

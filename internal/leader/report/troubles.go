@@ -10,7 +10,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance"
-	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
 // Trouble is one reason for which a table or a catalog is not healthy. Alerts, the webhook and warnings are made of these.
@@ -88,7 +87,7 @@ func (t *Table) Troubles(now time.Time) []Trouble {
 	ts.add(Attention, o.Blocked, 0)
 	ts.add(Attention, o.Erasure.Missed(now), now.Sub(o.Erasure.At).Seconds())
 	for _, p := range o.Problems {
-		if p.Cure == health.Repair {
+		if p.NeedsPerson() {
 			ts.add(Attention, p.Reason, 0)
 		}
 	}

@@ -46,6 +46,12 @@ func (v *visit) writerDue(plan planner.Plan, audit bool) bool {
 	return audit && v.History.Version == 0 && d.HasNewFlags()
 }
 
+// upsertsDue reports whether to look for upserts that have rewritten columns. A manifest shows those only until a compaction.
+func (v *visit) upsertsDue(plan planner.Plan) bool {
+	d := v.input.Manifest
+	return plan.IndexesKey && d.Rows >= inspect.LargeRewrite && d.Version != v.History.Version && (v.History.Version == 0 || d.DeadColumns)
+}
+
 // indexReplaced reports whether all segments of an index are newer than the history that was read.
 func (v *visit) indexReplaced() bool {
 	all := v.input.Manifest.Indexes

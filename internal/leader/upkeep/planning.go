@@ -91,7 +91,7 @@ func (v *visit) reconcile() (*planner.Plan, error) {
 	plan := v.plan()
 	due := planner.Candidates(plan.Tasks, v.read)
 	files := v.auditDue(len(due) > 0)
-	history := v.historyDue(plan, due) || v.writerDue(plan, files)
+	history := v.historyDue(plan, due) || v.writerDue(plan, files) || v.upsertsDue(plan)
 	if files || history {
 		v.forJob = v.forJob || len(due) > 0 && v.inspected.IsZero()
 		if err := v.inspect(files, history); err != nil {

@@ -69,3 +69,38 @@ func TestLearn(t *testing.T) {
 		})
 	}
 }
+
+func TestALearnedIndexEarnsItsPlace(t *testing.T) {
+	t.Parallel()
+	d := disk{t, []string{"XDG_STATE_HOME=" + t.TempDir()}}
+	folder := t.TempDir()
+	table := filepath.Join(folder, "items.lance")
+	script, _ := filepath.Abs("trial.py")
+	application := func(action string) string {
+		t.Helper()
+		r := programs.Run(t, d.env, python, "-B", script, table, action)
+		if r.Code != 0 {
+			t.Fatal(r)
+		}
+		return r.Stdout
+	}
+	application("write")
+	learned := programs.Run(t, d.env, programs.Path(t, "lancemaster"), "learn", folder, "--yes", "--python", python, "--", python, "-B", script, table, "search")
+	if !strings.Contains(learned.Stderr, "scans text: the rule builds text_idx, if a trial") {
+		t.Fatal(learned)
+	}
+	said := d.says(0, "built id_idx", "run", folder)
+	if hits := application("search"); !strings.Contains(said, "built text_idx") || hits != learned.Stdout {
+		t.Errorf("the hits were %s, and are %s after:\n%s", learned.Stdout, hits, said)
+	}
+
+	application("embed")
+	d.says(3, "INDEX_SLOWS_WRITES", "run", folder)
+	application("drop")
+	const note = "id_idx is not built, since upserts send only id, vec"
+	d.says(0, note, "run", folder)
+	application("embed")
+	if said := d.says(0, note, "run", folder); strings.Contains(said, "NOTHING_TO_DO") {
+		t.Errorf("it is tried again:\n%s", said)
+	}
+}

@@ -296,6 +296,9 @@ func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 	if spec.MetricSource == indextype.MetricOfRequest || spec.MetricSource == indextype.MetricOfRule {
 		d.MetricIsNamed = new(true)
 	}
+	if spec.Goal.Calls != nil {
+		d.CallsJSON = encoded(spec.Goal.Calls)
+	}
 	if spec.Queries != "" {
 		d.Queries = &spec.Queries
 	}

@@ -74,6 +74,7 @@ class Request(TypedDict, total=False):
     integrity_json: str
     undoes_json: str
     erasure_json: str
+    calls_json: str
     rechecks_clones: bool
     files_only: bool
     hidden_variables: list[str]  # conflict with the storage options; in upper case
@@ -91,6 +92,15 @@ class Erasure(TypedDict, total=False):
     clones: list[str]
     handles_from: int
     busy: bool
+
+
+class Calls(TypedDict, total=False):
+    """What an index that nobody has named is tried on; see internal/job/indextype/calls.go."""
+
+    operators: list[str]
+    key: list[str]
+    text: bool
+    filters: list[str]
 
 
 class QueryOptions(TypedDict, total=False):

@@ -22,7 +22,7 @@ from engine.quality import vectors
 
 # A finished index can be committed after these. After others it could give wrong answers.
 HARMLESS = {"Append", "Delete", "CreateIndex", "Barrier"}
-FINAL = (Outcome.REJECTED, Outcome.UNSUPPORTED, Outcome.REFUSED)
+FINAL = (Outcome.REJECTED, Outcome.UNSUPPORTED, Outcome.REFUSED, Outcome.NOTHING_TO_DO)
 SHORT, LONG = 10, 300  # seconds
 
 

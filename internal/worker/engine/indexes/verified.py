@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from lance import Index, LanceDataset
 
 from engine import budget
+from engine.calls import trial
 from engine.indexes import definition, rescoring, scalars
 from engine.indexes.build import build, check_files, least_memory, requested
 from engine.indexes.checkpoint import Checkpoint
@@ -47,6 +48,7 @@ class Verifier:
         """Return a segment that has passed. The job has its measurement, or that of the last one that failed."""
         objection = Message(Reason.INDEX_REJECTED, "")
         for recipe in itertools.islice(self.recipes(), BUILDS):
+            trial.require(self.job, self.ds, recipe.arguments())
             with contextlib.ExitStack() as unless_passed:
                 segment = build(self.job, self.ds, recipe, self.checkpoint)
                 unless_passed.callback(self.job.table.files.discard, f"_indices/{segment.uuid}")
@@ -56,6 +58,7 @@ class Verifier:
                 self.job.measurements = [found]
                 against = self.objection(recipe, found)
                 if not against:
+                    trial.confirm(self.job, self.ds, recipe.arguments())
                     unless_passed.pop_all()
                     return segment
                 objection = against

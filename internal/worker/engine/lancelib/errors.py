@@ -48,6 +48,7 @@ FEW_VECTORS = "Not enough rows to train"
 NAME_TAKEN = "already exists with different fields"
 TRAINED_APART = "do not share"
 NO_TOKENIZER = "tokenizer"
+INDEXED_MERGE = "does not support explain_plan"  # of an upsert that looks its keys up
 BAD_QUERY = "(?s)^((?!corrupt file).)*Invalid user input"
 
 

@@ -1,0 +1,15 @@
+package indextype
+
+import "github.com/lancemaster/lancemaster/internal/job/predicate"
+
+// TrialLevel is the feature level that added Calls, and learned text searches.
+const TrialLevel = 6
+
+// Calls are what an application was seen to do with a column whose index nobody has named. A worker plays them with and without
+// that index, and builds it only if one of them uses it and none gets worse.
+type Calls struct {
+	Operators []predicate.Operator `cbor:"1,keyasint,omitzero" json:"operators,omitzero" doc:"by which filters compare the column"`
+	Key       []string             `cbor:"2,keyasint,omitzero" json:"key,omitzero" doc:"the columns by which upserts match rows"`
+	Text      bool                 `cbor:"3,keyasint,omitzero" json:"text,omitzero" doc:"text searches scan the column"`
+	Filters   []string             `cbor:"4,keyasint,omitzero" json:"filters,omitzero" doc:"the columns by which those prefilter"`
+}

@@ -1,0 +1,87 @@
+package planner
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/hint"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+)
+
+// harmMemory is for how long an upsert that has rewritten columns counts.
+const harmMemory = 7 * times.Day
+
+// upsertsByRow is the oldest Lance that is measured to rewrite only the matched rows, unless the key has an index.
+var upsertsByRow = readers.Lance(7, 0)
+
+// keyIndexes returns the indexes of our jobs through which upserts find their rows. Without a learned key, all that could.
+func (p *planner) keyIndexes() (ours []lance.Index) {
+	key := p.Rule.Key()
+	for _, x := range p.Manifest.Indexes {
+		serves := len(key) == 0 && inspect.FindsKeys(p.Manifest, x) ||
+			(x.Type == indextype.BTree || x.Type == indextype.Bitmap) && p.useOf(x).Key
+		isOurs := p.Record.HasBuilt(x.Name)
+		if serves && !isOurs && len(key) <= 1 { // the application's own may be the one
+			return nil
+		}
+		if serves && isOurs && !slices.ContainsFunc(ours, func(segment lance.Index) bool { return segment.Name == x.Name }) {
+			ours = append(ours, x)
+		}
+	}
+	return ours
+}
+
+func (p *planner) useOf(x lance.Index) rule.Use { return p.Rule.UseOf(p.columnOf(x)) }
+
+func (p *planner) columnOf(x lance.Index) string {
+	if len(x.FieldIDs) == 0 {
+		return ""
+	}
+	return p.Manifest.PathOf(x.FieldIDs[0])
+}
+
+// slowedUpserts returns a problem if the history shows that an index of ours has made an upsert rewrite whole columns.
+func (p *planner) slowedUpserts() []health.Problem {
+	seen := p.History.Rewrite
+	if seen.Writer < upsertsByRow || seen.At < p.History.Overwritten || p.Now.Sub(seen.At.Time()) > harmMemory || !p.keyIsIndexed() {
+		return nil
+	}
+	suspects := slices.DeleteFunc(p.keyIndexes(), func(x lance.Index) bool { return !slices.Contains(seen.Indexes, x.Name) })
+	if len(suspects) == 0 {
+		return nil
+	}
+	// Of a key with several columns, any one index may go.
+	x := slices.MinFunc(suspects, func(a, b lance.Index) int { return cmp.Compare(len(p.useOf(a).Operators), len(p.useOf(b).Operators)) })
+	names := []string{x.Name}
+	action := "have the upserts send all columns, or drop the index with"
+	if p.Rule.Names(p.columnOf(x)) {
+		action = "have the upserts send all columns, or take the index out of the rule and drop it with"
+	}
+	if len(suspects) > 1 && len(p.Rule.Key()) == 0 {
+		names = nil
+		for _, other := range suspects {
+			names = append(names, other.Name)
+		}
+		action = "have the upserts send all columns, or drop the index of their key, and take it out of the rule; for example"
+	}
+	why := reason.IndexSlowsWrites.Withf("%s makes upserts of some columns rewrite whole fragments: %s in version %d",
+		strings.Join(names, " or "), counted(seen.Rows, "row"), seen.Version)
+	return []health.Problem{{Reason: why.Then(remedy.Run(action, hint.DropCommand(p.Table, x.Name))), Cure: health.Drop, Degree: math.Inf(1)}}
+}
+
+// keyIsIndexed reports whether no column of a learned key lacks an index. Otherwise upserts use none.
+func (p *planner) keyIsIndexed() bool {
+	return !slices.ContainsFunc(p.Rule.Key(), func(column string) bool {
+		return !slices.ContainsFunc(p.Manifest.Indexes, func(x lance.Index) bool { return p.useOf(x).IsOf(column) })
+	})
+}

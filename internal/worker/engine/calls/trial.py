@@ -1,0 +1,121 @@
+"""Decides whether an index earns its place: some call uses it, and none gets worse."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+
+import pyarrow as pa
+from lance import LanceDataset
+
+from engine.calls import filters, history, miniature, texts, upserts
+from engine.calls.history import Writes
+from engine.calls.verdict import Verdict
+from engine.job import Job
+from engine.keys import find
+from engine.lancelib import errors, fieldpaths
+from engine.lancelib.descriptions import Parameters
+from engine.outcome import Failure, Outcome
+from engine.protocol import Calls
+
+NEARLY_ALL = 0.9  # of the values of a possible key are different
+
+
+def require(job: Job, ds: LanceDataset, arguments: Parameters) -> None:
+    """End the job unless somebody has named the index, or it passes. `arguments` are those of its build."""
+    if "calls_json" not in job.request:
+        return
+    job.supervisor.progress("choosing")
+    if not ds.count_rows() or not ds.lance_schema.field_case_insensitive(job.request["column_name"]):
+        raise Failure(Outcome.STALE, "the column or its rows are gone")
+    if objection := Trial(job, ds, arguments).objection():
+        raise Failure(Outcome.NOTHING_TO_DO, f"{job.index} is not built, since {objection}")
+
+
+def confirm(job: Job, tried: LanceDataset, arguments: Parameters) -> None:
+    """Repeat the trial after the build, if the application has written meanwhile."""
+    if "calls_json" in job.request and (newest := job.table.open()).version != tried.version:
+        require(job, newest, arguments)
+
+
+class Trial:
+    def __init__(self, job: Job, ds: LanceDataset, arguments: Parameters) -> None:
+        self.job, self.ds, self.arguments = job, ds, arguments
+        self.calls: Calls = json.loads(job.request["calls_json"])
+        self.column = fieldpaths.spelled(ds, job.request["column_name"])
+        self.path = fieldpaths.path(ds, self.column)
+
+    def objection(self) -> str:
+        verdict = self.of_texts() if self.calls.get("text") else self.of_values()
+        return verdict.harm or ("" if verdict.used else "Lance would use it for none of the application's calls")
+
+    def of_texts(self) -> Verdict:
+        prefilters = list(filter(self.ds.lance_schema.field_case_insensitive, self.calls.get("filters", [])))
+        rows = miniature.rows_of(self.ds, {*map(self.root, [self.column, *prefilters])}, texts.BYTES)
+        indexes = {self.path: self.arguments}
+        return played(lambda: texts.play(*miniature.twins(self.ds, rows, indexes), self.column, prefilters))
+
+    def of_values(self) -> Verdict:
+        writes = Writes(self.job.table, self.ds)
+        reads = self.of_filters(writes.deletes_by(self.root(self.column)))
+        known = find.given(self.ds, self.calls.get("key", [])) or find.primary(self.ds)
+        key = known["columns"] if known else [self.column]
+        flat = {field.name for field in self.ds.schema if not pa.types.is_nested(field.type)}
+        if reads.harm or self.column not in key or not set(key) <= flat:
+            return reads
+        if reads.used and set(key) - history.indexed_keys(self.ds) - {self.column}:
+            return reads  # upserts use indexes only once each column of their key has one
+        return together([reads, self.of_upserts(writes, key)])
+
+    def of_filters(self, deletes: Iterable[str]) -> Verdict:
+        named = dict.fromkeys(filters.drawn(self.ds, self.path, self.calls.get("operators", [])), "a filter")
+        named |= dict.fromkeys(deletes, "a delete")
+        if not named:
+            return Verdict()
+        others = {name for name in self.ds.schema.names if name.lower() in " ".join(deletes).lower()}
+        rows = miniature.rows_of(self.ds, {self.root(self.column), *others})
+        indexes = {self.path: self.arguments}
+        return played(lambda: filters.play(*miniature.twins(self.ds, rows, indexes), named, self.ds.count_rows()))
+
+    def of_upserts(self, writes: Writes, key: list[str]) -> Verdict:
+        """Unless the key was learned, it is a guess, which can only speak against the index."""
+        is_learned = bool(find.given(self.ds, self.calls.get("key", [])))
+        if not is_learned and not writes.updates:
+            return Verdict()
+        sample = miniature.rows_of(self.ds, self.ds.schema.names)
+        rows = upserts.unique(sample, key)
+        if len(rows) <= (0 if is_learned else NEARLY_ALL * len(sample)):
+            return Verdict()
+        kinds = writes.upserts(key)
+        if is_learned and not kinds:
+            if not writes.is_whole:
+                return Verdict(harm="no recent version shows which columns the upserts send")
+            kinds = (history.Upsert(frozenset(rows.column_names), 1, 0),)
+        indexes = {name: {"index_type": "BTREE"} for name in key} | {self.column: self.arguments}
+        verdict = played(lambda: (upserts.play(self.ds, rows, indexes, kind) for kind in kinds))
+        return replace(verdict, used=verdict.used and is_learned)
+
+    def root(self, column: str) -> str:
+        """Return the top-level column that has a field."""
+        return str(re.findall(fieldpaths.NAME, fieldpaths.path(self.ds, column))[0][1:-1].replace("``", "`"))
+
+
+def played(play: Callable[[], Iterator[Verdict]]) -> Verdict:
+    """An error is not quoted, since it may have a filter's values."""
+    try:
+        return together(play())
+    except BaseException as error:  # a panic in Lance is no Exception
+        if not errors.blames_index(error):
+            raise
+        return Verdict(harm=f"a call has failed in its trial ({type(error).__name__})")
+
+
+def together(verdicts: Iterable[Verdict]) -> Verdict:
+    used = False
+    for verdict in verdicts:
+        if verdict.harm:
+            return verdict
+        used |= verdict.used
+    return Verdict(used)

@@ -1,0 +1,102 @@
+"""Plays upserts. With an index on their key, Lance fetches each matched row, and rewrites whole columns for a few."""
+
+from __future__ import annotations
+
+import math
+import random
+from dataclasses import dataclass
+from typing import Any
+
+import pyarrow as pa
+from lance import LanceDataset
+
+from engine.calls import miniature
+from engine.calls.history import Upsert
+from engine.calls.miniature import Definitions
+from engine.calls.verdict import FETCHED_BYTE, JOINED_ROW, LOOKED_UP_KEY, WORSE, WRITTEN_ROW, Verdict
+from engine.lancelib import errors, fieldpaths
+from engine.report import counted
+
+SHOWN = 4  # columns in a message
+
+
+@dataclass(frozen=True)
+class Work:
+    looks_up: bool  # its keys in an index
+    bytes_read: int
+    rows_written: int
+    result: dict[str, int]
+
+
+def play(ds: LanceDataset, rows: pa.Table, key: Definitions, upsert: Upsert) -> Verdict:
+    """`rows` have each key once. The batch is as large a share of them as of the table."""
+    scale = ds.count_rows() / len(rows)
+    matched = min(len(rows), math.ceil(upsert.matched / scale))
+    sent = [name for name in rows.column_names if name in upsert.sent or name in key]
+    can_insert = all(field.nullable or field.name in sent for field in rows.schema)
+    inserted = min(len(rows) - matched, math.ceil(upsert.inserted / scale)) if can_insert else 0
+    kept = len(rows) - inserted
+    batch = rows.select(sent).take([*random.Random(0).sample(range(kept), matched), *range(kept, len(rows))])
+    definitions = {fieldpaths.quoted_name(name): arguments for name, arguments in key.items()}
+    plain, indexed = (
+        work(twin, list(key), batch, inserts=bool(inserted), deletes=upsert.deletes)
+        for twin in miniature.twins(ds, rows[:kept], definitions)
+    )
+    if not indexed.looks_up:
+        return Verdict()
+    keys = upsert.matched + upsert.inserted
+    call = f"an upsert of {counted(keys, 'row')}"
+    if indexed.result != plain.result:
+        return Verdict(True, f"{call} would match other rows")
+    if indexed.rows_written > WORSE * plain.rows_written:
+        return Verdict(True, rewrites(upsert, sent, largest_fragment(ds)))
+    row = batch.nbytes / len(batch)
+    write = keys * (WRITTEN_ROW + row)
+    join = scale * (plain.bytes_read + JOINED_ROW * kept)
+    lookup = keys * LOOKED_UP_KEY + upsert.matched * (indexed.bytes_read / matched + FETCHED_BYTE * row)
+    return Verdict.of_work(call, write + join, write + lookup)
+
+
+def work(ds: LanceDataset, key: list[str], batch: pa.Table, *, inserts: bool, deletes: bool) -> Work:
+    def merge() -> Any:
+        builder = ds.merge_insert(key).when_matched_update_all()
+        builder = builder.when_not_matched_insert_all() if inserts else builder
+        return builder.when_not_matched_by_source_delete("1 = 0") if deletes else builder
+
+    merge().execute_uncommitted(batch)  # an application has the index in its cache
+    ds.io_stats_incremental()
+    tx, result = merge().execute_uncommitted(batch)
+    read = ds.io_stats_incremental().read_bytes
+    update = tx.operation
+    written = [*update.new_fragments, *(update.updated_fragments if update.fields_modified else [])]
+    return Work(not joins_all_rows(merge(), batch), read, sum(f.physical_rows for f in written), result)
+
+
+def joins_all_rows(merge: Any, batch: pa.Table) -> bool:
+    try:
+        merge.explain_plan(batch.schema)
+    except OSError as error:
+        if errors.says(error, errors.INDEXED_MERGE):
+            return False
+        raise
+    return True
+
+
+def largest_fragment(ds: LanceDataset) -> int:
+    return max(fragment.physical_rows for fragment in ds.get_fragments())
+
+
+def rewrites(upsert: Upsert, sent: list[str], rows: int) -> str:
+    names = ", ".join(sent[:SHOWN]) + (f" and {len(sent) - SHOWN} more" if len(sent) > SHOWN else "")
+    if upsert.in_place:
+        return f"upserts send only {names}, so each would rewrite whole fragments of up to {rows:,} rows"
+    return (
+        f"upserts seem to send only {names}, "
+        f"so one of {counted(upsert.matched + upsert.inserted, 'row')} would rewrite whole fragments of up to {rows:,}"
+    )
+
+
+def unique(rows: pa.Table, key: list[str]) -> pa.Table:
+    """Keep one row of each key."""
+    places = {value: place for place, value in enumerate(miniature.keys_of(rows.select(key))) if value}
+    return rows.take(pa.array(sorted(places.values()), pa.int64()))

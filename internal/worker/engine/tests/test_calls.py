@@ -1,0 +1,201 @@
+"""An index that nobody has named is built only if a call of the application uses it, and none gets worse."""
+
+from __future__ import annotations
+
+import json
+from datetime import timedelta
+from pathlib import Path
+
+import lance
+import numpy as np
+import pyarrow as pa
+import pytest
+
+from engine.calls import miniature
+from engine.indexes import verified
+from engine.outcome import Outcome
+from engine.tests.test_engine import request, run
+
+ROWS = 6000
+LIKE_A_SCAN = {"base_tokenizer": "simple", "with_position": "true", "max_token_length": "65536"} | dict.fromkeys(
+    ["stem", "lower_case", "remove_stop_words", "ascii_folding"], "false"
+)
+
+
+def rows(ids, edition=0) -> pa.Table:
+    values = np.random.default_rng(edition).random(8 * len(ids), np.float32)
+    return pa.table(
+        {
+            "id": ids,
+            "Name": [f"secret-{i}" for i in ids],
+            "tenant": [f"t{i % 7}" for i in ids],
+            "text": [f"The secret{i % 11} runs {'far ' * (i % 5)}in edition {edition}" for i in ids],
+            "score": pa.array([float("nan") if i % 2 else None for i in ids], pa.float64()),
+            "tags": [[f"tag{i % 9}"] for i in ids],
+            "meta": [{"a b": i % 100} for i in ids],
+            "vector": pa.FixedSizeListArray.from_arrays(pa.array(values), 8),
+        }
+    )
+
+
+@pytest.fixture
+def uri(tmp_path) -> str:
+    ds = lance.write_dataset(rows(range(ROWS)), tmp_path, max_rows_per_file=4000)
+    ds.delete("abs(id) IN (0, 2, 4001)")
+    return str(tmp_path)
+
+
+def upsert(uri, ids, columns=None, on="id", deleting=""):
+    ds = lance.dataset(uri)
+    merge = ds.merge_insert(on).when_matched_update_all().when_not_matched_insert_all()
+    merge = merge.when_not_matched_by_source_delete(deleting) if deleting else merge
+    merge.execute(rows(ids, ds.version).select(columns or ds.schema.names))
+
+
+def objection(uri, column="id", kind="BTREE", properties=None, **calls) -> str:
+    files = set(Path(uri).rglob("*.*"))
+    more = {"index_name": f"{column}_idx", "properties_json": json.dumps(properties or {})}
+    ended = run(request(uri, "CREATE", column, kind, calls_json=json.dumps(calls), **more))
+    if ended["outcome"] == Outcome.DONE:
+        return ""
+    assert (ended["outcome"], set(Path(uri).rglob("*.*"))) == (Outcome.NOTHING_TO_DO, files), ended
+    assert "secret" not in ended["message"]
+    return ended["message"]
+
+
+OLD, MIXED, NEW = [5, 6, 9, 4500, 4503], [11, 12, 4600, 9000, 9001], [9100, 9102]
+PARTIAL = ["id", "vector"]
+HISTORIES = {
+    "none yet": ([], ""),
+    "whole rows": ([(MIXED,)], ""),
+    "whole rows, not always with new ones": ([(OLD,), (MIXED,), (NEW,), (OLD,)], ""),
+    "some columns": ([(OLD, PARTIAL)], "send only id, vector, so one of 5 rows would rewrite whole fragments"),
+    "some columns, with new rows": ([(MIXED, PARTIAL)], "send only id, vector"),
+    "some columns, only new rows": ([(NEW, PARTIAL)], "send only id, vector"),
+    "a narrow column": ([([5], ["id", "text"])], "send only id, text"),
+    "some columns among whole rows": ([(OLD, PARTIAL), (MIXED,), (OLD,), (OLD,)], "send only id, vector"),
+    "large batches": ([(range(5, ROWS + 50, 3),)], "an upsert of 2,015 rows would take about"),
+    "one large batch": ([(range(5, ROWS + 50, 3),), (MIXED,), (OLD,)], ""),
+    "deleting the unmatched": ([(MIXED, None, "id", "id = 77")], "for none of the application's calls"),
+}
+
+
+@pytest.mark.parametrize("name", HISTORIES)
+def test_the_upserts_of_the_history_decide_about_their_key(uri, name):
+    upserts, expected = HISTORIES[name]
+    for arguments in upserts:
+        upsert(uri, *arguments)
+    lance.dataset(uri).update({"tenant": "'x'"}, "id = 99")
+    lance.dataset(uri).optimize.compact_files()
+
+    said = objection(uri, key=["id"])
+
+    assert expected in said
+    assert bool(said) == bool(expected), said
+
+
+def test_the_harm_is_real_and_shows_after_the_index_is_dropped(uri):
+    assert objection(uri, key=["id"]) == ""
+    upsert(uri, [5], PARTIAL)
+    ds = lance.dataset(uri)
+    assert len(ds.get_fragment(0).data_files()) == 2
+    ds.drop_index("id_idx")
+    assert "upserts send only id, vector" in objection(uri, key=["id"], operators=["equals"])
+
+
+def test_a_key_that_was_not_learned_is_spared_too(uri):
+    upsert(uri, OLD, ["Name", "vector"], "Name")
+    assert "send only Name, vector" in objection(uri, "name", operators=["equals"])
+    assert objection(uri, "tenant", "BITMAP", operators=["equals"]) == ""
+    assert objection(uri, "id", operators=["equals"], key=["Name"]) == ""
+
+
+def test_a_key_of_two_columns_keeps_one_unindexed(uri):
+    key = ["tenant", "id"]
+    upsert(uri, OLD, [*key, "vector"], key)
+    assert "send only" in objection(uri, "id", key=key)
+    assert objection(uri, "tenant", "BITMAP", key=key, operators=["equals"]) == ""
+    assert "send only" in objection(uri, "id", key=key, operators=["equals"])
+    upsert(uri, [7], [*key, "vector"], key)
+    assert len(lance.dataset(uri).get_fragment(0).data_files()) == 1
+
+
+def test_a_key_of_two_columns_gets_both_for_whole_rows(uri):
+    key = ["tenant", "id"]
+    upsert(uri, MIXED, on=key)
+    assert [objection(uri, column, key=key) for column in key] == ["", ""]
+
+
+def test_upserts_lack_a_column_that_was_added_since(uri):
+    upsert(uri, MIXED)
+    lance.dataset(uri).add_columns(pa.field("more", pa.int32()))
+    assert "seem to send only" in objection(uri, key=["id"])
+
+
+def test_a_cleanup_leaves_the_upserts_in_doubt(uri):
+    upsert(uri, OLD, PARTIAL)
+    lance.dataset(uri).cleanup_old_versions(timedelta(0))
+    assert "no recent version shows" in objection(uri, key=["id"])
+
+
+def test_an_upsert_during_the_build_counts(uri, monkeypatch):
+    monkeypatch.setattr(verified, "check_files", lambda *_: upsert(uri, OLD, PARTIAL))
+    ended = run(request(uri, calls_json='{"key": ["id"]}'))
+    assert (ended["outcome"], list(Path(uri).glob("_indices/*/*"))) == (Outcome.NOTHING_TO_DO, [])
+
+
+@pytest.mark.parametrize("partial", [False, True])
+def test_blobs_and_stable_row_ids(tmp_path, partial):
+    def with_blobs(ids):
+        return rows(ids, len(ids)).append_column(lance.blob_field("blob"), lance.blob_array([b"x" * 9] * len(ids)))
+
+    ds = lance.write_dataset(with_blobs(range(500)), tmp_path, enable_stable_row_ids=True)
+    source = with_blobs([3, 4, 601]).drop_columns(["blob"] if partial else [])
+    ds.merge_insert("id").when_matched_update_all().when_not_matched_insert_all().execute(source)
+    assert ("send only" in (said := objection(ds.uri, key=["id"])), bool(said)) == (partial, partial), said
+
+
+def test_a_small_part_of_the_table_gives_the_same_verdicts(uri, monkeypatch):
+    monkeypatch.setattr(miniature, "MOST_ROWS", 128)
+    assert len(miniature.rows_of(lance.dataset(uri), ["id"])) == 128
+    upsert(uri, MIXED)
+    assert objection(uri, "Name", key=["Name"]) == ""
+    upsert(uri, OLD, PARTIAL)
+    assert "send only" in objection(uri, key=["id"])
+
+
+@pytest.mark.parametrize(
+    ("column", "kind", "operator", "used"),
+    [
+        ("id", "BTREE", "range", True),
+        ("tenant", "BITMAP", "equals", True),
+        ("meta.a b", "BITMAP", "range", True),
+        ("score", "BTREE", "equals", True),
+        ("Name", "BTREE", "prefix", True),
+        ("text", "NGRAM", "contains", True),
+        ("tags", "LABEL_LIST", "labels", True),
+        ("Name", "BITMAP", "prefix", False),
+        ("Name", "BTREE", "contains", False),
+    ],
+)
+def test_filters_must_use_the_index(uri, column, kind, operator, used):
+    unused = f"{column}_idx is not built, since Lance would use it for none of the application's calls"
+    assert objection(uri, column, kind, operators=[operator]) == ("" if used else unused)
+
+
+def test_a_delete_of_the_history_is_a_use(uri):
+    assert "for none of" in objection(uri)
+    lance.dataset(uri).delete("id IN (7, 8) AND tenant != 'secret'")
+    assert objection(uri) == ""
+
+
+def test_text_searches_keep_their_hits(uri):
+    def scores():
+        query = lance.query.MatchQuery("The secret3 far run", "text")
+        hits = lance.dataset(uri).to_table(["id", "_score"], full_text_query=query).sort_by("id")
+        return hits["_score"].to_pylist()
+
+    before = scores()
+    assert "a text search would" in objection(uri, "text", "INVERTED", text=True)
+    assert objection(uri, "text", "INVERTED", LIKE_A_SCAN, text=True, filters=["tenant"]) == ""
+    assert scores() == pytest.approx(before, rel=1e-4)
