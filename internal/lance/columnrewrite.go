@@ -11,9 +11,10 @@ const tombstone = -2
 // rewrittenRows counts the rows of the fragments in which an Update has replaced columns. To fill a new column replaces none.
 func rewrittenRows(update value) (rows int64) {
 	const updatedFragments, fieldsModified, files, fieldIDs, physicalRows = 2, 4, 2, 2, 4
+	const mode, rewriteColumns = 7, 1
 	var o outliner // its errors only leave the count too low
 	f := o.fields(update)
-	if f[fieldsModified] == nil {
+	if f[fieldsModified] == nil || f.number(mode) != rewriteColumns {
 		return 0
 	}
 	hasTombstone := func(file value) bool {

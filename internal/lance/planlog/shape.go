@@ -16,6 +16,7 @@ var (
 	takenField      = regexp.MustCompile(`^columns="(.*)"`)
 	metricField     = regexp.MustCompile(`\bmetric=(\w+)(?:, |$)`)
 	indexField      = regexp.MustCompile(`^name=(.*?), k=\d`)
+	columnField     = regexp.MustCompile(`^column=(.*?), query=`)
 	uuidField       = regexp.MustCompile(`^uuid=([-0-9a-f]{36})`)
 	kField          = regexp.MustCompile(`(?:^TopK\(fetch|^k|, k)=(\d+)`)
 	skipField       = regexp.MustCompile(`^skip=(\d+)`)
@@ -158,16 +159,15 @@ func (q *Query) readSearch(nodes []*node) {
 	}
 }
 
-// readText takes a column's name only from the scan, since the words of the search follow it in the node above.
+// readText notes the columns of flat searches. Where older releases name none, the scan below reads only that one.
 func (q *Query) readText(nodes []*node) {
 	for _, n := range nodes {
 		if !n.isTextSearch() || !strings.HasPrefix(n.name, "Flat") {
 			continue
 		}
 		read := columnsRead(n.all(nil))
-		named := slices.DeleteFunc(slices.Clone(read), func(column string) bool { return !n.has("column=" + column + ", ") })
-		if len(named) > 0 {
-			read = named
+		if named := n.find(columnField); named != "" {
+			read = []string{named}
 		}
 		q.Texts = sorted(append(q.Texts, read...))
 	}

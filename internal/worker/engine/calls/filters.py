@@ -9,10 +9,20 @@ import pyarrow as pa
 from lance import LanceDataset
 
 from engine.calls import miniature
-from engine.calls.verdict import SCANNED_ROW, Verdict
+from engine.calls.verdict import COMPARED_TEXT, RUN_OF_ROWS, SCANNED_ROW, Verdict
 from engine.quality import columns, predicates
 
 SAMPLE = 256  # rows from which the filters take their values, since no log keeps the application's
+
+
+def equalities(column: str, values: pa.Array) -> list[str]:
+    return predicates.equalities(column, values)[: predicates.EACH] or [f"{column} IS NULL"]
+
+
+def ranges(column: str, values: pa.Array) -> list[str]:
+    """One is narrow, and one keeps half of the values."""
+    known = predicates.literals(values)
+    return [f"{column} >= {value}" for value in [*known[-1:], *known[len(known) // 2 :][:1]]]
 
 
 def prefixes(column: str, values: pa.Array) -> list[str]:
@@ -23,8 +33,8 @@ def prefixes(column: str, values: pa.Array) -> list[str]:
 
 # By the operators of internal/job/predicate.
 FILTERS: dict[str, Callable[[str, pa.Array], list[str]]] = {
-    "equals": lambda column, values: [*predicates.equalities(column, values), f"{column} IS NULL"],
-    "range": predicates.ranges,
+    "equals": equalities,
+    "range": ranges,
     "prefix": prefixes,
     "contains": predicates.substrings,
     "labels": predicates.labels,
@@ -38,9 +48,13 @@ def drawn(ds: LanceDataset, column: str, operators: Sequence[str]) -> list[str]:
     return list(dict.fromkeys(where for name in fitting for where in FILTERS[name](column, values)))
 
 
-def play(plain: LanceDataset, indexed: LanceDataset, filters: dict[str, str], rows: int) -> Iterator[Verdict]:
+def play(
+    plain: LanceDataset, indexed: LanceDataset, column: str, filters: dict[str, str], rows: int
+) -> Iterator[Verdict]:
     """`filters` have the name of each call. The table has so many rows."""
     scale = rows / plain.count_rows()
+    is_number = pa.types.is_primitive(plain.scanner({"value": column}).projected_schema.field(0).type)
+    comparing = 0 if is_number else COMPARED_TEXT * rows
     for where, call in filters.items():
         try:
             expected, scan = found(plain, where)
@@ -51,12 +65,16 @@ def play(plain: LanceDataset, indexed: LanceDataset, filters: dict[str, str], ro
             ids, lookup = found(indexed, where)
             if ids != expected:
                 yield Verdict(True, f"{call} would find other rows")
-            yield Verdict.of_work(call, scale * scan, scale * lookup)
+            wide = f"{call} that matches {100 * len(ids) // plain.count_rows()} % of the rows"
+            yield Verdict.of_work(wide, scale * scan + comparing, scale * lookup)
 
 
 def found(ds: LanceDataset, where: str) -> tuple[set[int], int]:
     """Return the rows that pass a filter, and its work."""
     counts: list[Any] = []
     ids = ds.scanner([], where, with_row_id=True, scan_stats_callback=counts.append).to_table()["_rowid"]
-    work = sum(count.bytes_read + SCANNED_ROW * count.all_counts.get("rows_scanned", 0) for count in counts)
+    work = 0
+    for count in counts:
+        work += count.bytes_read + SCANNED_ROW * count.all_counts.get("rows_scanned", 0)
+        work += RUN_OF_ROWS * count.all_counts.get("ranges_scanned", 0)
     return set(ids.to_pylist()), work

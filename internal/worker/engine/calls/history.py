@@ -29,7 +29,9 @@ from engine.lancelib.descriptions import type_of
 from engine.lancelib.table import Table
 
 LOOK_BACK, PAGE = 1024, 128  # versions
-UPSERTS, DELETES, KINDS = 32, 3, 4  # that are read and played
+UPSERTS, INSERTS = 32, 8  # that are read; the latter have matched no row
+DELETES, KINDS = 3, 4  # that are played
+LOOKALIKES = 3  # upserts, for which one of whole rows vouches
 KEYS, FRAGMENTS = 1 << 16, 256  # of one upsert; beyond these, its new rows are not told from the others
 COMPARED, COMPARED_BYTES = 32, 4 * budget.MB  # rows of one upsert
 LONGEST = 1 << 18  # characters of a predicate
@@ -46,6 +48,7 @@ class Upsert:
     kept: frozenset[str] = frozenset()  # the columns that have stayed the same in a row that it has changed
     nulls: frozenset[str] = frozenset()  # those that have no value in a row that it has inserted
     deletes: bool = False  # rows that it does not match
+    null_keys: bool = False
     in_place: bool = False  # it has rewritten columns, so it had no others
 
 
@@ -61,7 +64,7 @@ class Writes:
             found = list(table.files.each(page, self._transaction))
             for version, tx in zip(page, found, strict=True):
                 self._add(version, tx)
-            if len(self.updates) >= UPSERTS or not any(found):
+            if len(self._matching()) >= UPSERTS or not any(found):
                 break
 
     def _transaction(self, version: int) -> Transaction | None:
@@ -90,6 +93,9 @@ class Writes:
             if not listed or len(listed) >= min(len(written), len(self.ds.schema)):
                 self.updates[version] = operation
 
+    def _matching(self) -> list[int]:
+        return [version for version, one in self.updates.items() if one.updated_fragments or one.removed_fragment_ids]
+
     def deletes_by(self, name: str) -> tuple[str, ...]:
         return tuple([where for where in self.predicates if name.lower() in where.lower()][:DELETES])
 
@@ -98,11 +104,15 @@ class Writes:
         in_place = [version for version, update in self.updates.items() if update.fields_modified]
         found = []
         names: list[str] = []
-        for version in sorted({*itertools.islice(self.updates, UPSERTS), *in_place[:KINDS]}, reverse=True):
+        current = set(self.ds.schema.names)
+        read = {*self._matching()[:UPSERTS], *itertools.islice(self.updates, INSERTS), *in_place[:KINDS]}
+        for version in sorted(read, reverse=True):
             with self._unless_cleaned_up():
                 before, after = self.ds.checkout_version(version - 1), self.ds.checkout_version(version)
                 names = names or after.schema.names
-                if after.schema.names != names or not set(key) <= set(names):
+                is_renamed = set(names) - current and current - set(names)
+                if after.schema.names != names or is_renamed or not set(key) <= set(names):
+                    self.is_whole = False
                     break
                 found.append(Commit(self.table, before, after, self.updates[version], key).upsert())
         return kinds(list(filter(None, found)), frozenset(names))
@@ -143,6 +153,7 @@ class Commit:
             inserted=inserted,
             kept=frozenset[str]().union(*(row for row in same if row != columns)),
             nulls=frozenset[str]().union(*nulls),
+            null_keys=0 in new,
             deletes=self.written <= KEYS and not old.keys() <= new.keys(),
         )
 
@@ -194,9 +205,12 @@ def indexed_keys(ds: LanceDataset) -> set[str]:
 def kinds(upserts: list[Upsert], columns: frozenset[str]) -> tuple[Upsert, ...]:
     """Group upserts by their columns, and keep the kinds with the fewest, and the most frequent one.
 
-    One counts as an upsert of whole rows if it has left only such columns blank as those are seen to leave, too.
+    One counts as an upsert of whole rows if it has left only such columns blank as those are seen to leave, too,
+    and they are not rare.
     """
     whole = [one for one in upserts if one.sent == columns]
+    if LOOKALIKES * len(whole) < sum(bool((one.kept | one.nulls) - one.sent) for one in upserts):
+        whole = []
     kept = set[str]().union(*(one.kept for one in whole))
     nulls = set[str]().union(*(one.nulls for one in whole))
     groups: dict[Upsert, list[Upsert]] = defaultdict(list)
@@ -216,4 +230,5 @@ def median(kind: Upsert, upserts: list[Upsert]) -> Upsert:
         kind,
         matched=max(1, statistics.median_low(one.matched for one in matching)),
         inserted=statistics.median_low(one.inserted for one in upserts),
+        null_keys=any(one.null_keys for one in upserts),
     )

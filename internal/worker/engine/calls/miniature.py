@@ -25,13 +25,22 @@ Definitions = dict[str, Parameters]  # the arguments of a build, by its column
 
 
 def rows_of(ds: LanceDataset, columns: Collection[str], most_bytes: int = 32 * budget.MB) -> pa.Table:
-    """Read top-level columns from all over the table."""
+    """Read top-level columns from all over the table. The stretches double while there is room, since rows vary."""
     total = ds.count_rows()
     room = min(most_bytes, budget.current().room // 8)
-    count = min(total, MOST_ROWS, max(PROBES, room // width(ds, columns)))
-    stretches = min(STRETCHES, count)
+    stretches = min(total, STRETCHES, max(PROBES, room // width(ds, columns)))
     starts = [total * i // stretches for i in range(stretches)]
-    return take(ds, [start + row for start in starts for row in range(count // stretches)], columns)
+    longest = min(total, MOST_ROWS) // stretches
+    positions: list[int] = []
+    parts: list[pa.Table] = []
+    length = 0
+    while length < longest and 2 * sum(part.nbytes for part in parts) <= room:
+        offsets = range(length, min(longest, max(1, 2 * length)))
+        more = [start + offset for start in starts for offset in offsets]
+        parts.append(take(ds, more, columns))
+        positions += more
+        length = offsets.stop
+    return pa.concat_tables(parts).take(sorted(range(len(positions)), key=positions.__getitem__))
 
 
 def width(ds: LanceDataset, columns: Collection[str]) -> int:

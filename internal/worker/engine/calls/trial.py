@@ -19,7 +19,11 @@ from engine.lancelib import errors, fieldpaths
 from engine.lancelib.descriptions import Parameters
 from engine.outcome import Failure, Outcome
 from engine.protocol import Calls
+from engine.safety import compatibility
 
+# Before this Lance, an upsert through an index inserts no row whose key is NULL, and does not conflict with one that
+# inserts the same primary key. No trial in the worker's Lance shows that.
+SAME_UPSERTS = (15, 0)
 NEARLY_ALL = 0.9  # of the values of a possible key are different
 
 
@@ -46,6 +50,7 @@ class Trial:
         self.calls: Calls = json.loads(job.request["calls_json"])
         self.column = fieldpaths.spelled(ds, job.request["column_name"])
         self.path = fieldpaths.path(ds, self.column)
+        self.is_older = compatibility.reader(job.request) < SAME_UPSERTS
 
     def objection(self) -> str:
         verdict = self.of_texts() if self.calls.get("text") else self.of_values()
@@ -58,16 +63,23 @@ class Trial:
         return played(lambda: texts.play(*miniature.twins(self.ds, rows, indexes), self.column, prefilters))
 
     def of_values(self) -> Verdict:
+        primary = find.primary(self.ds)
+        if primary and self.is_older and self.completes(primary["columns"]):
+            return Verdict(harm="two upserts of a lancedb before 0.42 could then insert the same primary key")
         writes = Writes(self.job.table, self.ds)
         reads = self.of_filters(writes.deletes_by(self.root(self.column)))
-        known = find.given(self.ds, self.calls.get("key", [])) or find.primary(self.ds)
+        known = find.given(self.ds, self.calls.get("key", [])) or primary
         key = known["columns"] if known else [self.column]
         flat = {field.name for field in self.ds.schema if not pa.types.is_nested(field.type)}
         if reads.harm or self.column not in key or not set(key) <= flat:
             return reads
-        if reads.used and set(key) - history.indexed_keys(self.ds) - {self.column}:
-            return reads  # upserts use indexes only once each column of their key has one
+        if reads.used and not self.completes(key):
+            return reads
         return together([reads, self.of_upserts(writes, key)])
+
+    def completes(self, key: list[str]) -> bool:
+        """Upserts use indexes only once each column of their key has one."""
+        return self.column in key and set(key) <= {self.column, *history.indexed_keys(self.ds)}
 
     def of_filters(self, deletes: Iterable[str]) -> Verdict:
         named = dict.fromkeys(filters.drawn(self.ds, self.path, self.calls.get("operators", [])), "a filter")
@@ -77,7 +89,8 @@ class Trial:
         others = {name for name in self.ds.schema.names if name.lower() in " ".join(deletes).lower()}
         rows = miniature.rows_of(self.ds, {self.root(self.column), *others})
         indexes = {self.path: self.arguments}
-        return played(lambda: filters.play(*miniature.twins(self.ds, rows, indexes), named, self.ds.count_rows()))
+        total = self.ds.count_rows()
+        return played(lambda: filters.play(*miniature.twins(self.ds, rows, indexes), self.path, named, total))
 
     def of_upserts(self, writes: Writes, key: list[str]) -> Verdict:
         """Unless the key was learned, it is a guess, which can only speak against the index."""
@@ -89,6 +102,9 @@ class Trial:
         if len(rows) <= (0 if is_learned else NEARLY_ALL * len(sample)):
             return Verdict()
         kinds = writes.upserts(key)
+        has_nulls = any(sample[name].null_count for name in key) or any(kind.null_keys for kind in kinds)
+        if has_nulls and self.is_older:
+            return Verdict(harm="upserts of a lancedb before 0.42 would then drop the rows whose key is NULL")
         if is_learned and not kinds:
             if not writes.is_whole:
                 return Verdict(harm="no recent version shows which columns the upserts send")

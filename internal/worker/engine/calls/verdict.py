@@ -9,7 +9,9 @@ WORSE = 1.25  # times the work, from which a call is clearly worse
 # Work is counted in bytes read, since the clock depends on the machine's load. In LanceDB 0.38 and 0.42, on 26,000 to
 # 300,000 rows and batches of 5 to 2,000, these take about as much CPU time:
 CALL = 4_000_000  # what each call does anyway, as planning and committing
-SCANNED_ROW = 16
+SCANNED_ROW = 4
+COMPARED_TEXT = 20  # or list, on top of that
+RUN_OF_ROWS = 70  # that an index has found
 JOINED_ROW = 40
 WRITTEN_ROW = 2400
 LOOKED_UP_KEY = 3000

@@ -52,9 +52,9 @@ def upsert(uri, ids, columns=None, on="id", deleting=""):
     merge.execute(rows(ids, ds.version).select(columns or ds.schema.names))
 
 
-def objection(uri, column="id", kind="BTREE", properties=None, **calls) -> str:
+def objection(uri, column="id", kind="BTREE", properties=None, reader="15.0.0", **calls) -> str:
     files = set(Path(uri).rglob("*.*"))
-    more = {"index_name": f"{column}_idx", "properties_json": json.dumps(properties or {})}
+    more = {"index_name": f"{column}_idx", "properties_json": json.dumps(properties or {}), "oldest_reader": reader}
     ended = run(request(uri, "CREATE", column, kind, calls_json=json.dumps(calls), **more))
     if ended["outcome"] == Outcome.DONE:
         return ""
@@ -74,6 +74,8 @@ HISTORIES = {
     "some columns, only new rows": ([(NEW, PARTIAL)], "send only id, vector"),
     "a narrow column": ([([5], ["id", "text"])], "send only id, text"),
     "some columns among whole rows": ([(OLD, PARTIAL), (MIXED,), (OLD,), (OLD,)], "send only id, vector"),
+    "many that resemble one of whole rows": ([(MIXED,), *[(OLD, ["id", "text", "vector"])] * 4], "send only"),
+    "some columns before many new rows": ([(OLD, PARTIAL), *[([9001 + 2 * i],) for i in range(33)]], "send only"),
     "large batches": ([(range(5, ROWS + 50, 3),)], "an upsert of 2,015 rows would take about"),
     "one large batch": ([(range(5, ROWS + 50, 3),), (MIXED,), (OLD,)], ""),
     "deleting the unmatched": ([(MIXED, None, "id", "id = 77")], "for none of the application's calls"),
@@ -130,6 +132,36 @@ def test_upserts_lack_a_column_that_was_added_since(uri):
     upsert(uri, MIXED)
     lance.dataset(uri).add_columns(pa.field("more", pa.int32()))
     assert "seem to send only" in objection(uri, key=["id"])
+
+
+def test_a_renamed_key_leaves_the_upserts_in_doubt(uri):
+    upsert(uri, OLD, PARTIAL)
+    lance.dataset(uri).alter_columns({"path": "id", "name": "number"})
+    assert "no recent version shows" in objection(uri, "number", key=["number"])
+
+
+@pytest.mark.parametrize("primary", [False, True])
+def test_an_older_lance_upserts_differently_through_an_index(tmp_path, primary):
+    marked = {"lance-schema:unenforced-primary-key": "true"} if primary else None
+    schema = pa.schema([pa.field("id", pa.int64(), not primary, marked), pa.field("n", pa.int64())])
+    ds = lance.write_dataset(pa.table([range(500), range(500)], schema=schema), tmp_path)
+    source = pa.table([[1, 600 if primary else None], [7, 7]], schema=schema)
+    ds.merge_insert("id").when_matched_update_all().when_not_matched_insert_all().execute(source)
+    assert ("same primary key" if primary else "key is NULL") in objection(ds.uri, key=["id"], reader="14.0.0")
+    assert objection(ds.uri, key=["id"]) == ""
+
+
+def test_scattered_matches_are_faster_to_scan(tmp_path):
+    shuffled = np.random.default_rng(0).permutation(300_000)
+    uri = lance.write_dataset(pa.table({"price": shuffled, "time": np.sort(shuffled)}), tmp_path).uri
+    assert "% of the rows would take about" in objection(uri, "price", operators=["range"])
+    assert objection(uri, "price", operators=["equals"]) == ""
+    assert objection(uri, "time", operators=["range"]) == ""
+
+
+def test_rare_wide_rows_do_not_swell_the_miniature(tmp_path):
+    ds = lance.write_dataset(pa.table({"image": [bytes(10_000 * (i % 10 == 7)) for i in range(8000)]}), tmp_path)
+    assert 100_000 < miniature.rows_of(ds, ["image"], 500_000).nbytes < 1_000_000
 
 
 def test_a_cleanup_leaves_the_upserts_in_doubt(uri):
