@@ -142,11 +142,15 @@ struct TLanceIndexJobDispatch {
   20034: optional bool files_only
   /** COMPACT: the space budget has room for all fragments with many deleted rows, so none waits for the small ones. */
   20035: optional bool all_worn
+  /** With choose and filter_columns: how many of 100 searches have a prefilter. Unset: half. */
+  20036: optional i32 filtered_percent
   /**
    * CREATE of an index that nobody has named: a JSON object with the application's calls. Unless
    * one of them uses the index and none gets worse, build nothing, and report nothing_to_do.
    */
   20037: optional string calls_json
+  /** With choose: an HNSW graph of the whole table has missed this target before, so build none. */
+  20040: optional bool skip_graphs
 }
 
 /**

@@ -105,9 +105,11 @@ var _ = shared.GoUnusedProtection__
 //   - RechecksClones: CLEANUP: keep_versions may be outdated, so call findLanceIndexJobClones before deleting the files of any version.
 //   - FilesOnly: CLEANUP: remove no further version, only the files of those that are retired.
 //   - AllWorn: COMPACT: the space budget has room for all fragments with many deleted rows, so none waits for the small ones.
+//   - FilteredPercent: With choose and filter_columns: how many of 100 searches have a prefilter. Unset: half.
 //   - CallsJSON: CREATE of an index that nobody has named: a JSON object with the application's calls. Unless
 //
 // one of them uses the index and none gets worse, build nothing, and report nothing_to_do.
+//   - SkipGraphs: With choose: an HNSW graph of the whole table has missed this target before, so build none.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -164,8 +166,10 @@ type TLanceIndexJobDispatch struct {
 	RechecksClones       *bool             `thrift:"rechecks_clones,20033" db:"rechecks_clones" json:"rechecks_clones,omitempty"`
 	FilesOnly            *bool             `thrift:"files_only,20034" db:"files_only" json:"files_only,omitempty"`
 	AllWorn              *bool             `thrift:"all_worn,20035" db:"all_worn" json:"all_worn,omitempty"`
-	// unused field # 20036
-	CallsJSON *string `thrift:"calls_json,20037" db:"calls_json" json:"calls_json,omitempty"`
+	FilteredPercent      *int32            `thrift:"filtered_percent,20036" db:"filtered_percent" json:"filtered_percent,omitempty"`
+	CallsJSON            *string           `thrift:"calls_json,20037" db:"calls_json" json:"calls_json,omitempty"`
+	// unused fields # 20038 to 20039
+	SkipGraphs *bool `thrift:"skip_graphs,20040" db:"skip_graphs" json:"skip_graphs,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -583,6 +587,15 @@ func (p *TLanceIndexJobDispatch) GetAllWorn() bool {
 	return *p.AllWorn
 }
 
+var TLanceIndexJobDispatch_FilteredPercent_DEFAULT int32
+
+func (p *TLanceIndexJobDispatch) GetFilteredPercent() int32 {
+	if !p.IsSetFilteredPercent() {
+		return TLanceIndexJobDispatch_FilteredPercent_DEFAULT
+	}
+	return *p.FilteredPercent
+}
+
 var TLanceIndexJobDispatch_CallsJSON_DEFAULT string
 
 func (p *TLanceIndexJobDispatch) GetCallsJSON() string {
@@ -590,6 +603,15 @@ func (p *TLanceIndexJobDispatch) GetCallsJSON() string {
 		return TLanceIndexJobDispatch_CallsJSON_DEFAULT
 	}
 	return *p.CallsJSON
+}
+
+var TLanceIndexJobDispatch_SkipGraphs_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetSkipGraphs() bool {
+	if !p.IsSetSkipGraphs() {
+		return TLanceIndexJobDispatch_SkipGraphs_DEFAULT
+	}
+	return *p.SkipGraphs
 }
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
@@ -759,8 +781,16 @@ func (p *TLanceIndexJobDispatch) IsSetAllWorn() bool {
 	return p.AllWorn != nil
 }
 
+func (p *TLanceIndexJobDispatch) IsSetFilteredPercent() bool {
+	return p.FilteredPercent != nil
+}
+
 func (p *TLanceIndexJobDispatch) IsSetCallsJSON() bool {
 	return p.CallsJSON != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetSkipGraphs() bool {
+	return p.SkipGraphs != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1342,9 +1372,29 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 					return err
 				}
 			}
+		case 20036:
+			if fieldTypeId == thrift.I32 {
+				if err := p.ReadField20036(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
 		case 20037:
 			if fieldTypeId == thrift.STRING {
 				if err := p.ReadField20037(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20040:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20040(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1967,11 +2017,29 @@ func (p *TLanceIndexJobDispatch) ReadField20035(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20036(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI32(ctx); err != nil {
+		return thrift.PrependError("error reading field 20036: ", err)
+	} else {
+		p.FilteredPercent = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) ReadField20037(ctx context.Context, iprot thrift.TProtocol) error {
 	if v, err := iprot.ReadString(ctx); err != nil {
 		return thrift.PrependError("error reading field 20037: ", err)
 	} else {
 		p.CallsJSON = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20040(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20040: ", err)
+	} else {
+		p.SkipGraphs = &v
 	}
 	return nil
 }
@@ -2143,7 +2211,13 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 		if err := p.writeField20035(ctx, oprot); err != nil {
 			return err
 		}
+		if err := p.writeField20036(ctx, oprot); err != nil {
+			return err
+		}
 		if err := p.writeField20037(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20040(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -2988,6 +3062,21 @@ func (p *TLanceIndexJobDispatch) writeField20035(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20036(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetFilteredPercent() {
+		if err := oprot.WriteFieldBegin(ctx, "filtered_percent", thrift.I32, 20036); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20036:filtered_percent: ", p), err)
+		}
+		if err := oprot.WriteI32(ctx, int32(*p.FilteredPercent)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.filtered_percent (20036) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20036:filtered_percent: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) writeField20037(ctx context.Context, oprot thrift.TProtocol) (err error) {
 	if p.IsSetCallsJSON() {
 		if err := oprot.WriteFieldBegin(ctx, "calls_json", thrift.STRING, 20037); err != nil {
@@ -2998,6 +3087,21 @@ func (p *TLanceIndexJobDispatch) writeField20037(ctx context.Context, oprot thri
 		}
 		if err := oprot.WriteFieldEnd(ctx); err != nil {
 			return thrift.PrependError(fmt.Sprintf("%T write field end error 20037:calls_json: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20040(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetSkipGraphs() {
+		if err := oprot.WriteFieldBegin(ctx, "skip_graphs", thrift.BOOL, 20040); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20040:skip_graphs: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.SkipGraphs)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.skip_graphs (20040) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20040:skip_graphs: ", p), err)
 		}
 	}
 	return err
@@ -3386,11 +3490,27 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 	}
+	if p.FilteredPercent != other.FilteredPercent {
+		if p.FilteredPercent == nil || other.FilteredPercent == nil {
+			return false
+		}
+		if (*p.FilteredPercent) != (*other.FilteredPercent) {
+			return false
+		}
+	}
 	if p.CallsJSON != other.CallsJSON {
 		if p.CallsJSON == nil || other.CallsJSON == nil {
 			return false
 		}
 		if (*p.CallsJSON) != (*other.CallsJSON) {
+			return false
+		}
+	}
+	if p.SkipGraphs != other.SkipGraphs {
+		if p.SkipGraphs == nil || other.SkipGraphs == nil {
+			return false
+		}
+		if (*p.SkipGraphs) != (*other.SkipGraphs) {
 			return false
 		}
 	}

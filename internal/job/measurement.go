@@ -64,6 +64,8 @@ type Measurement struct {
 
 	Limits []LimitTrial `cbor:"28,keyasint,omitzero" json:"limits,omitzero" level:"5" doc:"the recall at the limits of the goal"`
 
+	GraphMissed bool `cbor:"30,keyasint,omitzero" json:"graph_missed,omitzero" level:"6" doc:"the worker first built an HNSW graph of the whole table, which missed the target"`
+
 	// Remarks are stored in place of Warnings. Read them with Notices.
 	Remarks reason.Remarks `cbor:"29,keyasint,omitzero" json:"notices,omitzero" level:"5" doc:"the warnings with their fields; missing: only texts are known"`
 }

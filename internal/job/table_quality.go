@@ -42,6 +42,11 @@ type Quality struct {
 
 	// MetricSource is that of its build. Empty: a release up to 0.5.0 has built it, or somebody else.
 	MetricSource indextype.MetricSource `cbor:"11,keyasint,omitzero" level:"5"`
+
+	// FilteredPercent is that of the goal of its build.
+	FilteredPercent int32 `cbor:"12,keyasint,omitzero" level:"6"`
+	// GraphMissed says that a graph of the whole table has missed the target, in its build or in one that led to it.
+	GraphMissed bool `cbor:"13,keyasint,omitzero" level:"6"`
 }
 
 // Sample is the part of a Measurement that a table's status keeps.
@@ -129,6 +134,11 @@ func (q Quality) Builds(since times.Millis) []Sample {
 	return slices.DeleteFunc(list, func(s Sample) bool { return !s.Built || s.At < since })
 }
 
+// RulesOutGraphs reports whether a graph is known to miss a recall target.
+func (q Quality) RulesOutGraphs(target float64) bool {
+	return q.GraphMissed && cmp.Or(target, indextype.DefaultRecall) >= q.BuiltFor
+}
+
 // Voided returns the quality once the index that was measured is gone. Its goal and its history stay.
 func (q Quality) Voided() Quality {
 	history := slices.Clone(q.History)
@@ -167,6 +177,8 @@ func (q Quality) afterBuild(r *Record) Quality {
 	next.Set = safetext.Cut(strings.Join(m.Set, " "), maxSampleText)
 	next.BuiltFor = goal.Recall
 	next.AskedExact = goal.Choose && goal.ExactDistances
+	next.FilteredPercent = goal.FilteredPercent
+	next.GraphMissed = m.GraphMissed || goal.SkipGraphs
 	next.MetricSource = r.Spec.MetricSource
 	next.Repaired = r.Creator == ActorSystem && (q.wrongRows() || q.Repaired)
 	if goal.Choose {

@@ -57,6 +57,7 @@ type learner struct {
 	*Session
 	LearnOptions
 	tables []*watchedTable
+	level  int32 // the cluster's feature level
 	result LearnResult
 }
 
@@ -91,7 +92,10 @@ func (l *learner) warn(table string, why reason.Reason) {
 	l.result.Warnings = append(l.result.Warnings, warning.Line())
 }
 
-func (l *learner) work(ctx context.Context) error {
+func (l *learner) work(ctx context.Context) (err error) {
+	if l.level, err = l.Master.FeatureLevel(ctx); err != nil {
+		return err
+	}
 	if err := l.readTables(ctx); err != nil {
 		return err
 	}
@@ -129,6 +133,9 @@ func (l *learner) edits() (list []rule.Edit) {
 		e.CopyOf = current.Tables
 		e.NeverMode = rule.NeverAdd
 		e.Learned = t.seen.Uses(current.Learned)
+		for i, use := range e.Learned {
+			e.Learned[i] = job.WithinLevel(use, max(l.level, rule.LearnedLevel))
+		}
 		if !e.Vectors.IsZero() {
 			aimAt(&e, t.seen.Searched(), current)
 		}

@@ -74,7 +74,7 @@ func TestOnlyTheTablesColumnsAreKept(t *testing.T) {
 	got := rule.Rule{Learned: table.Uses(nil)}
 
 	want := rule.Rule{Learned: []rule.Use{
-		{Column: "vector", Metrics: []string{"cosine"}, Filters: []string{"Tenant"}, Limits: []int64{3, rule.MaxLimit}, ExactDistances: true},
+		{Column: "vector", Metrics: []string{"cosine"}, Filters: []string{"Tenant"}, Limits: []int64{3, rule.MaxLimit}, ExactDistances: true, FilteredPercent: 100},
 		{Column: "Tenant", Operators: []predicate.Operator{predicate.Equals}},
 	}}
 	if !rule.Same(&got, &want) {

@@ -34,6 +34,9 @@ func (t *Table) Uses(before []rule.Use) []rule.Use {
 			}
 		}
 	}
+	for i, u := range list {
+		list[i].FilteredPercent = t.filteredPercent(u, (&rule.Rule{Learned: before}).UseOf(u.Column))
+	}
 	return list
 }
 

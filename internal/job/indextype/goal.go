@@ -11,6 +11,9 @@ import (
 // DefaultRecall is the target of a vector index whose request names no type.
 const DefaultRecall = 0.95
 
+// DefaultFilteredPercent of the searches are assumed to use the filter columns, unless a rule has learned how many do.
+const DefaultFilteredPercent = 50
+
 // Goal is what a build has to achieve. Only our workers heed it.
 type Goal struct {
 	// Choose leaves the type and its parameters to the worker. The type and the properties of the job, but for the metric, are
@@ -35,12 +38,16 @@ type Goal struct {
 	// Limits and ExactDistances come from the table's rule. They bind no dispatch, so older workers ignore them.
 	Limits         []int64 `cbor:"9,keyasint,omitzero" json:"limits,omitzero" level:"5" doc:"of the application's queries, other than 10; the recall must hold there, too"`
 	ExactDistances bool    `cbor:"10,keyasint,omitzero" json:"exact_distances,omitzero" level:"5" doc:"its queries need them, as for distance ranges, so the worker chooses no type that estimates distances"`
+
+	// FilteredPercent and SkipGraphs only guide a choice, and bind no dispatch either.
+	FilteredPercent int32 `cbor:"11,keyasint,omitzero" json:"filtered_percent,omitzero" level:"6" doc:"of the application's searches, how many have a prefilter; missing: half"`
+	SkipGraphs      bool  `cbor:"12,keyasint,omitzero" json:"skip_graphs,omitzero" level:"6" doc:"an HNSW graph of the whole table has missed this target before, so the worker builds none"`
 }
 
 // IsZero reports whether nothing is asked for.
 func (g Goal) IsZero() bool {
 	return !g.Choose && !g.Binding() && !g.NoWorse && !g.Inherited && !g.InheritedFilters && !g.NoFilters && g.Calls == nil &&
-		len(g.Limits) == 0 && !g.ExactDistances
+		len(g.Limits) == 0 && !g.ExactDistances && g.FilteredPercent == 0 && !g.SkipGraphs
 }
 
 // Binding reports whether somebody has set a bound, which only a worker can keep. Choose alone aims at DefaultRecall on a
@@ -81,6 +88,8 @@ func (g Goal) CheckBounds() *refuse.Refusal {
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf(share, g.Recall), "write it as 0.95")
 	case g.MaxSize < 0:
 		return refuse.Invalid("the size bound is negative")
+	case g.FilteredPercent < 0 || g.FilteredPercent > 100:
+		return refuse.Invalid("filtered_percent takes a number from 1 to 100, not %d", g.FilteredPercent)
 	}
 	return cmp.Or(checkFilters(g.Filters), checkLimits(g.Limits))
 }

@@ -26,6 +26,8 @@ type Use struct {
 	Filters []string `cbor:"3,keyasint,omitzero" json:"filters,omitzero" doc:"up to 4 columns by which they prefilter"`
 	Limits  []int64  `cbor:"4,keyasint,omitzero" json:"limits,omitzero" doc:"their smallest and their largest limit, up to 100; recall must hold there, too"`
 
+	FilteredPercent int32 `cbor:"8,keyasint,omitzero" json:"filtered_percent,omitzero" level:"6" doc:"about how many of them have a prefilter; missing: half, if there are filters"`
+
 	ExactDistances bool `cbor:"5,keyasint,omitzero" json:"exact_distances,omitzero" doc:"they have distance ranges, or get cosine distances through pylance, so estimates would change their results"`
 
 	Operators []predicate.Operator `cbor:"6,keyasint,omitzero" json:"operators,omitzero" doc:"by which filters, lookups and deletes compare it: equals, range, prefix, contains, labels or other"`
@@ -35,7 +37,7 @@ type Use struct {
 }
 
 func sameUse(a, b Use) bool {
-	return a.Column == b.Column && slices.Equal(a.Metrics, b.Metrics) && slices.Equal(a.Filters, b.Filters) &&
+	return a.Column == b.Column && slices.Equal(a.Metrics, b.Metrics) && slices.Equal(a.Filters, b.Filters) && a.FilteredPercent == b.FilteredPercent &&
 		slices.Equal(a.Limits, b.Limits) && a.ExactDistances == b.ExactDistances && slices.Equal(a.Operators, b.Operators) && a.Key == b.Key &&
 		a.Text == b.Text
 }
@@ -125,5 +127,5 @@ func (u Use) check() *refuse.Refusal {
 			return refuse.Invalid("the operator %+q is unknown or repeated; there are %v", safetext.Clipped(string(operator)), predicate.Operators())
 		}
 	}
-	return indextype.Goal{Filters: u.Filters, Limits: u.Limits}.CheckBounds()
+	return indextype.Goal{Filters: u.Filters, Limits: u.Limits, FilteredPercent: u.FilteredPercent}.CheckBounds()
 }

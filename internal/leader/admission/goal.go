@@ -62,7 +62,7 @@ func (s *Service) rebuildGoal(p *plan, d *lance.Dataset, old lance.Index, vector
 		return nil
 	}
 	if p.sub.Actor == job.ActorSystem {
-		return s.releaseFromPredecessor(p, old)
+		return s.followEarlierChoice(p, old)
 	}
 	qualities, err := s.qualities(p, d)
 	if err != nil {
@@ -79,15 +79,16 @@ func (s *Service) rebuildGoal(p *plan, d *lance.Dataset, old lance.Index, vector
 	return nil
 }
 
-// releaseFromPredecessor holds a new choice only to its target, if the old index was a worker's choice, too. What that had
-// beyond the target was nobody's wish.
-func (s *Service) releaseFromPredecessor(p *plan, old lance.Index) error {
+// followEarlierChoice holds a new choice only to its target, if the old index was a worker's choice, too. What that had
+// beyond the target was nobody's wish. A graph that has missed the target is not built again.
+func (s *Service) followEarlierChoice(p *plan, old lance.Index) error {
 	stored, err := s.state.TableRecord(p.target.TableKey())
 	if err != nil {
 		return err
 	}
 	if st := stored.PlannerStatus().Clone().Index(old.Name); st != nil && st.Quality.Goal.Choose && p.spec.Goal.Choose {
 		p.spec.Goal.NoWorse = false
+		p.spec.Goal.SkipGraphs = st.Quality.RulesOutGraphs(p.sub.Recall)
 	}
 	return nil
 }

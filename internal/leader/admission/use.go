@@ -19,6 +19,7 @@ func (s *Service) takeUse(p *plan, d *lance.Dataset) {
 		use := s.ruleOf(p).UseOf(p.spec.Column)
 		goal.Limits = indextype.OtherLimits(use.Limits)
 		goal.ExactDistances = use.ExactDistances
+		goal.FilteredPercent = use.FilteredPercent
 	case p.sub.Mutation == mutation.Create && p.sub.Origin.Rule != "" && p.level >= indextype.TrialLevel:
 		goal.Calls = s.ruleOf(p).CallsFor(p.spec.Column, p.spec.IndexType)
 	case p.sub.Mutation == mutation.Check && d != nil:

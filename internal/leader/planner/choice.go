@@ -79,7 +79,7 @@ func (p *planner) staysExact(st job.IndexStatus) bool {
 	return exact && (p.report.Rows <= estimate.LosslessRows || p.quality(st.Name).Target == 1)
 }
 
-// drawback says what makes an index costly at the table's size, or nothing. Filter columns may need a single partition at any size.
+// drawback says what makes an index costly at the table's size, or nothing.
 func (p *planner) drawback(q IndexQuality, st job.IndexStatus, dimension int64) string {
 	kind, rows := indextype.Type(st.Quality.Baseline.Type), p.report.Rows
 	chosenFor := cmp.Or(st.Quality.ChosenRows, st.TrainedRows)
@@ -93,8 +93,26 @@ func (p *planner) drawback(q IndexQuality, st job.IndexStatus, dimension int64) 
 	case grown && len(q.Filters) == 0 && st.Quality.Partitions() == 1 &&
 		rows >= onePartitionRows && estimate.ScanCost(kind, dimension, rows) >= onePartitionCost:
 		return fmt.Sprintf("has one partition, so each query goes through %d rows now", rows)
+	case len(q.Filters) > 0 && p.mayTakeGraph(q, st):
+		now := unfiltered(rows, p.Rule.UseOf(st.Column).FilteredPercent)
+		if now >= choiceLasts*unfiltered(chosenFor, st.Quality.FilteredPercent) && estimate.ScanCost(kind, dimension, now) >= onePartitionCost {
+			return fmt.Sprintf("each search without a filter goes through %d rows now", rows)
+		}
 	}
 	return ""
+}
+
+// unfiltered weighs a table's rows by the share of the searches that have no filter. Only those gain from a graph.
+func unfiltered(rows int64, filteredPercent int32) int64 {
+	return rows * int64(100-cmp.Or(filteredPercent, indextype.DefaultFilteredPercent)) / 100
+}
+
+// goodGraphsSince is the first Lance for which a worker chooses HNSW.
+var goodGraphsSince = readers.Lance(11, 0)
+
+// mayTakeGraph reports whether a worker would try a graph, which alone holds recall under filters without a search of all rows.
+func (p *planner) mayTakeGraph(q IndexQuality, st job.IndexStatus) bool {
+	return !p.reader.Before(goodGraphsSince) && p.mayChoose(indextype.IVFHNSWFlat) && !st.Quality.RulesOutGraphs(q.Target)
 }
 
 // mayCompress reports whether the column and the table's application allow an index of codes. Bits are their own code.

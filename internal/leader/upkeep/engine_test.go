@@ -36,6 +36,8 @@ type engine struct {
 
 	limited   float64         // the recall at other limits of an index that was not built for them; 0: it knows no limits or ranges
 	forLimits map[string]bool // the indexes that were
+
+	graphMisses bool // a build first tries a graph in vain, unless it is told not to
 }
 
 // measuring gives the worker an engine.
@@ -86,6 +88,7 @@ func (e *engine) do(rec *job.Record, d *lance.Dataset) (*job.Record, []job.Measu
 	measured := []job.Measurement{e.measure(lance.Index{Name: name, Type: rec.Spec.IndexType, Metric: metricOf(rec)}, recall, d)}
 	e.forLimits[name] = len(goal.Limits) > 0
 	measured[0].Limits = e.atLimits(rec, recall)
+	measured[0].GraphMissed = e.graphMisses && !goal.SkipGraphs
 	if recall < goal.Recall || goal.NoWorse && recall+recallError < e.now(d.Indexes[old], d) {
 		return nil, measured
 	}

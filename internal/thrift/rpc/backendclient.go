@@ -290,6 +290,12 @@ func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 	if spec.Goal.ExactDistances {
 		d.ExactDistances = new(true)
 	}
+	if spec.Goal.FilteredPercent != 0 {
+		d.FilteredPercent = new(spec.Goal.FilteredPercent)
+	}
+	if spec.Goal.SkipGraphs {
+		d.SkipGraphs = new(true)
+	}
 	if spec.MetricSource.IsSent(spec.Properties()[indextype.Metric]) {
 		d.MetricIsSent = new(true)
 	}

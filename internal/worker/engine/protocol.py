@@ -68,6 +68,8 @@ class Request(TypedDict, total=False):
     filter_columns: list[str]
     limits: list[int]
     exact_distances: bool
+    filtered_percent: int
+    skip_graphs: bool
     metric_is_sent: bool
     metric_is_named: bool
     queries: str
@@ -155,6 +157,7 @@ class Measurement(TypedDict, total=False):
     verify_seconds: float
     options: list[QueryOptions]
     long_texts: bool
+    graph_missed: bool
     wrong: str
     notices: list[Message]
 

@@ -20,10 +20,23 @@ MOST_ROWS = {"IVF_RQ": 900e3, "IVF_PQ": 320e3, "IVF_SQ": 320e3, "IVF_FLAT": 320e
 
 
 @dataclass(frozen=True)
+class Density:
+    """How well a graph is linked."""
+
+    m: int
+    beam: int  # ef_construction
+
+
+# The first is built in less than half the time of Lance's default. The second is for hard vectors and narrow searches.
+DENSITIES = (Density(20, 50), Density(32, 100))
+
+
+@dataclass(frozen=True)
 class Candidate:
     type: str
     partition: int
     bits: float = 0  # for each dimension; 0: the vectors as they are
+    density: Density | None = None  # of a graph; None: Lance's default
 
     @property
     def graph(self) -> bool:
@@ -31,12 +44,17 @@ class Candidate:
 
     @property
     def finest_code(self) -> bool:
-        return (self.type, self.bits) == CODES[-1]
+        name, bits = CODES[-1]
+        return self.type == name and self.bits >= bits
+
+    @property
+    def graph_settings(self) -> dict[str, int]:
+        return {"m": self.density.m, "ef_construction": self.density.beam} if self.density else {}
 
     @property
     def costly(self) -> bool:
         """Say whether it takes four times the space, or twice the build time, of the next coarser one."""
-        return not self.bits or self.finest_code
+        return not self.bits or self.finest_code or bool(self.density)
 
     def unpruned(self, rows: int) -> Candidate:
         """Return the same code in so few partitions that each query searches all of them."""
@@ -53,7 +71,8 @@ class Candidate:
     def size(self, space: Space, rows: int, partitions: int) -> float:
         kind = space.type.value_type
         bits = self.bits or getattr(kind, "value_type", kind).bit_width
-        return sizes.of_vectors(self.type, rows, space.dimension, bits, {"num_partitions": partitions})
+        settings = {"num_partitions": partitions} | self.graph_settings
+        return sizes.of_vectors(self.type, rows, space.dimension, bits, settings)
 
 
 def ladder(rows: int) -> Iterator[Candidate]:
@@ -69,3 +88,14 @@ def ladder(rows: int) -> Iterator[Candidate]:
     yield from (Candidate("IVF_FLAT", NARROW), Candidate("IVF_FLAT", WIDE))
     yield from coded(WIDER, WHOLE)
     yield from (Candidate("IVF_HNSW_FLAT", WHOLE), Candidate("IVF_FLAT", WIDER), Candidate("IVF_FLAT", WHOLE))
+
+
+def slow_builds(rows: int) -> Iterator[Candidate]:
+    """List what may be worth its build where filters rule out partitions.
+
+    A graph has a single partition: with more, each optimize would build all of it again.
+    """
+    yield Candidate("IVF_RQ", WHOLE, 9).unpruned(rows)
+    for density in DENSITIES:
+        yield Candidate("IVF_HNSW_SQ", max(WHOLE, rows), 8, density)
+        yield Candidate("IVF_HNSW_FLAT", max(WHOLE, rows), 0, density)

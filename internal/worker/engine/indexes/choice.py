@@ -12,7 +12,9 @@ import pyarrow as pa
 from engine import budget
 from engine.indexes import parts
 from engine.indexes.build import COPIES
-from engine.indexes.candidates import CODES, NARROW, WHOLE, WIDE, Candidate, ladder
+from engine.indexes.candidates import CODES, NARROW, WHOLE, WIDE, Candidate, ladder, slow_builds
+from engine.indexes.forecast import forecast
+from engine.indexes.prices import FILTERED_PERCENT, Prices
 from engine.indexes.recipe import Recipe
 from engine.indexes.training import Trainer
 from engine.indexes.trials import HEADROOM, Bar, Sample, Trial, unless_refused
@@ -27,6 +29,8 @@ from engine.report import counted
 from engine.safety import readers
 
 SMALL = 10_000  # rows; so few are searched exactly in about the time that any query takes
+BUILDS = 4  # of the whole table, if the sample has promised too much
+LARGEST_GRAPH = 4 << 30  # bytes; a search needs all of it, and an application caches 6 GiB of indexes by default
 ALL_FOUND = 0.995
 # Of k-means. Lance's defaults take four times as long, and bring rows less than 1 % nearer to their centroids.
 RATE, ITERATIONS = 128, 15
@@ -49,6 +53,7 @@ class Chooser:
         self.offered: list[Candidate] = []
         self.centroids = functools.cache(self._centroids)
         self.trial = functools.cache(self._trial)
+        self.forecast = functools.cache(self._forecast)
         self.sample = functools.cache(functools.partial(Sample, space, workload))
 
     def recipes(self) -> Iterator[Recipe]:
@@ -72,17 +77,13 @@ class Chooser:
             yield self.within_budget(exact)
             return
         allowed = self.allowed()
-        unpruned = dict.fromkeys(c.unpruned(self.rows) for c in allowed if not c.graph)
-        wanted = list(unpruned) if self.bar.binds_filters else allowed
-        fitting = self.distinct(self.within_budget(c) for c in wanted if not (c.graph and self.exceeds_budget(c)))
+        unpruned = self.distinct(c.unpruned(self.rows) for c in allowed if not c.graph)
+        wanted = unpruned if self.bar.binds_filters else allowed
         if self.bar.binds_filters:
-            yield from self.search((c for c in fitting if c in unpruned), filters=True)
+            yield from self.cheapest(unpruned)
         else:
             yield from self.search((c for c in unpruned if self.affordable(c, allowed[0])), filters=True)
-            yield from self.search(filter(self.promising, fitting), filters=False)
-            if not self.recalls:  # none is promising, but the user is to hear what the best one reaches
-                ranked = sorted(fitting, key=lambda c: (c.partition, c.finest_code, c.bits))
-                yield from self.search(ranked[-1:], filters=False)
+            yield from self.partitioned(allowed)
         too_large = [c for c in wanted if self.exceeds_budget(c)]
         if too_large and not self.offered and max(self.recalls.values(), default=0) < self.bar.target:
             raise self.lack_of_memory(next((c for c in too_large if c.type == "IVF_SQ"), too_large[0]))
@@ -95,6 +96,29 @@ class Chooser:
             most = max(self.recalls.values())
             enough = most if most >= self.bar.target else most - HEADROOM
             yield next(candidate for candidate, recall in self.recalls.items() if recall >= enough)
+
+    def cheapest(self, unpruned: list[Candidate]) -> Iterator[Candidate]:
+        """Yield those that hold under filters, by their price. The last build is kept for one that cannot miss."""
+        filtered = self.job.request.get("filtered_percent", FILTERED_PERCENT) / 100
+        price = Prices(self.rows, self.space.dimension, filtered).of
+        slow = [c for c in slow_builds(self.rows) if self.usable(c) and self.fits(c)]
+        ranked = sorted((c for c in unpruned + slow if not self.exceeds_budget(c)), key=price)
+        exact = [c for c in ranked if c.type == "IVF_FLAT"]
+        # Codes save three quarters of the space, so only a graph has to be cheaper than the vectors as they are.
+        others = [c for c in ranked if c not in exact and not (c.graph and exact and price(c) > price(exact[0]))]
+        for candidate in self.search(others, filters=True):
+            yield candidate
+            if len(self.offered) >= BUILDS - len(exact):
+                break
+        yield from self.search(exact, filters=True)
+
+    def partitioned(self, allowed: list[Candidate]) -> Iterator[Candidate]:
+        """Yield those that hold without filters, in the order of the ladder."""
+        fitting = self.distinct(self.within_budget(c) for c in allowed if not (c.graph and self.exceeds_budget(c)))
+        yield from self.search(filter(self.promising, fitting), filters=False)
+        if not self.recalls:  # none is promising, but the user is to hear what the best one reaches
+            ranked = sorted(fitting, key=lambda c: (c.partition, c.finest_code, c.bits))
+            yield from self.search(ranked[-1:], filters=False)
 
     def search(self, candidates: Iterable[Candidate], filters: bool) -> Iterator[Candidate]:
         """Yield those that clear the bar. One that barely does comes before a costly one, and before none."""
@@ -216,17 +240,22 @@ class Chooser:
         return list(found.values())
 
     def usable(self, candidate: Candidate) -> bool:
-        if self.job.request.get("exact_distances") and candidate.type != "IVF_FLAT":
+        if self.job.request.get("exact_distances") and candidate.bits:
             return False
         if candidate.type == "IVF_RQ" and self.space.dimension % 8:
             return False
-        if candidate.graph and self.space.reader < GOOD_GRAPHS:
+        if candidate.graph and not self.takes_graph(candidate):
             return False
         if candidate.type == "IVF_PQ" and self.space.metric == "dot":  # it could not be optimized
             return False
         if candidate.type == "IVF_FLAT":  # no other type does without a fault that is tolerated in this one
             return not self.objection(candidate)
         return self.readers.flawless(candidate.type, self.parameters(candidate))
+
+    def takes_graph(self, graph: Candidate) -> bool:
+        if self.space.reader < GOOD_GRAPHS or self.job.request.get("skip_graphs"):
+            return False
+        return not graph.density or (not self.space.multivector and self.size(graph) <= LARGEST_GRAPH)
 
     def objection(self, candidate: Candidate) -> Message | None:
         return self.readers.objection(candidate.type, self.parameters(candidate))
@@ -263,7 +292,7 @@ class Chooser:
 
     def recipe(self, candidate: Candidate) -> Recipe:
         partitions = self.partitions(candidate)
-        settings = {"metric": self.space.metric, "num_partitions": partitions}
+        settings = {"metric": self.space.metric, "num_partitions": partitions, **candidate.graph_settings}
         # As the table grows, Lance splits a partition at four times this size, and a rebuild keeps it.
         if partitions > 1 or self.bar.binds_filters:
             settings["target_partition_size"] = max(candidate.partition, self.rows // partitions // 2)
@@ -284,6 +313,28 @@ class Chooser:
         return None
 
     def _trial(self, candidate: Candidate, filters: bool) -> Trial | None:
+        if candidate.density:
+            return self.graph_trial(candidate)
         recipe = self.recipe(candidate)
         self.job.supervisor.progress("choosing")
         return self.sample(filters).trial(recipe, self.bar)
+
+    def graph_trial(self, graph: Candidate) -> Trial | None:
+        """Add the misses of its code to those of its links. So slow a build is no bet, and gets no second try."""
+        if any(built.graph for built in self.offered):
+            return None
+        loss = 0.0
+        if graph.bits:
+            code = self.trial(Candidate("IVF_SQ", graph.partition, graph.bits), True)
+            if not code or not self.bar.cleared(code):
+                return None
+            loss = 1 - code.worst
+        links = self.forecast(replace(graph, type="IVF_HNSW_FLAT", bits=0))
+        return links.lowered(loss) if links and self.bar.cleared(links.lowered(loss)) else None
+
+    def _forecast(self, graph: Candidate) -> Trial | None:
+        def among(crowd: int) -> Trial | None:
+            self.job.supervisor.progress("choosing")
+            return Sample(self.space, self.workload, True, crowd).trial(self.recipe(graph), self.bar)
+
+        return forecast(among, self.rows, self.bar)

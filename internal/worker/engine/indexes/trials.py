@@ -12,6 +12,9 @@ import statistics
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+import pyarrow as pa
+import pyarrow.compute as pc
+
 from engine.indexes.recipe import Recipe
 from engine.lancelib import errors, fieldpaths
 from engine.quality import columns, limits, sampling, truth, vectors
@@ -33,6 +36,15 @@ class Trial:
     probed: float  # the share of the partitions that a query searches
     filtered: float = 1  # under the worst filter, if they were tried
     limited: float = 1  # at the worst of the other limits, likewise
+    rows: int = 0  # of the sample
+
+    @property
+    def misses(self) -> float:
+        return 1 - self.plain.value
+
+    def lowered(self, loss: float) -> Trial:
+        plain = replace(self.plain, each=[recall - loss for recall in self.plain.each])
+        return replace(self, plain=plain, filtered=self.filtered - loss, limited=self.limited - loss)
 
     @property
     def unfiltered(self) -> float:
@@ -70,8 +82,11 @@ class Bar:
 
 
 class Sample:
-    def __init__(self, space: Space, workload: Workload, filters: bool) -> None:
-        """Copy the rows. With filters, it has their neighbourhoods too, and suits only candidates that probe all."""
+    def __init__(self, space: Space, workload: Workload, filters: bool, crowd: int = 0) -> None:
+        """Copy the rows. With filters, it has their neighbourhoods too, and suits only candidates that probe all.
+
+        The crowd is a number of further random rows.
+        """
         tried = Workload(
             plain=workload.plain[: truth.QUERIES],
             with_near_copies=workload.with_near_copies[: truth.QUERIES],
@@ -82,8 +97,13 @@ class Sample:
         drawn = columns.sample(space.ds, fieldpaths.quoted(space.column), RANDOM_ROWS)["id"].to_pylist()
         self.source = space
         self.rows = space.read([*drawn, *(row for query in queries for row in query.nearest)])
-        places = {row: place for place, row in enumerate(self.rows["id"].to_pylist())}
-        self.workload = replaced(tried, {query: moved(query, places) for query in queries})
+        if crowd:
+            self.rows = with_crowd(space, self.rows, crowd)
+        ids = self.rows["id"].combine_chunks()
+        places = {row: place for place, row in enumerate(ids.to_pylist())}
+        selections = {query.among for query in queries if query.among}
+        passing = {among: Selection([pc.indices_nonzero(pc.is_in(ids, among.ids))]) for among in selections}
+        self.workload = replaced(tried, {query: moved(query, places, passing) for query in queries})
 
     def trial(self, recipe: Recipe, bar: Bar) -> Trial | None:
         """Return how an index does here, or None if Lance does not build it on such vectors."""
@@ -97,7 +117,8 @@ class Sample:
                 return recall.value + sampling.CLEAR * recall.error < max(bar.target, bar.floor)
 
             graded = truth.hardest(sampling.graded(space, self.workload.plain_lists, sampling.Stop(GLANCE, far_off)))
-            trial = Trial(truth.recall(graded), statistics.fmean(one.answer.partitions for one in graded) / partitions)
+            probed = statistics.fmean(one.answer.partitions for one in graded) / partitions
+            trial = Trial(truth.recall(graded), probed, rows=len(self.rows))
             if trial.plain.value >= bar.target:
                 trial = replace(trial, limited=limits.lowest(limits.measure(space, self.workload, bar.aim)))
             if far_off(trial.plain) or not bar.depends_on_filters(trial):
@@ -106,6 +127,14 @@ class Sample:
             cases = [sampling.graded(space, [case.queries], stop)[0] for case in self.workload.filtered]
             return replace(trial, filtered=min((truth.recall(case).value for case in cases), default=1))
         return None
+
+
+def with_crowd(space: Space, rows: pa.Table, count: int) -> pa.Table:
+    """Add random rows. All keep the table's order, in which a graph links them."""
+    positions = sorted(columns.drawn([0], [space.ds.count_rows()], count))
+    drawn = space.ds.take(positions, {"vector": fieldpaths.quoted(space.column), "id": "_rowid"})
+    new = drawn.filter(pc.invert(pc.is_in(drawn["id"], rows["id"])))
+    return pa.concat_tables([rows, new.cast(rows.schema)]).sort_by("id")
 
 
 def bounded(workload: Workload, filters: bool) -> Workload:
@@ -136,11 +165,11 @@ def replaced(workload: Workload, by: dict[Query, Query]) -> Workload:
     )
 
 
-def moved(query: Query, places: dict[int, int]) -> Query:
-    """Give a query the sample's row ids. Of the rows that pass its filter, only the nearest can change its recall."""
+def moved(query: Query, places: dict[int, int], passing: dict[Selection, Selection]) -> Query:
+    """Give a query the sample's row ids. Its filter keeps its share of the rows, by which Lance walks a graph."""
     nearest = {places[row]: distance for row, distance in query.nearest.items()}
     hidden = frozenset(places[row] for row in query.hidden if row in places)
-    return replace(query, own=None, nearest=nearest, hidden=hidden, among=query.among and Selection.of(nearest))
+    return replace(query, own=None, nearest=nearest, hidden=hidden, among=query.among and passing[query.among])
 
 
 @contextlib.contextmanager

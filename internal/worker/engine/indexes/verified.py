@@ -16,7 +16,7 @@ from engine.calls import trial
 from engine.indexes import definition, rescoring, scalars
 from engine.indexes.build import build, check_files, least_memory, requested
 from engine.indexes.checkpoint import Checkpoint
-from engine.indexes.choice import Chooser
+from engine.indexes.choice import BUILDS, Chooser
 from engine.indexes.recipe import Recipe
 from engine.job import Job
 from engine.lancelib import descriptions, fieldpaths, widths
@@ -29,7 +29,6 @@ from engine.quality.space import Space
 from engine.quality.vectors import DEFAULT_TARGET
 
 DOUBLED = 2
-BUILDS = 4  # of the whole table, if the sample has promised too much
 LEAST_ERROR = 0.01  # that the comparison with the old index allows for; two builds of one recipe differ by as much
 HEADROOM = 0.03  # of recommended query options, which are tried on fewer queries
 
@@ -140,6 +139,8 @@ class Verifier:
             warnings += found.get("notices", [])
         if self.long_texts:
             found["long_texts"] = True
+        if "HNSW" not in recipe.type and any("HNSW" in missed for missed in self.checkpoint.missed):
+            found["graph_missed"] = True
         found["set"] = sorted(f"{name}={text(value)}" for name, value in recipe.settings.items())
         found["notices"] = list(dict.fromkeys(warnings))
         found["verify_seconds"] = round(self.exam.seconds, 2)

@@ -24,10 +24,6 @@ class Selection:
         if len(ids):
             self._parts.append(ids)
 
-    @classmethod
-    def of(cls, rows: Iterable[int]) -> Selection:
-        return cls([pa.array(list(rows), pa.uint64())])
-
     @functools.cached_property
     def ids(self) -> pa.Array:
         return pa.chunked_array(self._parts, pa.uint64()).combine_chunks().sort()
