@@ -1,6 +1,6 @@
 """Measures what `lancemaster learn` gains an application, and what it costs: make bench-learn.
 
-Only the mode "calls" has goals. They are ratios between twins that take turns, so they hold on any machine.
+The modes "calls" and "choice" have goals. They are ratios between twins that take turns, so they hold on any machine.
 """
 
 from __future__ import annotations
@@ -11,9 +11,10 @@ import sys
 import tempfile
 from pathlib import Path
 
-from learn import calls, scalars, wrapper
+from learn import calls, choice, scalars, wrapper
 from learn.twin import Twin
 from learn.workload import Workload
+from recall import sets
 
 
 def main() -> int:
@@ -22,20 +23,24 @@ def main() -> int:
     parser.add_argument("--rows", type=int, default=500_000)
     parser.add_argument("--only", default="")
     args = parser.parse_args()
-    modes = [mode for mode in ("calls", "scalars", "wrapper") if re.search(args.only, mode)]
+    known = ("calls", "scalars", "wrapper", *(f"choice {name}" for name in choice.TABLES))
+    modes = [mode for mode in known if re.search(args.only, mode)]
     if not modes:
-        parser.error("--only matches none of calls, scalars and wrapper")
+        parser.error(f"--only matches none of {', '.join(known)}")
     args.data.mkdir(parents=True, exist_ok=True)
     missed = []
     with tempfile.TemporaryDirectory() as temporary:
         folder = Path(temporary)
         if "calls" in modes:
             twin = Twin(folder / "calls/learn")
-            missed = calls.bench(twin, Workload(args.data, args.rows))
+            missed = calls.bench(twin, Workload(sets.patches(args.data), args.rows))
         if "scalars" in modes:
             scalars.bench(Twin(folder / "scalars/without"), args.data)
         if "wrapper" in modes:
             wrapper.bench(Twin(folder / "wrapper/alone"), args.data)
+        for name in choice.TABLES:
+            if f"choice {name}" in modes:
+                missed += choice.bench(Twin(folder / name / "learn"), args.data, name)
     for goal in missed:
         print(f"goal missed: {goal}")
     return 1 if missed else 0

@@ -5,44 +5,63 @@ from __future__ import annotations
 import math
 import statistics
 
+import pyarrow.compute as pc
+
 from learn import report
 from learn.twin import SCALAR_INDEXES, VECTOR_INDEX, Twin, apps, cpu_medians, send
 from learn.workload import KINDS, SEARCHES, Workload, rows_of
 from robustness.client import Handle
+from robustness.meter import Usage
 
 COST = 1.25
 RECALL = 0.95
 WATCHED = 3  # calls of each kind that learn sees
 QUERIES = 400
 
+Recall = tuple[float, float]
 
-def build(learned: Twin, workload: Workload) -> list[Twin]:
-    """Copy the table once the application has run, so that all twins have its writes."""
+
+def watch(learned: Twin, workload: Workload) -> None:
+    """Write the table, and run the application under `learn`."""
     workload.write(learned.database)
     with learned.app(learn=True) as app:
         for kind in KINDS:
             for call in workload.calls(kind, WATCHED):
                 send(app, call)
     print(app.client.log.read_text())
+
+
+def run(twin: Twin, *flags: str) -> Usage:
+    cost = twin.run(*flags)
+    print(f"{twin.database.name}, in {cost.cpu:.0f} s of CPU:")
+    for job in cost.value["jobs"]:
+        print(f"  {job['result']['message']}")
+    return cost
+
+
+def build(learned: Twin, workload: Workload) -> list[Twin]:
+    """Copy the table once the application has run, so that all twins have its writes."""
+    watch(learned, workload)
     bare = learned.copy("no index")
     unaware = learned.copy("--index vector")
     flagged = learned.copy("flags")
     for twin, flags in ((unaware, ("--index", "vector")), (flagged, VECTOR_INDEX + SCALAR_INDEXES), (learned, ())):
-        cost = twin.run(*flags)
-        print(f"{twin.database.name}, in {cost.cpu:.0f} s of CPU:")
-        for job in cost.value["jobs"]:
-            print(f"  {job['result']['message']}")
+        run(twin, *flags)
     return [bare, unaware, flagged, learned]
 
 
-def recalls(running: dict[str, Handle], workload: Workload, kind: str) -> dict[str, tuple[float, float]]:
-    """Return each twin's recall, and half the width of its 95 % confidence interval."""
-    calls = list(workload.calls(kind, QUERIES))
-    truth = workload.truth(kind, QUERIES)
+def recalls(running: dict[str, Handle], workload: Workload, kind: str, count: int = QUERIES) -> dict[str, Recall]:
+    """Return each twin's recall, and half the width of its 95 % confidence interval.
+
+    A hit with an infinite distance is a miss.
+    """
+    calls = list(workload.calls(kind, count))
+    truth = workload.truth(kind, count)
     found = {}
     for name, app in running.items():
-        values = [truth.recall(number, rows_of(send(app, call).value)) for number, call in enumerate(calls)]
-        found[name] = statistics.fmean(values), 1.96 * statistics.stdev(values) / math.sqrt(QUERIES)
+        answers = [app.search(**arguments).filter(pc.field("_distance") < math.inf) for _, arguments in calls]
+        values = [truth.recall(number, rows_of(answer)) for number, answer in enumerate(answers)]
+        found[name] = statistics.fmean(values), 1.96 * statistics.stdev(values) / math.sqrt(count)
     return found
 
 

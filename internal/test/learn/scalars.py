@@ -9,6 +9,7 @@ from pathlib import Path
 from learn import report
 from learn.twin import SCALAR_INDEXES, VECTOR_INDEX, Twin, apps, cpu_medians
 from learn.workload import KINDS, Workload
+from recall import sets
 from robustness import meter
 
 SIZES = (5_000, 12_000, 25_000, 50_000, 100_000)
@@ -52,6 +53,6 @@ def compare(without: Twin, workload: Workload) -> list[str]:
 def bench(twin: Twin, data: Path) -> None:
     rows = {}
     for size in SIZES:
-        rows[f"{size:,} rows"] = compare(twin, Workload(data, size))
+        rows[f"{size:,} rows"] = compare(twin, Workload(sets.patches(data), size))
         shutil.rmtree(twin.database.parent)
     report.table("CPU ms without → with", [*FILTERED, "a run that optimizes", "their size"], rows)

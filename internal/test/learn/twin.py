@@ -24,7 +24,9 @@ VECTOR_INDEX = ("--index", "vector", "--metric", "cosine", "--filter", "tenant")
 PLAN_LOG = "error,lance_datafusion_exec::exec=debug"
 READS = 100  # timed calls of each kind
 CHANGES = 50
-BUDGET = 8  # CPU seconds, after which a twin that scans has been timed enough
+BUDGET = 4  # CPU seconds, after which a twin that scans has been timed enough
+
+Medians = dict[str, dict[str, float]]
 
 
 def send(app: Handle, call: Call) -> Usage:
@@ -86,10 +88,10 @@ def take_turns(running: dict[str, Handle], workload: Workload, kind: str) -> dic
     return answers
 
 
-def cpu_medians(running: dict[str, Handle], workload: Workload) -> dict[str, dict[str, float]]:
+def cpu_medians(running: dict[str, Handle], workload: Workload, kinds: Sequence[str] = KINDS) -> Medians:
     """Return the milliseconds of each kind of call for each twin. Reads come first, while all rows are indexed."""
-    medians: dict[str, dict[str, float]] = {name: {} for name in running}
-    for kind in KINDS:
+    medians: Medians = {name: {} for name in running}
+    for kind in kinds:
         for name, answers in take_turns(running, workload, kind).items():
             medians[name][kind] = 1000 * statistics.median(answer.cpu for answer in answers)
     return medians

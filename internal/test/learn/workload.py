@@ -1,10 +1,9 @@
-"""The table and the calls: chunks of files that belong to tenants, with the image patches of the recall benchmark."""
+"""The table and the calls: chunks of files that belong to tenants, with the vectors of the recall benchmark."""
 
 from __future__ import annotations
 
 import zlib
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +19,7 @@ SEARCHES = ("search", "filtered search")
 WRITES = ("upsert", "delete")
 KINDS = (*SEARCHES, "lookup", *WRITES)
 TENANTS = 200
+NEW_TENANTS = {"6 rows": range(6), "30 rows": range(6, 36)}  # kinds of searches, with the rows that pass
 CHUNKS = 10  # rows of a file
 UPSERTED = 20
 
@@ -39,20 +39,28 @@ def path(row: int) -> str:
     return f"docs/{key(row // CHUNKS)}.md"
 
 
-def tenant(row: Any) -> Any:
-    return row // CHUNKS % TENANTS
+def tenants(rows: int) -> np.ndarray:
+    """Return the number of each row's tenant."""
+    numbers = np.arange(rows) // CHUNKS % TENANTS
+    for kind, own in NEW_TENANTS.items():
+        numbers[own] = searched_tenant(kind, 0)
+    return numbers
+
+
+def searched_tenant(kind: str, number: int) -> int:
+    return TENANTS + len(NEW_TENANTS[kind]) if kind in NEW_TENANTS else number % TENANTS
 
 
 class Workload:
     """Makes the calls, and knows which rows they leave in the table."""
 
-    def __init__(self, folder: Path, rows: int) -> None:
-        data = sets.patches(folder)
+    def __init__(self, data: sets.Data, rows: int) -> None:
         # A blank patch has no cosine.
         self.vectors = data.rows[data.rows.any(axis=1)]
         if rows > len(self.vectors):
             raise SystemExit(f"the data set has only {len(self.vectors):,} rows")
-        self.data = replace(data, rows=self.vectors[:rows], queries=data.queries[data.queries.any(axis=1)])
+        self.queries = data.queries[data.queries.any(axis=1)]
+        self.tenants = tenants(len(self.vectors))
         self.alive = np.ones(rows, bool)
         self.random = np.random.default_rng(1)
 
@@ -61,7 +69,7 @@ class Workload:
         return pa.record_batch(
             {
                 "key": [key(row) for row in numbers],
-                "tenant": [f"tenant-{tenant(row)}" for row in numbers],
+                "tenant": [f"tenant-{self.tenants[row]}" for row in numbers],
                 "path": [path(row) for row in numbers],
                 "vector": pa.FixedSizeListArray.from_arrays(vectors.ravel(), vectors.shape[1]),
             }
@@ -77,9 +85,9 @@ class Workload:
             yield self.call(kind, number)
 
     def call(self, kind: str, number: int) -> Call:
-        if kind in SEARCHES:
-            where = {"where": f"tenant = 'tenant-{number % TENANTS}'"} if kind == "filtered search" else {}
-            near = self.data.queries[number].tolist()
+        if kind in (*SEARCHES, *NEW_TENANTS):
+            where = {"where": f"tenant = 'tenant-{searched_tenant(kind, number)}'"} if kind != "search" else {}
+            near = self.queries[number].tolist()
             return "search", {"column": "vector", "near": near, "distance_type": "cosine", "limit": 10, **where}
         rows = self.random.choice(np.flatnonzero(self.alive), UPSERTED, replace=False).tolist()
         if kind == "lookup":
@@ -92,6 +100,24 @@ class Workload:
 
     def truth(self, kind: str, count: int) -> Truth:
         """Return the exact answers to the first searches."""
-        tenants = tenant(np.arange(len(self.alive)))
-        passing = [self.alive if kind == "search" else self.alive & (tenants == n % TENANTS) for n in range(count)]
-        return Truth(self.data.rows, self.data.queries[:count], "cosine", passing=passing)
+        rows = len(self.alive)
+        passing = [self.alive] * count
+        if kind != "search":
+            passing = [self.alive & (self.tenants[:rows] == searched_tenant(kind, n)) for n in range(count)]
+        return Truth(self.vectors[:rows], self.queries[:count], "cosine", passing=passing)
+
+    def round(self, count: int) -> list[Call]:
+        """Append so many rows, upsert half as many, and delete the files of another half. The new tenants stay."""
+        old = np.flatnonzero(self.alive)[sum(map(len, NEW_TENANTS.values())) + CHUNKS :]
+        added = range(len(self.alive), len(self.alive) + count)
+        upserted = self.random.choice(old, count // 2, replace=False).tolist()
+        files = self.random.choice(old // CHUNKS, count // 2 // CHUNKS).tolist()
+        self.alive = np.append(self.alive, np.ones(count, bool))
+        for file in files:
+            self.alive[file * CHUNKS : (file + 1) * CHUNKS] = False
+        paths = ", ".join(f"'{path(file * CHUNKS)}'" for file in files)
+        return [
+            ("append", {"rows": pa.table(self.batch(added))}),
+            ("upsert", {"rows": pa.table(self.batch(upserted)), "key": "key"}),
+            ("delete", {"where": f"path IN ({paths})"}),
+        ]

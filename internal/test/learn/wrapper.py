@@ -8,13 +8,14 @@ from pathlib import Path
 from learn import report
 from learn.twin import SCALAR_INDEXES, VECTOR_INDEX, Twin, take_turns
 from learn.workload import KINDS, Workload
+from recall import sets
 from robustness import meter
 
 ROWS = 25_000  # calls are fast, so that the log weighs most
 
 
 def bench(alone: Twin, data: Path) -> None:
-    workload = Workload(data, ROWS)
+    workload = Workload(sets.patches(data), ROWS)
     workload.write(alone.database)
     alone.run(*VECTOR_INDEX, *SCALAR_INDEXES)
     with alone.app() as plain, alone.copy("wrapped").app(learn=True) as wrapped:

@@ -94,6 +94,16 @@ def patches(folder: Path) -> Data:
     return Data.held_out(cached(folder, "patches", make), categories)
 
 
+def small_patches(folder: Path) -> Data:
+    """Shrink the patches to 8 x 8 pixels."""
+    data = patches(folder)
+
+    def shrunk(vectors: Vectors) -> Vectors:
+        return np.asarray(vectors.reshape(-1, 8, 2, 8, 2).mean(axis=(2, 4)).reshape(-1, 64))
+
+    return replace(data, rows=cached(folder, "small-patches", lambda: shrunk(data.rows)), queries=shrunk(data.queries))
+
+
 def definitions(folder: Path) -> list[tuple[str, int, str]]:
     """Return definitions of WordNet's nouns in a random order, each with its lexical category and its word."""
     lines = (debian(folder, "wordnet-base") / "usr/share/wordnet/data.noun").read_text().splitlines()

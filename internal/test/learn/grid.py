@@ -1,0 +1,52 @@
+"""The vector indexes with which a choice is compared. Bare pylance builds and updates them."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from learn.twin import Twin
+from robustness.processes import PYTHON, run
+
+ONE = {"num_partitions": 1}
+MANY = {"num_partitions": 64}
+GRID: dict[str, dict[str, Any]] = {
+    "IVF_FLAT": ONE,
+    "IVF_SQ": ONE,
+    "IVF_SQ, 64 partitions": MANY,
+    "IVF_RQ, 5 bits": ONE | {"num_bits": 5},
+    "IVF_RQ, 7 bits": ONE | {"num_bits": 7},
+    "IVF_RQ, 9 bits": ONE | {"num_bits": 9},
+    "IVF_HNSW_SQ": ONE | {"m": 20, "ef_construction": 50},
+    "IVF_HNSW_FLAT": ONE | {"m": 20, "ef_construction": 50},
+}
+
+BUILD = """
+import json, sys, lance
+settings = {"metric": "cosine", "target_partition_size": 1 << 20} | json.loads(sys.argv[3])
+lance.dataset(sys.argv[1]).create_index("vector", sys.argv[2], name="vector_idx", replace=True, **settings)
+"""
+
+UPDATE = """
+import sys, lance
+ds = lance.dataset(sys.argv[1])
+ds.optimize.compact_files(target_rows_per_fragment=ds.count_rows() // 3)
+for index in ds.describe_indices():
+    ds.optimize.optimize_indices(index_names=[index.name], num_indices_to_merge=int("HNSW" not in index.index_type))
+"""
+
+
+def build(original: Twin, chosen: dict[str, Any], name: str) -> Twin:
+    """Return a copy with an index of the grid. One that the original has is not built again."""
+    twin = original.copy(name)
+    kind = name.partition(",")[0]
+    if kind == chosen["type"] and all(f"{key}={value}" in chosen["set"] for key, value in GRID[name].items()):
+        return twin
+    cost = twin.execute(run, PYTHON, "-c", BUILD, twin.table, kind, json.dumps(GRID[name]))
+    print(f"{name}, in {cost.cpu:.0f} s of CPU")
+    return twin
+
+
+def update(twin: Twin) -> None:
+    """Compact small and worn fragments, and merge new rows into each index. A graph gets a second segment for them."""
+    twin.execute(run, PYTHON, "-c", UPDATE, twin.table)
