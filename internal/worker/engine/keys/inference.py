@@ -2,11 +2,15 @@
 
 An upsert writes each value of its key once, and keeps no other row with that value. Of the columns for which that
 holds, the key is the one with the most removed values that return. All do, unless the upsert also deletes.
+
+There are two exceptions, which make duplicates: an upsert does not see the rows of a concurrent writer, and it inserts
+a new value as often as its source has it. Such a clash refutes a key only where it is the rule.
 """
 
 from __future__ import annotations
 
 import itertools
+import math
 from typing import NamedTuple
 
 import numpy as np
@@ -20,7 +24,7 @@ from engine.report import Key
 Columns = tuple[str, ...]
 WIDEST = 3  # columns of a key
 PARTS = 8  # columns that are tried in such keys
-REFUTATIONS = 3
+REFUTATIONS = 4
 MOST_CANDIDATES = 8
 NAMES = ("id", "_id", "uuid", "key", "pk")  # the likeliest first
 
@@ -28,6 +32,12 @@ NAMES = ("id", "_id", "uuid", "key", "pk")  # the likeliest first
 class Fit(NamedTuple):
     returned: int  # removed rows whose value was written again
     complete: bool  # in some upsert, all were
+    clashes: int  # written rows whose value another row has, too
+    missed: int  # returned rows among those: the upsert has matched their value, but not in every row
+
+    @property
+    def rank(self) -> tuple[int, bool]:
+        return self.returned, not self.missed
 
 
 def infer(ds: LanceDataset, history: Upserts) -> Key | None:
@@ -46,37 +56,44 @@ def infer(ds: LanceDataset, history: Upserts) -> Key | None:
 
 
 def best_fits(history: Upserts) -> dict[Columns, Fit]:
-    """Return the keys that fit best, of which none is a part of another."""
+    """Return the keys that fit best, of which one is a part of another only if it has more clashes."""
     fits: dict[Columns, Fit] = {}
     parts = []
     for column in history.columns:
         if found := fit((column,), history.by_row):
             fits[(column,)] = found
-        elif history.in_place or any(returned((column,), upsert).any() for upsert in history.by_row):
+        if found and not found.clashes:
+            continue
+        if history.in_place or any(returned((column,), upsert).any() for upsert in history.by_row):
             parts.append(column)
     parts.sort(key=lambda column: -sum(int(returned((column,), upsert).sum()) for upsert in history.by_row))
     for width in range(2, WIDEST + 1):
         for key in itertools.combinations(sorted(parts[:PARTS], key=history.columns.index), width):
-            if not any(set(known) < set(key) for known in fits) and (found := fit(key, history.by_row)):
+            fewest = min((known.clashes for part, known in fits.items() if set(part) < set(key)), default=math.inf)
+            if fewest and (found := fit(key, history.by_row)) and found.clashes < fewest:
                 fits[key] = found
-    most = max((found.returned for found in fits.values()), default=0)
-    return {key: found for key, found in fits.items() if found.returned == most}
+    best = max((found.rank for found in fits.values()), default=None)
+    return {key: found for key, found in fits.items() if found.rank == best}
 
 
 def fit(key: Columns, history: list[Upsert]) -> Fit | None:
-    """Return None if an upsert cannot have matched by this key."""
-    count = 0
+    """Return None if the upserts cannot have matched by this key."""
+    count = clashes = missed = rows = 0
     complete = False
-    written_any = False
     for upsert in history:
-        written = written_values(key, upsert)
-        if len(np.unique(written)) < len(written) or np.isin(values(key, upsert.kept), written).any():
+        written, times = np.unique(written_values(key, upsert), return_counts=True)
+        removed = values(key, upsert.removed)
+        if np.isin(values(key, upsert.seen), written).any() or np.isin(removed, written[times > 1]).any():
             return None
-        back = returned(key, upsert)
+        raced = np.intersect1d(written, values(key, upsert.later))
+        back = np.isin(removed, written)
         count += int(back.sum())
         complete |= bool(len(back) and back.all())
-        written_any |= len(written) > 0
-    return Fit(count, complete) if written_any else None
+        clashes += len(raced) + int((times - 1).sum())
+        missed += int(np.isin(removed, raced).sum())
+        rows += int(times.sum())
+    exceptional = 2 * missed < count if count else 2 * clashes <= rows
+    return Fit(count, complete, clashes, missed) if rows and exceptional else None
 
 
 def values(key: Columns, rows: Rows) -> Hashes:
@@ -99,16 +116,26 @@ def refute(key: Columns, history: Upserts) -> bool:
     """
     upsert = max(history.by_row, key=lambda one: len(written_values(key, one)))
     written = np.sort(written_values(key, upsert))
+    sampled = values(key, upsert.later)
+    known = len(sampled)
     start = 0
     for batch in hashes.of_table(upsert.ds, key, limit=upsert.kept_rows) if upsert.kept_rows else []:
         same = np.flatnonzero(written.take(written.searchsorted(batch), mode="clip") == batch)
-        if len(same):
-            rows = upsert.ds.take((start + same).tolist(), columns=upserts.quoted(history.columns))
-            for column, more in upserts.hashed(history.columns, rows.to_batches()).items():
-                upsert.kept[column] = np.concatenate([upsert.kept[column], more])
+        if len(seen := same[start + same < upsert.seen_rows]):
+            extend(upsert.seen, upsert.ds, (start + seen).tolist())
             return True
+        if len(later := same[~np.isin(batch[same], sampled)]):
+            extend(upsert.later, upsert.ds, (start + later).tolist())
+            sampled = np.concatenate([sampled, batch[later]])
         start += len(batch)
-    return False
+    return len(sampled) > known
+
+
+def extend(sample: Rows, ds: LanceDataset, places: list[int]) -> None:
+    columns = list(sample)
+    rows = ds.take(places, columns=upserts.quoted(columns))
+    for column, more in upserts.hashed(columns, rows.to_batches()).items():
+        sample[column] = np.concatenate([sample[column], more])
 
 
 def in_place_only(ds: LanceDataset, columns: list[str]) -> Key | None:

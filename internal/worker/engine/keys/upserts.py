@@ -35,9 +35,11 @@ class Upsert:
 
     ds: LanceDataset  # the version that it made
     kept_rows: int  # they come before the written ones
+    seen_rows: int  # the first of those, up to the last fragment in which it has matched
     removed: Rows
     written: Rows  # without copies: the rows of a duplicate key all get the same successor
-    kept: Rows
+    seen: Rows  # and kept
+    later: Rows  # kept, but perhaps a concurrent writer's: a rebased transaction no longer has the version that it read
 
 
 @dataclass
@@ -52,7 +54,7 @@ class Upserts:
         upsert = by_row(before, after, update, self.columns, self.room // len(scalars(after)) + 1)
         self.by_row.append(upsert)
         self.certain |= bool(update.fields_for_preserving_frag_bitmap) or before.count_rows() != after.count_rows()
-        for rows in (upsert.removed, upsert.written, upsert.kept):
+        for rows in (upsert.removed, upsert.written, upsert.seen, upsert.later):
             self.room -= sum(map(len, rows.values()))
 
     def add_in_place(self, before: LanceDataset, after: LanceDataset, fragment: int, columns: list[str]) -> None:
@@ -144,16 +146,20 @@ def by_row(before: LanceDataset, after: LanceDataset, update: Any, columns: list
     touched = {fragment.id for fragment in update.updated_fragments}
     old = [f for f in after.get_fragments() if f.fragment_id in old_ids]
     new = [f for f in after.get_fragments() if f.fragment_id not in old_ids]
-    near = sorted(old, key=lambda f: f.fragment_id not in touched)[:FRAGMENTS]
+    last_seen = max([*touched, *update.removed_fragment_ids], default=-1)
+    seen = [f for f in old if f.fragment_id <= last_seen]
+    near = sorted(seen, key=lambda f: f.fragment_id not in touched)[:FRAGMENTS]
     written = first_rows(after, list(scalars(after)), new, most)
     _, distinct = np.unique(hashes.of_rows(written.values()), return_index=True)
     removed = removed_rows(before, after, [*touched, *update.removed_fragment_ids][:FRAGMENTS], columns)
     return Upsert(
         ds=after,
         kept_rows=after.count_rows() - sum(f.count_rows() for f in new),
+        seen_rows=sum(f.count_rows() for f in seen),
         removed=hashed(columns, removed),
         written={name: written[name][distinct] for name in columns},
-        kept=first_rows(after, columns, near, SAMPLE),
+        seen=first_rows(after, columns, near, SAMPLE),
+        later=first_rows(after, columns, old[len(seen) :][:FRAGMENTS], SAMPLE),
     )
 
 

@@ -62,6 +62,43 @@ def test_upserts_show_a_key_that_has_duplicates(uri, stable):
     assert key_of(uri) == counted(["name"], keys=2, extra_rows=3)
 
 
+@pytest.mark.parametrize("sample", [20, upserts.SAMPLE])
+@pytest.mark.parametrize(
+    ("turns", "keys", "extra_rows"),
+    [
+        ([("a", [1, 500]), ("b", [2, 500])], 1, 1),
+        ([("a", [1, 500]), ("b", [150, 500]), ("c", [500])], 1, 2),
+        ([("a", [1, *range(500, 900)]), ("b", [2, *range(500, 900)])], 400, 400),
+        ([("a", [1, 500]), ("b", [2, 500]), ("a", [500])], 1, 1),
+    ],
+    ids=["one new key", "three handles", "a whole batch", "one of the two again"],
+)
+def test_the_duplicates_of_concurrent_upserts_do_not_hide_the_key(uri, monkeypatch, sample, turns, keys, extra_rows):
+    monkeypatch.setattr(upserts, "SAMPLE", sample)
+    lance.write_dataset(rows(range(200)), uri, max_rows_per_file=100)
+    handles = {name: lance.dataset(uri) for name, _ in turns}
+    for edition, (name, numbers) in enumerate(turns, 1):
+        merge = handles[name].merge_insert("name").when_matched_update_all().when_not_matched_insert_all()
+        merge.execute(rows(numbers, edition))
+
+    assert key_of(uri) == counted(["name"], keys, extra_rows)
+
+
+def test_a_new_key_that_a_source_has_twice_does_not_hide_the_key(uri):
+    lance.write_dataset(rows(range(100)), uri)
+    upsert(uri, pa.concat_tables([rows([1, 500], 1), rows([500], 2)]))
+
+    assert key_of(uri) == counted(["name"], keys=1, extra_rows=1)
+
+
+def test_a_clash_that_a_wider_key_explains_leaves_both_as_candidates(uri):
+    lance.write_dataset(rows(range(100), tenant=lambda _: 1), uri)
+    upsert(uri, rows([1, 500], 1, tenant=lambda _: 1), on=["name", "tenant"])
+    upsert(uri, rows([500], 2, tenant=lambda _: 2), on=["name", "tenant"])
+
+    assert key_of(uri) == {"source": "upserts", "candidates": [["name"], ["name", "tenant"]]}
+
+
 def test_a_plain_update_shows_no_key(uri):
     lance.write_dataset(rows(range(100)), uri).update({"stamp": "-1"}, "stamp = 7")
 
@@ -85,11 +122,12 @@ def test_an_upsert_that_also_deletes_gives_only_a_guess(uri):
     assert key_of(uri) == {"source": "upserts", "columns": ["name"], "guessed": True}
 
 
-def test_a_column_that_is_unique_only_in_the_sample_is_not_the_key(uri, monkeypatch):
+@pytest.mark.parametrize("numbers", [[110, 111], [80, 81]])
+def test_a_column_that_is_unique_only_in_the_sample_is_not_the_key(uri, monkeypatch, numbers):
     monkeypatch.setattr(upserts, "SAMPLE", 50)
     parts = {"tenant": lambda i: i // 100, "number": lambda i: i % 100}
     lance.write_dataset(rows(range(300), **parts).drop_columns(["name", "path"]), uri, max_rows_per_file=100)
-    upsert(uri, rows([110, 111], 1, **parts).drop_columns(["name", "path"]), on=["tenant", "number"])
+    upsert(uri, rows(numbers, 1, **parts).drop_columns(["name", "path"]), on=["tenant", "number"])
 
     assert key_of(uri) == counted(["tenant", "number"])
 
