@@ -18,6 +18,7 @@ type Segment struct {
 	empty      bool
 	FullText   bool            // the one type whose optimize by a worker never notes the present version, as a build does
 	Tails      int             // partitions of a full-text index that are not full
+	Bytes      uint64          // of all its partitions
 	Covers     *roaring.Bitmap // the fragments of a full-text segment that a commit adds or removes; nil: not known
 }
 
@@ -49,6 +50,7 @@ func (o *outliner) changedSegment(f fields) Segment {
 		}
 	}
 	for _, size := range sizes {
+		s.Bytes += size
 		if size < fullPartition {
 			s.Tails++
 		}
@@ -66,6 +68,23 @@ func (s Segment) extends(old Segment) bool {
 // commit follows a write of the application, so its handle is fresh either way.
 func (s Segment) hasOnlyNewRows(old Segment) bool {
 	return old.Name == s.Name && s.Covers != nil && old.Covers != nil && !s.Covers.Intersects(old.Covers)
+}
+
+// joinsBlankRows reports whether a segment has new rows, and they or the old ones seem to have no token. An optimize of Lance 4
+// to 9 then writes one partition, as a build does.
+func (s Segment) joinsBlankRows(old Segment) bool {
+	if old.Name != s.Name || s.Covers == nil || old.Covers == nil || roaring.AndNot(s.Covers, old.Covers).IsEmpty() {
+		return false
+	}
+	switch {
+	case old.Bytes == 0:
+		return true
+	case old.Tails > 1: // merged, they can take a little more
+		return s.Bytes <= old.Bytes+old.Bytes/4
+	case !roaring.AndNot(old.Covers, s.Covers).IsEmpty(): // an optimize may drop the rows of whole fragments
+		return s.Bytes <= old.Bytes
+	}
+	return s.Bytes == old.Bytes
 }
 
 // createIndex takes in the operation of that name.
@@ -105,7 +124,8 @@ func (o *Outline) Built() []Segment {
 	for _, s := range o.Added {
 		remains := slices.ContainsFunc(o.Segments, func(old Segment) bool { return old.Name == s.Name && !o.adds(old) })
 		optimized := remains || slices.ContainsFunc(o.Removed, s.extends) || slices.ContainsFunc(o.Removed, s.hasOnlyNewRows)
-		if !s.empty && !optimized && !strings.HasPrefix(s.Name, indextype.ReservedPrefix) {
+		blank := o.Writer.Before(readers.Lance(10, 0)) && slices.ContainsFunc(o.Removed, s.joinsBlankRows)
+		if !s.empty && !optimized && !blank && !strings.HasPrefix(s.Name, indextype.ReservedPrefix) {
 			found[s.Name] = s
 		}
 	}

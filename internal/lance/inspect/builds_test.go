@@ -12,7 +12,12 @@ import (
 // The commits have the shapes that these releases write for create_index and for optimize().
 func TestAnOptimizeOfAnOlderLanceIsNoBuild(t *testing.T) {
 	text := func(version int64, tails int, fragments ...uint32) lance.Segment {
-		return lance.Segment{Name: "text", BuiltFrom: version, FullText: true, Tails: tails, Covers: roaring.BitmapOf(append(fragments, uint32(version))...)}
+		covers := roaring.BitmapOf(append(fragments, uint32(version))...)
+		return lance.Segment{Name: "text", BuiltFrom: version, FullText: true, Tails: tails, Bytes: 1000 * uint64(version), Covers: covers}
+	}
+	sized := func(s lance.Segment, bytes uint64) []lance.Segment {
+		s.Bytes = bytes
+		return []lance.Segment{s}
 	}
 	key := func(version int64) lance.Segment { return lance.Segment{Name: "key", BuiltFrom: version} }
 	commit := func(major int32, version int64, added, removed []lance.Segment) *lance.Outline {
@@ -30,6 +35,11 @@ func TestAnOptimizeOfAnOlderLanceIsNoBuild(t *testing.T) {
 		"all old rows are gone":    {[]*lance.Outline{commit(7, 4, list(text(3, 1)), list(text(1, 1)))}, 0},
 		"Lance 7 optimizes again":  {[]*lance.Outline{commit(7, 4, list(text(3, 2, 1)), list(text(1, 2)))}, 0},
 		"Lance 7 optimizes":        {[]*lance.Outline{commit(7, 4, list(text(3, 2, 1)), list(text(1, 1)))}, 0},
+		"new rows without text":    {[]*lance.Outline{commit(7, 4, sized(text(3, 1, 1), 1000), list(text(1, 1)))}, 0},
+		"the same merges two":      {[]*lance.Outline{commit(7, 4, sized(text(3, 1, 1), 1100), list(text(1, 2)))}, 0},
+		"old rows without text":    {[]*lance.Outline{commit(7, 4, list(text(3, 1, 1)), sized(text(1, 0), 0))}, 0},
+		"the same rows again":      {[]*lance.Outline{commit(7, 4, sized(text(3, 1, 1), 1000), list(text(1, 1, 3)))}, 1},
+		"Lance 10 replaces":        {[]*lance.Outline{commit(10, 4, sized(text(3, 1, 1), 1000), list(text(1, 1)))}, 1},
 		"two indexes at once":      {[]*lance.Outline{commit(7, 4, list(text(3, 1, 1), key(3)), list(text(1, 1), key(1)))}, 0},
 		"a scalar index alone":     {[]*lance.Outline{commit(7, 4, list(key(3)), list(key(1)))}, 1},
 		"the same beside optimize": {[]*lance.Outline{commit(7, 4, list(key(3)), list(key(1))), {Version: 7, Operation: lance.OpRewrite}, commit(7, 8, list(key(7)), list(key(3)))}, 0},
