@@ -28,6 +28,7 @@ type Application struct {
 	Filters []string `json:"filters"`  // the columns by which they commonly prefilter
 
 	DistanceRanges bool `json:"distance_ranges"` // its queries have bounds on the distance
+	Rescores       bool `json:"rescores"`        // the score of each hit depends on which others the vector search has found
 
 	Handles           string `json:"handles"`             // "fresh" if each call sees the newest version, else "open"
 	ReplacesTextIndex bool   `json:"replaces_text_index"` // within a search
@@ -91,6 +92,9 @@ func (a Application) MetricOn(column string) string {
 func (a Application) MayBoundDistances() bool {
 	return a.Name == "" || a.DistanceRanges || a.Metric == UnknownMetric
 }
+
+// NeedsExactHits reports whether a compressed index on a column would move its scores by far more than the distances.
+func (a Application) NeedsExactHits(column string) bool { return a.Rescores && a.Searches(column) }
 
 // FreshHandles reports whether it sees the commits of others without a restart.
 func (a Application) FreshHandles() bool { return a.Handles == "fresh" }

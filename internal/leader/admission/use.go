@@ -18,8 +18,9 @@ func (s *Service) takeUse(p *plan, d *lance.Dataset) {
 	case p.sub.Mutation.Builds() && p.spec.IndexType.IsVector():
 		use := s.ruleOf(p).UseOf(p.spec.Column)
 		goal.Limits = indextype.OtherLimits(use.Limits)
-		goal.ExactDistances = use.ExactDistances
 		goal.FilteredPercent = use.FilteredPercent
+		rescores := d != nil && p.level >= rule.LearnedLevel && d.Application().NeedsExactHits(p.spec.Column)
+		goal.ExactDistances = use.ExactDistances || rescores
 	case p.sub.Mutation == mutation.Create && p.sub.Origin.Rule != "" && p.level >= indextype.TrialLevel:
 		goal.Calls = s.ruleOf(p).CallsFor(p.spec.Column, p.spec.IndexType)
 	case p.sub.Mutation == mutation.Check && d != nil:

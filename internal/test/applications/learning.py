@@ -75,6 +75,8 @@ class Learning:
         queries = []
         for kind in [""] * QUERIES + [kind_of(n) for n in range(QUERIES)] * self.lesson.filters:
             text = "".join(dice.choices("jqxy", k=16))  # no document has these letters, so no keyword changes a rank
+            if self.lesson.keywords:
+                text += f" {dice.randrange(self.lesson.rows)}"
             queries.append({"limit": LIMIT, "kind": kind, "text": text})
         return queries
 
@@ -167,6 +169,7 @@ class Learning:
             ours = dict(found)
             scores += [(score, ours[text]) for text, score in expected if text in ours]
         compressed = any(kind.endswith(("PQ", "SQ", "RQ")) for kind in self.index_types().values())
+        require(not (compressed and self.lesson.keywords), f"a compressed index moves hybrid scores: {quality}")
         error = self.distance_error if compressed else 0
         within = mean(abs(ours - twin) <= error + ROUNDING for twin, ours in scores)
         scale = sum(ours for _, ours in scores) / sum(twin for twin, _ in scores)

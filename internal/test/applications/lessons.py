@@ -25,6 +25,7 @@ class Lesson:
     indexed: tuple[str, ...] = ()  # the columns that must get a scalar index
     before: tuple[str, ...] | None = None  # the README's line comes first, and leaves vector indexes for these metrics
     profile: Profile | None = None
+    keywords: bool = False  # its searches have words of the documents, and its scores must stay exactly
     mcp: bool = False  # it speaks that protocol
     table: str = "items.lance"
 
@@ -55,6 +56,7 @@ LESSONS = [
         "dot",
         MANY,
         indexed=("filePath", "id"),
+        keywords=True,
         mcp=True,
         table="chunks.lance",
     ),
