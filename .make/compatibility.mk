@@ -18,7 +18,7 @@ compatibility: pylance $(MEASURED:=/done) $(IDENTIFIED:=/done) ## Measure what h
 .PHONY: compatibility-sample
 compatibility-sample: ## Check that two releases still give the findings of that table, and that guarded jobs do no harm (npm)
 	$(MAKE) compatibility MEASURED='$(BIN)/twins/lancedb-0.37.1 $(BIN)/twins/node-0.15.0 $(BIN)/twins/lancedb-0.15.0' IDENTIFIED= \
-		ONLY='0.37.1 (BTREE|IVF_SQ|repair|undo|handles|races|plans)|0.15.0 guards (BTREE|INVERTED)|node-0.15.0 (TABLE|IVF_FLAT)$$$$'
+		ONLY='0.37.1 (BTREE|IVF_SQ|searches IVF_FLAT|repair|undo|handles|races|plans)|0.15.0 guards (BTREE|INVERTED)|node-0.15.0 (TABLE|IVF_FLAT)$$$$'
 	git diff --exit-code -- '*/compatibility.json' '*/plans.json'
 
 .PHONY: compatibility-clients

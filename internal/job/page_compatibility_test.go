@@ -102,6 +102,12 @@ all older releases, since an application may run any Lance from its oldest reade
 - NULLs and partial upserts count as the table shows them at the time of the job. If later writes could make a row apply, the build
   warns of it. Only workers of this release look for them. A column also comes "before" the key if a partial upsert
   lists it first. For such NULLs in a later column, a worker with a choice avoids the type, and one that you name gets a warning.
+- Such rows can make a scalar index harmful after its build, whether it covers them or not: before Lance 11, an upsert by an indexed key
+  can skip rows whose first column is NULL. Each optimize looks for them in the new rows, and a check in all. A rule orders that check, at
+  most daily, after the application has optimized such an index of ours. The table then needs attention (INDEX_UNSAFE) until you drop the
+  index, upgrade the application, or rebuild the index by its type to accept the fault. The application's own index gets a warning.
+- Where the fault is "recall", the application searches in another way than a worker. No recall is reported, and a new index with a
+  target is refused, whoever asks. One that exists can be rebuilt, and counts as harmful in the same way.
 
 "Faults" are the probes that were right on the untouched twin, and failed or gave wrong results after the job. They are "shared" if
 the application's own ` + "`create_index` or `optimize()`" + ` has them, too. A rule still refuses such a job. **One that you submit goes
@@ -159,6 +165,11 @@ plain build and shared faults. ` + "`ONLY=regexp`" + ` measures some cases again
 Whether a vector search misses rows depends on the training, so such a finding stays until pylance changes, or until it is removed
 from the release's file in ` + "`measured/`" + `.
 
+Recall and scores are measured for each vector type on float16, float32, float64, uint8 and multivectors: 400 random rows, with 8
+vectors in a multivector and 4 in its queries. The release and the worker's Lance search the same index, and each is graded by its own
+scan. It is a fault if the release's recall is over 0.15 lower, or its mean error of a distance is higher by over a quarter of the tenth
+exact distance. The release's file has the figures; ` + "`ONLY=searches`" + ` runs only this.
+
 With the finished table, the worker then maintains each release's own BTREE, BITMAP, LABEL_LIST, full-text and IVF_PQ indexes. Any
 harm fails the run; ` + "`ONLY=guards`" + ` runs only this.
 
@@ -175,5 +186,5 @@ Not measured:
 
 - clients in languages other than Python and JavaScript, and Lance versions that no LanceDB release contains;
 - searches of MINHASHLSH, which no LanceDB client can send; the other probes do run on its table;
-- faults that need a large table, and recall, for which each [build is tested](builds.md#how-an-index-is-tested).
+- faults that need a large table, and the recall on your data, for which each [build is tested](builds.md#how-an-index-is-tested).
 `

@@ -36,6 +36,9 @@ func (c *Change) NoteEnd(v View) {
 		if v.Cluster().Level >= RoutineLevel {
 			status.noteChoice(r)
 		}
+		if v.Cluster().Level >= UnsafeLevel {
+			status.noteUnsafe(r)
+		}
 		if r.hasUndone() {
 			status.undone(r, v.Job(r.Spec.Undoes.Job), RuleOf(v.Rules(), v.Catalogs(), r.Target))
 		}

@@ -47,6 +47,9 @@ type Quality struct {
 	FilteredPercent int32 `cbor:"12,keyasint,omitzero" level:"6"`
 	// GraphMissed says that a graph of the whole table has missed the target, in its build or in one that led to it.
 	GraphMissed bool `cbor:"13,keyasint,omitzero" level:"6"`
+
+	Unsafe   string `cbor:"14,keyasint,omitzero" level:"6"` // how it harms the application, as a worker has found
+	Accepted bool   `cbor:"15,keyasint,omitzero" level:"6"` // a person has built it with a warning of that
 }
 
 // Sample is the part of a Measurement that a table's status keeps.

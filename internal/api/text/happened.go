@@ -192,6 +192,9 @@ func done(j api.Job) string {
 
 // Remark says what a notice of a job's result is about, without its next step.
 func Remark(n reason.Notice) string {
+	if n.Code == reason.IndexUnsafe {
+		return n.Subject + " is unsafe: " + n.Text()
+	}
 	if n.Subject != "" {
 		return "skipped " + n.Subject + ": " + n.Text()
 	}

@@ -73,6 +73,7 @@ const (
 
 var (
 	vectors       = columnKind("vectors of float16 or float32", `fixed_size_list of float(16|32)`)
+	halfVectors   = columnKind("vectors of float16", `fixed_size_list of float16`)
 	doubleVectors = columnKind("vectors of float64", `fixed_size_list of float64`)
 	bitVectors    = columnKind("vectors of uint8", `fixed_size_list of uint8`).comparedBy("hamming")
 	multivectors  = columnKind("multivectors of floats", `multivector of float(16|32|64)`).comparedBy("cosine")
@@ -100,7 +101,7 @@ var (
 )
 
 var columnFeatures = map[string]ColumnKind{
-	"column=float64": doubleVectors, "column=uint8": bitVectors, "column=multivector": multivectors,
+	"column=float16": halfVectors, "column=float64": doubleVectors, "column=uint8": bitVectors, "column=multivector": multivectors,
 	"column=json": documents, "column=list": textLists, "column=float": floats, "column=timestamp": timestamps,
 }
 

@@ -36,6 +36,7 @@ const DistanceRanges = "distance_ranges"
 const (
 	stableRowIDs   = "stable_row_ids"
 	manySegments   = "segments"
+	multivectors   = "column=multivector"
 	oldTextFormat  = "format_version=1"
 	newTextFormat  = "format_version=2"
 	stableRowIDBit = 2 // in a manifest's feature flags
@@ -99,8 +100,8 @@ func (have Features) need(reader LanceVersion, m mutation.Kind, types ...indexty
 		if f.Job != job || f.Type != "" && !slices.Contains(types, f.Type) {
 			return false
 		}
-		// The index that a rebuild replaces has the same fault with distance ranges.
-		had := m == mutation.Replace && slices.Contains(f.Features, DistanceRanges)
+		// The index that a rebuild replaces has the same fault with distance ranges, and with multivectors.
+		had := m == mutation.Replace && (slices.Contains(f.Features, DistanceRanges) || slices.Contains(f.Features, multivectors))
 		if f.sharedBy(reader) && (had || slices.Contains(have, ByName)) {
 			return false
 		}

@@ -24,6 +24,8 @@ var (
 		"see how to rebuild it with", "table", "show", remedy.Table)
 	IndexSlowsWrites = define("INDEX_SLOWS_WRITES", "an index makes the application's upserts rewrite whole fragments",
 		"see how to drop it with", "table", "show", remedy.Table)
+	IndexUnsafe = define("INDEX_UNSAFE", "with this index, the application's Lance loses writes or misses rows",
+		"upgrade the application, or drop the index")
 	RecallLow = define("RECALL_LOW", "an index is below its recall target, or has lost recall",
 		"see why it is not rebuilt with", "table", "show", remedy.Table)
 	RecallPoor = define("RECALL_POOR", "an index without a target has a recall below 0.9",

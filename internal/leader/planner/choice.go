@@ -28,8 +28,16 @@ const (
 )
 
 // mayChoose reports whether a type is safe to build and to maintain for the table's application.
-func (p *planner) mayChoose(t indextype.Type) bool {
-	return append(p.Manifest.Features(), readers.Chosen).Check(p.reader, mutation.Create, t) == nil
+func (p *planner) mayChoose(t indextype.Type, features ...string) bool {
+	return slices.Concat(p.Manifest.Features(), features, readers.Features{readers.Chosen}).Check(p.reader, mutation.Create, t) == nil
+}
+
+// mayIndex reports whether some type of vector index is safe: for one of the columns without an index, if there are any.
+func (p *planner) mayIndex() bool {
+	if len(p.report.Unindexed) == 0 {
+		return p.mayChoose(indextype.IVFFlat)
+	}
+	return slices.ContainsFunc(p.report.Unindexed, func(path string) bool { return p.mayChoose(indextype.IVFFlat, p.columnFeatures(path)...) })
 }
 
 // choosesNew reports whether the task creates an index whose type is left to the worker.
@@ -69,7 +77,7 @@ func (p *planner) choosingAgain(q IndexQuality, st job.IndexStatus) (short, why 
 func (p *planner) estimatesDespiteRule(q IndexQuality, st job.IndexStatus) bool {
 	built := st.Quality.Baseline
 	ours := q.Goal.Choose && st.Quality.Built() && q.Current != nil && built != nil
-	return ours && p.measures() && p.Rule.UseOf(st.Column).ExactDistances && !st.Quality.AskedExact && indextype.Type(built.Type).Estimates()
+	return ours && p.measures() && p.needsExact(st.Column) && !st.Quality.AskedExact && indextype.Type(built.Type).Estimates()
 }
 
 // staysExact reports whether a worker would choose the same exact index again, which has nothing to train.
@@ -118,7 +126,7 @@ func (p *planner) mayTakeGraph(q IndexQuality, st job.IndexStatus) bool {
 // mayCompress reports whether the column and the table's application allow an index of codes. Bits are their own code.
 func (p *planner) mayCompress(st job.IndexStatus) bool {
 	have := slices.Concat(p.Manifest.Features(), strings.Fields(st.Quality.Set), readers.Features{readers.Chosen})
-	if p.Rule.UseOf(st.Column).ExactDistances {
+	if p.needsExact(st.Column) {
 		return false
 	}
 	return !slices.Contains(have, "metric=hamming") && have.Check(p.reader, mutation.Replace, indextype.IVFSQ) == nil

@@ -162,7 +162,7 @@ func (p *planner) kindOf(x rule.Index, column indextype.Column) (indextype.Type,
 	if refusal != nil && (len(choices) > 0 || indextype.LacksOnlyRows(x.Properties(), column, p.Settings)) {
 		return "", &refuse.Refusal{Code: refusal.Code, Message: fmt.Sprintf("the table has %s, too few to gain from an index", counted(column.Rows, "row"))}
 	}
-	if i := slices.IndexFunc(choices, p.mayChoose); i >= 0 {
+	if i := slices.IndexFunc(choices, func(t indextype.Type) bool { return p.mayChoose(t, column.Features()...) }); i >= 0 {
 		return choices[i], nil
 	}
 	return usual, refusal

@@ -33,17 +33,21 @@ func (p *planner) measures() bool {
 	return p.Level >= mutation.Check.Def().Level && !p.NoChecks
 }
 
-// measure orders the checks of vector indexes, of the one that has waited longest first. builds are those of the same plan.
+// measure orders the checks of indexes, of the one that has waited longest first. builds are those of the same plan.
 func (p *planner) measure(builds []Chore) (list []Chore) {
 	if !p.measures() || !p.Rule.Allows(mutation.Check) || p.report.Rows < health.FewRows {
 		return nil
 	}
 	for _, x := range p.report.Indexes {
 		st := p.status.Index(x.Name)
-		if st == nil || p.rebuilds(builds, x.Name) || !holdsVectors(p.Manifest, st.Column) || p.coversNothing(x) || p.nameable(x.Name) != nil {
+		if st == nil || p.rebuilds(builds, x.Name) || p.coversNothing(x) || p.nameable(x.Name) != nil {
 			continue
 		}
-		if c := p.checkOf(*st); c.Reason != "" {
+		c := p.safetyCheck(x)
+		if holdsVectors(p.Manifest, st.Column) {
+			c = p.checkOf(*st)
+		}
+		if c.Reason != "" {
 			c.notBefore(p.paced(p.last(mutation.Check), p.interval()), reason.Interval.With("the last check was less than "+times.FormatDuration(p.interval())+" ago"))
 			c.notBefore(p.status.ReadsPaidAt.Time().Add(-readsAhead), reason.ReadBudget.With("checks have used the table's budget of reads until then"))
 			if indexed := p.Rule.Allows(mutation.Optimize) && !p.unoptimizable(x); indexed &&

@@ -55,6 +55,7 @@ func DropChangesMetric(d *lance.Dataset, index string) reason.Notices {
 // Warn notes that the task changes the metric of queries that name none.
 func (c *Chore) Warn(d *lance.Dataset) {
 	switch {
+	case c.Stuck && c.Why.Code == reason.ReaderTooOld: // it is not built
 	case c.Mutation == mutation.Drop:
 		c.Notices = DropChangesMetric(d, c.Index)
 	case c.build != nil && c.build.MayBeVector():

@@ -9,7 +9,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/application"
-	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -146,18 +145,20 @@ func For(in Input) Plan {
 	p.qualities = Qualities(in.Rule, in.Manifest, p.status)
 	out := Plan{Report: p.report, Problems: p.report.Problems(in.StoredBytes), Blocked: p.blocked(), OldestReader: p.reader, Prunable: p.prunable()}
 	out.Quality, out.Problems = p.qualities, append(out.Problems, p.qualityProblems()...)
-	out.Problems = slices.Concat(p.lockOut(), p.slowedUpserts(), out.Problems)
+	drops, unsafe := p.unsafeIndexes()
+	out.Problems = slices.Concat(p.lockOut(), drops, p.slowedUpserts(), out.Problems)
 	out.IndexesKey = len(p.keyIndexes()) > 0
 	out.AppBuilds, out.AppManaged = appBuilds, p.managed
 	slices.SortStableFunc(out.Problems, func(a, b health.Problem) int { return cmp.Compare(b.Degree, a.Degree) })
 	if out.Tasks = p.tasks(); p.dropBackoffs(out.Tasks) {
 		out.Tasks = p.tasks()
 	}
-	out.Indexable = out.Blocked.Code == "" && p.mayChoose(indextype.IVFFlat)
+	out.Indexable = out.Blocked.Code == "" && p.mayIndex()
 	out.Application = p.app
 	out.TooNew = p.novelty.Reason
 	out.NewerWriter = p.newerWriter()
 	out.Warnings = slices.Concat(p.metricWarnings(), p.scaleWarnings(), p.unknownColumns(), p.guessedMetrics(), p.holderWarnings())
+	out.Warnings = append(out.Warnings, unsafe...)
 	for i, q := range out.Quality {
 		out.Quality[i].MetricSource = p.metricOf(p.index(q.Index).Column, q.Index).Source
 	}

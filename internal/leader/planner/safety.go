@@ -90,6 +90,9 @@ func (p *planner) check(c *Chore) {
 	if c.Mutation == mutation.Optimize {
 		have = append(have, p.index(c.Index).Set...)
 	}
+	if c.Mutation == mutation.Create {
+		have = append(have, p.columnFeatures(c.build.Column)...)
+	}
 	if c.Options.Erase {
 		have = append(have, readers.ByName)
 	}
@@ -113,7 +116,7 @@ func (p *planner) check(c *Chore) {
 // writtenTypes returns those of the indexes that a task cannot do without writing.
 func (p *planner) writtenTypes(c *Chore) []indextype.Type {
 	if c.leavesChoice() && c.build.Recall != 0 && p.checkReader(c.Mutation, indextype.IVFFlat) == nil { // the worker can fall back on that
-		if !c.choosesNew() || p.mayChoose(indextype.IVFFlat) {
+		if !c.choosesNew() || p.mayChoose(indextype.IVFFlat, p.columnFeatures(c.build.Column)...) {
 			return nil
 		}
 	}

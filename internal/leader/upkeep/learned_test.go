@@ -173,8 +173,12 @@ func TestALearnedIndexWaitsIfLaterWritesCouldMakeItHarmful(t *testing.T) {
 	}
 }
 
-func TestMultivectorsGetNoIndexThatChangesTheirMetric(t *testing.T) {
-	for metric, refused := range map[string]bool{"l2": true, "cosine": false} {
+func TestMultivectorsGetNoIndexThatChangesTheirMetricOrTheirHits(t *testing.T) {
+	for _, c := range []struct {
+		metric  string
+		lance   int32
+		refused bool
+	}{{"l2", 15, true}, {"cosine", 15, false}, {"cosine", 14, true}} {
 		play(t, func(w *world) {
 			measuring(w)
 			w.fill(2)
@@ -184,12 +188,13 @@ func TestMultivectorsGetNoIndexThatChangesTheirMetric(t *testing.T) {
 				d.Fields[1].LogicalType = "list"
 				d.Fields = append(d.Fields, item)
 			})
-			w.keep(learnedRule(searches(metric)))
+			w.writtenBy(readers.Lance(c.lance, 0))
+			w.keep(learnedRule(searches(c.metric)))
 
 			_, b := w.catchUp("s3://lake", nil)
 
-			if len(b.Report.Refused) > 0 != refused || len(w.builds()) == 0 != refused {
-				t.Errorf("for %s there are %d builds, and the run reports %+v", metric, len(w.builds()), b.Report)
+			if len(b.Report.Refused) > 0 != c.refused || len(w.builds()) == 0 != c.refused || len(b.Report.Attention) > 0 {
+				t.Errorf("for %+v there are %d builds, and the run reports %+v", c, len(w.builds()), b.Report)
 			}
 		})
 	}

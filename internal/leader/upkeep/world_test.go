@@ -60,6 +60,7 @@ type world struct {
 	engine      *engine                // measures indexes; nil: the worker is one that does not
 	verifier    *verifier              // verifies and repairs; likewise
 	eraser      *eraser
+	amend       func(*job.Record, *job.Complete) // changes a report before it is sent
 
 	mu         sync.Mutex
 	state      *jobtest.State

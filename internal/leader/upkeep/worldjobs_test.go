@@ -68,6 +68,11 @@ func (w *world) work(id job.ID) {
 	if w.eraser != nil {
 		w.locked(func() { w.eraser.do(w, rec, &end) })
 	}
+	w.locked(func() {
+		if w.amend != nil {
+			w.amend(rec, &end)
+		}
+	})
 	w.report(end)
 }
 

@@ -15,7 +15,8 @@ TEXT_SEARCH, FIRST = "text search", "at first"  # a symptom, and the stage befor
 OPTIMIZED = "after its own optimize"  # the last stage
 VECTOR_SEARCH = "vector search"  # a symptom that may show with one training, and not with the next
 RANGE = "distance range"  # a symptom that only applications with such queries can have
-SCORES = ("_distance", RANGE)  # symptoms of right rows with distances of another scale
+DISTANCE = "_distance"
+SCORES = (DISTANCE, RANGE)  # symptoms of right rows with distances of another scale
 
 ORDERED = ("BTREE", "BITMAP", "ZONEMAP", "BLOOMFILTER")
 VECTORS = ("IVF_FLAT", "IVF_SQ", "IVF_RQ", "IVF_PQ", "IVF_HNSW_FLAT", "IVF_HNSW_SQ", "IVF_HNSW_RQ", "IVF_HNSW_PQ")
@@ -153,7 +154,7 @@ def variants(kind: str) -> Iterator[str]:
     if kind in REWRITTEN_APART:
         yield REWRITTEN
     if kind in ("IVF_FLAT", "IVF_HNSW_FLAT"):
-        yield "column=uint8"
+        yield from ("column=uint8", "column=float16")
     if kind == "IVF_RQ":
         yield "num_bits=1"
     if kind == "IVF_PQ":
@@ -162,3 +163,10 @@ def variants(kind: str) -> Iterator[str]:
 
 # A case comes after those that include it.
 CASES = [Case(kind, tuple(v.split())) for kind in (NO_INDEX, *ORDERED, *COLUMNS, *VECTORS) for v in variants(kind)]
+# Those whose recall and scores are measured: each vector type on each kind of column that it takes.
+SEARCHED = [
+    Case(kind, tuple(column.split()))
+    for column in ("", "column=float16", "column=float64", "column=multivector", "column=uint8")
+    for kind in VECTORS
+    if column != "column=uint8" or kind.endswith("FLAT")
+]

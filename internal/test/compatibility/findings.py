@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, TypedDict
 
-from compatibility.cases import CASES, RANGE, Case
+from compatibility.cases import CASES, RANGE, SEARCHED, Case
 
 MEASURED = Path(__file__).with_name("measured")
 TABLE = Path(__file__).parents[2] / "job/readers/compatibility.json"
@@ -25,6 +25,15 @@ Results = dict[str, dict[str, list[str]]]
 Shared = dict[str, list[str]]  # by case, the jobs whose symptoms the application's own call has, too
 
 
+class Search(TypedDict, total=False):
+    """Each figure is a pair: what the release gets, and what the worker's Lance gets from the same index."""
+
+    recall: list[float]
+    distance_error: list[float]
+    symptoms: list[str]
+    shared: bool  # the application's own index has them, too
+
+
 class Measured(TypedDict):
     pylance: str
     lance: str
@@ -34,6 +43,7 @@ class Measured(TypedDict):
     cases: Results
     shared: Shared
     fails_after_compaction: list[str]  # the writes that do not retry if one commits first
+    searches: dict[str, Search]  # by case
 
 
 def numbers(version: str) -> list[int]:
@@ -97,10 +107,11 @@ def table() -> dict[str, Any]:
     if missing := list(gaps(releases)):
         release, case = missing[0]
         raise SystemExit(f"the table is not written: measure {len(missing)} more cases, such as {release} {case}")
+    probed = [found for case in CASES for job in case.jobs for found in findings(releases, case, job)]
     return {
         "pylance": pylance.pop(),
         "releases": [summary(lance, releases) for lance in dict.fromkeys(map(lance_of, releases.values()))],
-        "findings": [found for case in CASES for job in case.jobs for found in findings(releases, case, job)],
+        "findings": probed + [found for case in SEARCHED for found in search_findings(releases, case)],
     }
 
 
@@ -138,6 +149,22 @@ def findings(releases: dict[str, Measured], case: Case, job: str) -> Iterator[di
         yield found
         if not only_ranges:
             return
+
+
+def search_findings(releases: dict[str, Measured], case: Case) -> Iterator[dict[str, Any]]:
+    """Yield the finding of a build after which some releases get less than a worker would report."""
+    tried = [(lance_of(m), m["searches"][str(case)]) for m in releases.values() if str(case) in m.get("searches", {})]
+    affected = [(lance, search) for lance, search in reversed(tried) if "symptoms" in search]
+    if not affected:
+        return
+    symptoms = sorted({symptom for _, search in affected for symptom in search["symptoms"]})
+    found = {"job": "build", "type": case.type, "features": list(case.features)}
+    found |= {"up_to": affected[0][0], "symptoms": symptoms}
+    for lance, search in affected:
+        if not search.get("shared"):
+            break
+        found["shared_from"] = lance
+    yield found
 
 
 def shared_from(releases: dict[str, Measured], case: Case, job: str) -> str:

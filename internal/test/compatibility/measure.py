@@ -13,7 +13,7 @@ from pathlib import Path
 
 import lance
 
-from compatibility import findings, guards, handles, plans, races, repairs
+from compatibility import findings, guards, handles, plans, races, repairs, searches
 from compatibility.cases import CASES, VECTOR_SEARCH, Case
 from compatibility.findings import Measured, Results, Shared
 from compatibility.release import Release, Wrong, is_shared
@@ -34,6 +34,7 @@ class Measurement:
         before = known.get(name)
         self.results: Results = dict(before["cases"]) if before else {}
         self.shared = dict(before["shared"]) if before else {}
+        self.searches = before.get("searches", {}) if before else {}
         rank = findings.rank(name, release.lance)
         self.newer = [m for n, m in known.items() if findings.rank(n, m["lance"]) > rank]
         self.has_sibling = findings.has_sibling(known, name, release.lance)
@@ -64,6 +65,7 @@ class Measurement:
             "cases": {str(case): self.results[str(case)] for case in CASES if str(case) in self.results},
             "shared": {str(case): self.shared[str(case)] for case in CASES if str(case) in self.shared},
             "fails_after_compaction": races.failing_writes(self.release),
+            "searches": self.searches,
         }
 
     def known(self) -> list[Results]:
@@ -162,10 +164,11 @@ def main() -> None:
     scenarios = {(e, case): repairs.selected(e, case, args.only) for e in pythons for case in repairs.TABLES}
     identified = [e for e in args.identify if re.search(args.only, e.name)]
     guarded = {e: cases for e in newest_first if (cases := guards.selected(e, args.only))}
+    searched = {e: cases for e in newest_first if (cases := searches.selected(e, args.only))}
     held = [e for e in newest_first if handles.is_selected(e, args.only)]
     logging = [e for e in [*newest_first, *args.identify] if plans.is_selected(e, args.only)]
     raced = [e for e in [*newest_first, *args.identify] if races.is_selected(e, args.only)]
-    if work and not any([*work.values(), *scenarios.values(), identified, guarded, held, logging, raced]):
+    if work and not any([*work.values(), *scenarios.values(), identified, guarded, searched, held, logging, raced]):
         parser.error("nothing to run; check --only")
     for environment, cases in work.items():
         if cases:
@@ -175,6 +178,8 @@ def main() -> None:
             measure(environment, uncovered, args.verbose)
     for environment in dict.fromkeys([*identified, *(e for e in raced if not work.get(e))]):
         measure(environment, [], args.verbose)
+    for environment, cases in searched.items():
+        searches.measure(environment, cases)
     findings.write(findings.TABLE, findings.table())
     with ProcessPoolExecutor(PROCESSES, get_context("spawn")) as pool:
         checks = [pool.submit(guards.check, environment, cases) for environment, cases in guarded.items()]

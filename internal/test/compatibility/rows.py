@@ -47,7 +47,7 @@ def vector(case: Case, seed: int) -> Any:
         return np.packbits(point(seed) > 0)
     if case.column == "multivector":
         return np.stack([point(seed), point(seed + GROUPS)])
-    return point(seed).astype("float64") if case.column == "float64" else point(seed)
+    return point(seed).astype(case.column) if case.column in ("float16", "float64") else point(seed)
 
 
 def text(seed: int) -> str:

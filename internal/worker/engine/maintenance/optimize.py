@@ -13,6 +13,7 @@ from engine.lancelib import errors
 from engine.lancelib.descriptions import spoiled
 from engine.lancelib.errors import is_conflict
 from engine.maintenance.segments import Index
+from engine.message import Message
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result, Skipped, done_result, line_of
 from engine.report import counted
@@ -32,11 +33,12 @@ def optimize(job: Job) -> Result:
     skipped = [replace(unsafe[name], subject=name) for name in names if name in unsafe]
     names = [name for name in names if name not in unsafe]
     done: list[str] = []
+    harms: list[Message] = []
     failures: list[Failure] = []
     for i, name in enumerate(names):
         job.supervisor.progress(f"optimizing {name}", i, len(names), "indexes")
         try:
-            ds, did = update(job, ds, name)
+            ds, did = update(job, ds, name, harms)
             done += did
         except BaseException as error:  # a panic in Lance is no Exception
             if errors.is_full(str(error)):  # diskwatch.py has to see it
@@ -57,20 +59,26 @@ def optimize(job: Job) -> Result:
         raise Failure(Outcome.REFUSED, first).within(f"skipped {first.subject}").after([*map(line_of, more)])
     if not done:
         return {"outcome": Outcome.NOTHING_TO_DO, "message": "no index has unindexed rows"}
-    result = done_result(done, readers.warnings(job.request, ds, names) + skipped)
+    result = done_result(done, readers.warnings(job.request, ds, names) + list(dict.fromkeys(harms)) + skipped)
     if skipped:
         result["skipped"] = [Skipped(index=why.subject, code=why.code, detail=str(why)) for why in skipped]
     return result
 
 
-def update(job: Job, ds: LanceDataset, name: str) -> tuple[LanceDataset, list[str]]:
-    """Optimize one index, again if others win the commit. Return the newest version, and what was done."""
+def update(job: Job, ds: LanceDataset, name: str, harms: list[Message]) -> tuple[LanceDataset, list[str]]:
+    """Optimize one index, again if others win the commit. Return the newest version, and what was done.
+
+    Rows that make the index unsafe are added to `harms`, and indexed: they do the same harm outside of it.
+    """
     diagnosis.check_indexes(job.table, ds, name)
     for _ in range(ROUNDS):
         if not any(d.name == name for d in ds.describe_indices()):
             return ds, []
         try:
-            return ds, optimized(Index(job, ds, name))
+            index = Index(job, ds, name)
+            found = readers.harms(job.request, ds, index.description, index.unindexed)
+            harms += [replace(why, subject=name) for why in found]
+            return ds, optimized(index)
         except BaseException as error:
             if not is_conflict(error):
                 raise

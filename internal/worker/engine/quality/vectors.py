@@ -17,6 +17,7 @@ from engine.lancelib import errors, fieldpaths
 from engine.lancelib.descriptions import is_vector as is_vector_type
 from engine.lancelib.descriptions import type_of
 from engine.lancelib.errors import brief
+from engine.message import Message, Reason
 from engine.outcome import share
 from engine.protocol import FilteredRecall, Measurement, Request
 from engine.quality import columns, limits, sampling, scores, timing, truth
@@ -24,6 +25,7 @@ from engine.quality.query import K, Query
 from engine.quality.space import CURRENT, FIXED_PROBES, Space
 from engine.quality.truth import Graded, Recall
 from engine.quality.workload import LONG, Case, Workload
+from engine.safety import readers
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -119,6 +121,9 @@ def measure(request: Request, space: Space, index: IndexDescription, workload: W
         return {"queries": len(workload.plain), "wrong": f"a vector search fails: {brief(error)}"}
     if not finds_right_rows(found):
         return found
+    if readers.searches_otherwise(request, space.ds, index):
+        why = f"its recall is not known: {readers.used_with(request)}, whose searches find fewer rows than a worker's"
+        return {"queries": 0, "notices": [Message(Reason.NOT_CHECKED, why)]}
     timed = [Query(query.vector) for query in workload.plain[:TIMED]]
     hurried = request.get("routine") or not budget.current().caches(found["cold_bytes"])
     scans = [partial(space.scanner, query) for query in timed[: FEW_TIMED if hurried else None]]

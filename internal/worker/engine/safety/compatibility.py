@@ -16,6 +16,8 @@ from engine.lancelib.manifest import Flags
 from engine.protocol import Request
 
 Version = tuple[int, ...]  # major and minor
+RECALL = "recall"  # the symptom of a release that finds fewer neighbours than the worker's Lance, in the same index
+OF_ANY_INDEX = {"distance_ranges", "column=multivector"}  # the index that a rebuild replaces has these faults, too
 
 
 @dataclass(frozen=True)
@@ -31,8 +33,9 @@ class Finding:
 
     def tolerated(self, request: Request) -> bool:
         """Say whether the application's own call has the faults too, and a person asks or the table has them now."""
-        had = request["mutation_type"] == "REPLACE" and "distance_ranges" in self.features
-        accepted = had or request.get("by_name")
+        had = request["mutation_type"] == "REPLACE" and not OF_ANY_INDEX.isdisjoint(self.features)
+        unverifiable = RECALL in self.symptoms and (request.get("choose") or request.get("min_recall"))
+        accepted = had or (request.get("by_name") and not unverifiable)
         return bool(accepted and self.shared_from) and reader(request) >= version(self.shared_from)
 
     def doubles_distances(self) -> bool:

@@ -6,7 +6,7 @@ import functools
 from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
-from lance import LanceDataset
+from lance import LanceDataset, LanceFragment
 
 from engine.lancelib import descriptions, fieldpaths
 from engine.lancelib.descriptions import Parameters
@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
 TEXT_FORMAT = 2  # by default; the one after it comes with parameters that are features of their own
+KEY_SAMPLE = 4096  # rows
+OF_ROWS = {"nulls", "leading_nulls", "rewritten_columns"}  # any write can give a table these
 WORDS = {
     "stable_row_ids": "stable row ids",
     "nulls": "NULLs in the column",
@@ -31,6 +33,7 @@ class Features:
 
     def __init__(self, ds: LanceDataset, column: str = "", parameters: Parameters | None = None) -> None:
         self.ds, self.column = ds, column
+        self.among: list[LanceFragment] | None = None  # the fragments in which NULLs count, if not all
         self.any_order = False  # an upsert may list its columns in another order than the table
         self.parameters = {"metric": "l2", "format_version": TEXT_FORMAT} | (parameters or {})
 
@@ -100,7 +103,16 @@ class Features:
         return {f.id for f in fragments if any(ids.intersection(file.fields) for file in f.files[1:])}
 
     def any_null(self, path: str) -> bool:
-        return any(batch.column(0).null_count for batch in self.ds.to_batches(columns={"value": path}, **STREAMED))
+        if self.among == []:
+            return False
+        scanner = self.ds.scanner(columns={"value": path}, fragments=self.among, **STREAMED)
+        return any(batch.column(0).null_count for batch in scanner.to_batches())
+
+    def may_be_key(self) -> bool:
+        """Say whether most of the column's first values differ."""
+        path = fieldpaths.path(self.ds, self.column)
+        values = self.ds.to_table(columns={"value": path}, limit=KEY_SAMPLE)["value"].drop_null().to_pylist()
+        return 2 * len(set(values)) >= len(values)
 
 
 def kind_of(field: pa.Field) -> str:
@@ -109,7 +121,7 @@ def kind_of(field: pa.Field) -> str:
         return "json"
     kind = getattr(field.type, "storage_type", field.type)
     if pa.types.is_fixed_size_list(kind):
-        return {pa.float64(): "float64", pa.uint8(): "uint8"}.get(kind.value_type, "")
+        return {pa.float16(): "float16", pa.float64(): "float64", pa.uint8(): "uint8"}.get(kind.value_type, "")
     if pa.types.is_list(kind) or pa.types.is_large_list(kind):
         return "multivector" if pa.types.is_fixed_size_list(kind.value_type) else "list"
     if pa.types.is_floating(kind):

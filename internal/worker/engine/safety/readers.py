@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator
+from typing import TYPE_CHECKING
 
-from lance import LanceDataset
+from lance import LanceDataset, LanceFragment
 
 from engine.job import Job
 from engine.lancelib.descriptions import Parameters, is_filter, stored_type
@@ -14,8 +15,11 @@ from engine.message import TABLE, Message, Reason, lancemaster, note
 from engine.outcome import Failure, Outcome, Refusal
 from engine.protocol import Request
 from engine.safety import compatibility
-from engine.safety.compatibility import Finding
-from engine.safety.features import Features, described
+from engine.safety.compatibility import RECALL, Finding
+from engine.safety.features import OF_ROWS, Features, described
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription
 
 JOBS = {"OPTIMIZE": "optimize", "COMPACT": "compact", "CLEANUP": "cleanup"}  # by mutation
 COMPACT_UNINDEXED = "compact_unindexed"  # a compaction that leaves out the fragments of an index
@@ -144,6 +148,36 @@ def warnings(request: Request, ds: LanceDataset, names: Collection[str]) -> list
     return list(dict.fromkeys(found))
 
 
+def harms(
+    request: Request, ds: LanceDataset, index: IndexDescription, among: list[LanceFragment] | None = None
+) -> list[Message]:
+    """Say how an index harms the application just by being there, with the rows of some fragments or of all."""
+    index_type = stored_type(ds, index)
+    features = Features.of(ds, index)
+    features.among = among
+    for finding in filter(lasts, compatibility.findings(request, "build", index_type)):
+        if "leading_nulls" in finding.features and not features.may_be_key():
+            continue
+        if all(map(features.has, finding.features)):
+            what = f"{index_type}{described(finding.features)} needs {need(finding)}"
+            why = f"{used_with(request)}, and {what}; what goes wrong: {', '.join(finding.symptoms)}"
+            drop = lancemaster("index", "drop", TABLE, index.name)
+            return [Message(Reason.INDEX_UNSAFE, why, f"{UPGRADE}, or run", drop)]
+    return []
+
+
+def lasts(finding: Finding) -> bool:
+    """Say whether the fault of a build can come later or pass its test, and no optimize cures it."""
+    of_rows = is_filter(finding.type) and not OF_ROWS.isdisjoint(finding.features)
+    return finding.job == "build" and (of_rows or RECALL in finding.symptoms)
+
+
+def searches_otherwise(request: Request, ds: LanceDataset, index: IndexDescription) -> bool:
+    """Say whether the application gets a lower recall from an index than any search of this Lance shows."""
+    findings = compatibility.findings(request, "build", stored_type(ds, index))
+    return any(RECALL in found.symptoms and all(map(Features.of(ds, index).has, found.features)) for found in findings)
+
+
 def handle_segments(request: Request, index_type: str) -> bool:
     """Say whether the application handles an index of several segments."""
     return not any("segments" in found.features for found in compatibility.findings(request, "optimize", index_type))
@@ -186,9 +220,8 @@ def tolerated(request: Request, job: str, index_type: str, features: Features, p
             )
         else:
             what = f"{WORK[job]} {index_type}{described(finding.features)} needs {need(finding)}"
-            message = Message(
-                Reason.READER_TOO_OLD, f"{what}, but the application's own {call} has the same faults: {faults}"
-            )
+            code = Reason.INDEX_UNSAFE if lasts(finding) else Reason.READER_TOO_OLD
+            message = Message(code, f"{what}, but the application's own {call} has the same faults: {faults}")
         found.setdefault(need(finding) + faults, message)
     return list(found.values())
 

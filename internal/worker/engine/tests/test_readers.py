@@ -12,6 +12,7 @@ import pytest
 from engine import operations, pin, selftest
 from engine.lancelib import pages
 from engine.maintenance import tiers
+from engine.message import Reason
 from engine.outcome import Outcome
 from engine.safety import applications, compatibility
 from engine.safety.features import Features
@@ -108,6 +109,52 @@ def test_a_partial_upsert_keeps_working_while_the_first_column_is_null(tmp_path)
     assert "NULLs in a column before it" in warnings_of(done(last, "CREATE", "9.0.0")["measurements"][0])[0]
     assert "NULLs in a column before it" in refusal(last, "REPLACE", "9.0.0", choose=True)
     done(first, "CREATE", "12.0.0")
+
+
+def unsafe(ended: dict) -> list[str]:
+    """Return the indexes that a job has found to harm the application."""
+    notices = [(notice.subject, notice) for notice in ended.get("notices", [])]
+    notices += [(m["index"], notice) for m in ended.get("measurements", []) for notice in m.get("notices", [])]
+    return [index for index, notice in notices if notice.code == Reason.INDEX_UNSAFE]
+
+
+@pytest.mark.parametrize("kind", ["BTREE", "BITMAP"])
+@pytest.mark.parametrize("write", ["append", "update"])
+def test_nulls_that_arrive_before_an_indexed_key_are_reported(tmp_path, kind, write):
+    path = str(tmp_path)
+    ds = lance.write_dataset(pa.table({"title": ["a"] * 100, "id": range(100), "category": [1] * 100}), path)
+    ds.create_scalar_index("category", kind)  # no upsert matches by it
+    done(path, "CREATE", "9.0.0", kind=kind, index_name="key")
+    lance.dataset(path).insert(pa.table({"title": ["b"], "id": [100]}))
+    assert unsafe(done(path, "OPTIMIZE", "9.0.0", index_name="")) == []
+
+    if write == "append":
+        lance.dataset(path).insert(pa.table({"id": [101]}))
+    else:
+        lance.dataset(path).update({"title": "NULL"}, "id = 5")
+    optimized = done(path, "OPTIMIZE", "9.0.0", index_name="")
+
+    assert unsafe(optimized) == unsafe(done(path, "CHECK", "9.0.0", index_name="")) == ["key"]
+    assert "index drop TABLE key" in optimized["message"]
+    assert "skipped" not in optimized["message"]
+    assert unsafe(done(path, "CHECK", "11.0.0", index_name="")) == []
+    assert unsafe(done(path, "REPLACE", "9.0.0", kind=kind, index_name="key", by_name=True)) == ["key"]
+
+
+@pytest.mark.parametrize("reader", ["11.0.0", "14.0.0"])
+def test_no_recall_of_multivectors_is_promised_to_a_lance_that_searches_otherwise(tmp_path, reader):
+    path = str(tmp_path)
+    vectors = rows(ROWS)["vector"].drop_null().combine_chunks()
+    lance.write_dataset(pa.table({"vector": pa.ListArray.from_arrays(range(0, 201, 4), vectors)}), path)
+    asked = {"column": "vector", "kind": "IVF_FLAT", "properties_json": json.dumps({"metric": "cosine"})}
+
+    for how in ({}, {"choose": True}, {"by_name": True, "choose": True}, {"by_name": True, "min_recall": 0.9}):
+        assert "column=multivector needs Lance 15.0" in refusal(path, "CREATE", reader, **asked, **how)
+    built = done(path, "CREATE", reader, by_name=True, **asked)
+    for ended in (built, done(path, "REPLACE", reader, **asked), done(path, "CHECK", reader)):
+        assert unsafe(ended)
+        assert "recall" not in ended["measurements"][0]
+    assert "recall" in done(path, "CHECK", None)["measurements"][0]
 
 
 @pytest.mark.parametrize("maintenance", ["optimize", "compact"])
