@@ -240,7 +240,8 @@ class Chooser:
         return list(found.values())
 
     def usable(self, candidate: Candidate) -> bool:
-        if self.job.request.get("exact_distances") and candidate.bits:
+        # A graph of whole vectors is exact too, but a distance range with few hits walks all of it.
+        if self.job.request.get("exact_distances") and candidate.type != "IVF_FLAT":
             return False
         if candidate.type == "IVF_RQ" and self.space.dimension % 8:
             return False

@@ -60,7 +60,7 @@ CHOICES = {
     "millions of rows": ({"rows": 3_000_000}, "IVF_HNSW_SQ", 20),
     "fast codes hold": ({"recalls": {"IVF_RQ": 0.99}}, "IVF_RQ", None),
     "code and links miss together": ({"recalls": {"IVF_SQ": 0.97}}, "IVF_HNSW_FLAT", 20),
-    "exact distances": ({"exact_distances": True}, "IVF_HNSW_FLAT", 20),
+    "distance ranges": ({"exact_distances": True}, "IVF_FLAT", None),
     "few links barely hold": ({"recalls": {"IVF_SQ": 0.9, 20: 0.96}}, "IVF_HNSW_FLAT", 32),
     "no graph holds": ({"recalls": {20: 0.8, 32: 0.9}}, "IVF_SQ", None),
     "one has missed before": ({"skip_graphs": True}, "IVF_SQ", None),
@@ -119,7 +119,7 @@ def uri(tmp_path, monkeypatch, few_queries):
 
 
 def build(uri):
-    return measured(chosen(uri, filter_columns=["tenant"], exact_distances=True, min_recall=0.9))
+    return measured(chosen(uri, filter_columns=["tenant"], min_recall=0.9))
 
 
 def recall_under(ds, where):
@@ -133,7 +133,7 @@ def recall_under(ds, where):
 
 def test_a_graph_serves_new_tenants_through_rounds_of_writes(uri):
     found = build(uri)
-    assert (found["type"], "graph_missed" in found) == ("IVF_HNSW_FLAT", False)
+    assert (found["type"], "graph_missed" in found) == ("IVF_HNSW_SQ", False)
     for number, count in enumerate((6, 30, 500), 1):
         lance.write_dataset(rows_of(10_000 * number, count, tenant=count), uri, mode="append")
         lance.dataset(uri).delete(f"id < {150 * number}")
@@ -143,8 +143,8 @@ def test_a_graph_serves_new_tenants_through_rounds_of_writes(uri):
     ds = lance.dataset(uri)
     graphs = [segment["sub_index"]["params"] for segment in ds.stats.index_stats("idx")["indices"]]
     assert {(graph["m"], graph["ef_construction"]) for graph in graphs} == {(20, 50)}
-    assert recall_under(ds, None) >= 0.9
-    assert (recall_under(ds, "tenant = 6"), recall_under(ds, "tenant = 30")) == (1, 1)
+    assert min(recall_under(ds, None), recall_under(ds, "tenant = 30")) >= 0.9
+    assert recall_under(ds, "tenant = 6") == 1
 
 
 def test_a_graph_that_misses_on_the_table_is_reported(uri, monkeypatch):
@@ -157,4 +157,4 @@ def test_a_graph_that_misses_on_the_table_is_reported(uri, monkeypatch):
 
     monkeypatch.setattr(verified.Verifier, "measure", measure)
     found = build(uri)
-    assert (found["type"], found["graph_missed"]) == ("IVF_FLAT", True)
+    assert ("HNSW" in found["type"], found["graph_missed"]) == (False, True)
