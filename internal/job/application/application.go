@@ -93,7 +93,7 @@ func (a Application) MayBoundDistances() bool {
 	return a.Name == "" || a.DistanceRanges || a.Metric == UnknownMetric
 }
 
-// NeedsExactHits reports whether a compressed index on a column would move its scores by far more than the distances.
+// NeedsExactHits reports whether an approximate index on a column would move its scores by far more than the distances.
 func (a Application) NeedsExactHits(column string) bool { return a.Rescores && a.Searches(column) }
 
 // FreshHandles reports whether it sees the commits of others without a restart.

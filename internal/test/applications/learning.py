@@ -169,7 +169,8 @@ class Learning:
             ours = dict(found)
             scores += [(score, ours[text]) for text, score in expected if text in ours]
         compressed = any(kind.endswith(("PQ", "SQ", "RQ")) for kind in self.index_types().values())
-        require(not (compressed and self.lesson.keywords), f"a compressed index moves hybrid scores: {quality}")
+        if self.lesson.keywords:
+            require("IVF_FLAT" in self.index_types().values(), f"an approximate index moves hybrid scores: {quality}")
         error = self.distance_error if compressed else 0
         within = mean(abs(ours - twin) <= error + ROUNDING for twin, ours in scores)
         scale = sum(ours for _, ours in scores) / sum(twin for twin, _ in scores)

@@ -22,7 +22,7 @@ IDS = 10_000  # for each batch
 def batch(draw: random.Random, number: int, blank: bool) -> pa.Table:
     words = [f"w{n}" for n in range(draw.choice([20, 3000]))]
     count = draw.choice([1, 3, 50, 400, 2500])
-    texts = [" ".join(draw.choices(words, k=draw.randint(1, 40))) for _ in range(count)]
+    texts: list[str | None] = [" ".join(draw.choices(words, k=draw.randint(1, 40))) for _ in range(count)]
     if blank:
         texts = [draw.choice(BLANKS)] * count
     return pa.table({"id": range(number * IDS, number * IDS + count), "text": pa.array(texts, pa.string())})

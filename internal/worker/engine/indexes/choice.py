@@ -26,7 +26,7 @@ from engine.outcome import Failure, LackOfMemory, Outcome, Refusal, size
 from engine.quality.space import GOOD_GRAPHS, Space
 from engine.quality.workload import Workload
 from engine.report import counted
-from engine.safety import readers
+from engine.safety import applications, readers
 
 SMALL = 10_000  # rows; so few are searched exactly in about the time that any query takes
 BUILDS = 4  # of the whole table, if the sample has promised too much
@@ -255,6 +255,8 @@ class Chooser:
 
     def takes_graph(self, graph: Candidate) -> bool:
         if self.space.reader < GOOD_GRAPHS or self.job.request.get("skip_graphs"):
+            return False
+        if applications.searching(self.space.ds, self.space.column).get("rescores"):  # any miss moves its scores
             return False
         return not graph.density or (not self.space.multivector and self.size(graph) <= LARGEST_GRAPH)
 
