@@ -217,7 +217,7 @@ struct TBackendInfo {
   /**
    * 2: it heeds the dispatch's fields up to 20016, and a REPLACE takes from the
    * old index what properties_json leaves out. 3: it heeds filter_columns, too.
-   * 4: and erasure_json. 5: and the fields up to all_worn.
+   * 4: and erasure_json. 5: and the fields up to skip_graphs.
    */
   20009: optional i32 protocol
   /** How many jobs that build no index it runs beside the builds. */

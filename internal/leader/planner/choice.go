@@ -121,7 +121,7 @@ var goodGraphsSince = readers.Lance(11, 0)
 // mayTakeGraph reports whether a worker would try a graph, which alone holds recall under filters without a search of all rows.
 func (p *planner) mayTakeGraph(q IndexQuality, st job.IndexStatus) bool {
 	return !p.reader.Before(goodGraphsSince) && p.mayChoose(indextype.IVFHNSWFlat) && !st.Quality.RulesOutGraphs(q.Target) &&
-		!p.app.NeedsExactHits(st.Column)
+		!p.needsExact(st.Column)
 }
 
 // mayCompress reports whether the column and the table's application allow an index of codes. Bits are their own code.

@@ -30,7 +30,7 @@ func (p *planner) keyIndexes() (ours []lance.Index) {
 	for _, x := range p.Manifest.Indexes {
 		serves := len(key) == 0 && inspect.FindsKeys(p.Manifest, x) ||
 			(x.Type == indextype.BTree || x.Type == indextype.Bitmap) && p.useOf(x).Key
-		isOurs := p.Record.HasBuilt(x.Name)
+		isOurs := p.builtByJob(x.Name)
 		if serves && !isOurs && len(key) <= 1 { // the application's own may be the one
 			return nil
 		}

@@ -120,7 +120,7 @@ func (v TableHealth) Why() reason.Reason {
 	failures := v.Failures()
 	lockOut := slices.IndexFunc(failures, func(n reason.Notice) bool { return n.Code == reason.LockedOut })
 	overdue := slices.IndexFunc(failures, func(n reason.Notice) bool { return n.Code == reason.ErasureOverdue })
-	slowed := slices.IndexFunc(failures, func(n reason.Notice) bool { return n.Code == reason.IndexSlowsWrites })
+	harmful := slices.IndexFunc(failures, func(n reason.Notice) bool { return n.Code == reason.IndexUnsafe || n.Code == reason.IndexSlowsWrites })
 	undone := slices.IndexFunc(v.Next, isWrong)
 	late := slices.IndexFunc(v.Troubles, func(t Trouble) bool { return t.Code == reason.IndexLag && t.Detail != "" })
 	refusals := v.Refusals()
@@ -133,8 +133,8 @@ func (v TableHealth) Why() reason.Reason {
 		return failures[lockOut].Reason
 	case overdue >= 0:
 		return failures[overdue].Reason
-	case slowed >= 0:
-		return failures[slowed].Reason
+	case harmful >= 0:
+		return failures[harmful].Reason
 	case undone >= 0:
 		return v.Next[undone].Refusal()
 	case v.Condition == Late && late >= 0:

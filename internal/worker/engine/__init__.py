@@ -4,8 +4,9 @@ operations.py    the table of job kinds; a new kind is one module and one line t
 maintenance/     the idempotent jobs: optimize, compact, clean up
 erasure/         where a table has values that were deleted or overwritten
 integrity/       verify, repair and undo
-keys/            finds the key of a table, and counts its duplicates
 indexes/         the jobs that create and drop an index
+calls/           tries an index that nobody has named on the application's calls
+keys/            finds the key of a table, and counts its duplicates
 quality/         queries an index, before its commit or in a check
 attempts.py      how a job commits at most once; failures.py, what an error means for it
 commit.py        the one module that changes a table
