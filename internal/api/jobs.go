@@ -211,13 +211,14 @@ func comesBack(l *job.Live, t job.Target) string {
 		return ""
 	}
 	isDropped := func(x rule.Index) bool { return indextype.NormalizeName(x.IndexName()) == t.IndexKey }
-	if slices.ContainsFunc(r.Learned, func(u rule.Use) bool { return isDropped(rule.Index{Column: u.Column}) }) {
-		return fmt.Sprintf("the rule for %s has learned this column, so its index may be built again; take it out of learned, and apply the rule", r.Tables)
+	switch {
+	case slices.ContainsFunc(r.Indexes, isDropped):
+		return fmt.Sprintf("the rule for %s asks for this index, so it will be built again; change the rule with: lancemaster keep", r.Tables)
+	case slices.ContainsFunc(r.Learned, func(u rule.Use) bool { return isDropped(rule.Index{Column: u.Column}) }):
+		return fmt.Sprintf("the rule for %s has learned this column, so its index may be built again, unless a trial shows that it harms a call;"+
+			" to rule that out, take it out of learned, and apply the rule", r.Tables)
 	}
-	if !slices.ContainsFunc(r.Indexes, isDropped) {
-		return ""
-	}
-	return fmt.Sprintf("the rule for %s asks for this index, so it will be built again; change the rule with: lancemaster keep", r.Tables)
+	return ""
 }
 
 // filter selects jobs. Pointers tell what was not asked for from false.

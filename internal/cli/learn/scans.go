@@ -28,6 +28,9 @@ func (t *Table) Explain(r *rule.Rule, tasks []planner.Chore) {
 		if c.Kind == planlog.Search && !c.searchesIndex {
 			c.Scans = append(c.Scans, Scan{c.Column, cmp.Or(t.planned(c.Column, tasks), t.unusedBySearch(c))})
 		}
+		if len(c.Texts) > 0 && !slices.Contains(t.Notes, tiedTexts) {
+			t.Notes = append(t.Notes, tiedTexts)
+		}
 		for _, column := range c.Texts {
 			c.Scans = append(c.Scans, Scan{column, cmp.Or(t.planned(column, tasks), "it has no full-text index")})
 		}
@@ -85,7 +88,10 @@ func (t *Table) explainCondition(c *Call, condition predicate.Condition, tasks [
 	}
 }
 
-const noIndex = "it has no index"
+const (
+	noIndex   = "it has no index"
+	tiedTexts = "with a full-text index, hits that have equal scores may come in another order"
+)
 
 // planned says what the rule does about a column's index, or nothing.
 func (t *Table) planned(column string, tasks []planner.Chore) string {

@@ -159,7 +159,7 @@ func (q *Query) readSearch(nodes []*node) {
 	}
 }
 
-// readText notes the columns of flat searches. Where older releases name none, the scan below reads only that one.
+// readText notes the columns of flat searches. Where older releases name none, the scan below reads it beside those of the filter.
 func (q *Query) readText(nodes []*node) {
 	for _, n := range nodes {
 		if !n.isTextSearch() || !strings.HasPrefix(n.name, "Flat") {
@@ -168,6 +168,10 @@ func (q *Query) readText(nodes []*node) {
 		read := columnsRead(n.all(nil))
 		if named := n.find(columnField); named != "" {
 			read = []string{named}
+		} else if len(read) > 1 {
+			read = slices.DeleteFunc(read, func(column string) bool {
+				return slices.ContainsFunc(q.Conditions, func(c predicate.Condition) bool { return c.Column == column })
+			})
 		}
 		q.Texts = sorted(append(q.Texts, read...))
 	}

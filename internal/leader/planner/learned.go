@@ -126,7 +126,7 @@ func (p *planner) optional(x rule.Index) bool {
 
 // decline stops the build of an index that has not earned its place.
 func (c *Chore) decline(b job.Backoff) {
-	c.Suspend(b.Why().Then(remedy.Do("to have it all the same, add " + c.build.Word() + " to the rule's --index")))
+	c.Suspend(b.Why().Then(remedy.Do("nothing, unless you know better; then name " + c.build.Word() + " in this table's own rule")))
 }
 
 // changesTextSearches says why a full-text index would change the application's hits in a way that no trial shows, or nothing.

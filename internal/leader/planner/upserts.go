@@ -65,7 +65,7 @@ func (p *planner) slowedUpserts() []health.Problem {
 	names := []string{x.Name}
 	action := "have the upserts send all columns, or drop the index with"
 	if p.Rule.Names(p.columnOf(x)) {
-		action = "have the upserts send all columns, or take the index out of the rule and drop it with"
+		action = "have the upserts send all columns, or first take its column out of the rule's --index, and then drop it with"
 	}
 	if len(suspects) > 1 && len(p.Rule.Key()) == 0 {
 		names = nil

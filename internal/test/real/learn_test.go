@@ -97,7 +97,7 @@ func TestALearnedIndexEarnsItsPlace(t *testing.T) {
 	application("embed")
 	d.says(3, "INDEX_SLOWS_WRITES", "run", folder)
 	application("drop")
-	const note = "id_idx is not built, since upserts send only id, vec"
+	const note = "id_idx is not built, since some upserts send only id, vec"
 	d.says(0, note, "run", folder)
 	application("embed")
 	if said := d.says(0, note, "run", folder); strings.Contains(said, "NOTHING_TO_DO") {

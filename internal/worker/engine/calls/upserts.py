@@ -88,12 +88,8 @@ def largest_fragment(ds: LanceDataset) -> int:
 
 def rewrites(upsert: Upsert, sent: list[str], rows: int) -> str:
     names = ", ".join(sent[:SHOWN]) + (f" and {len(sent) - SHOWN} more" if len(sent) > SHOWN else "")
-    if upsert.in_place:
-        return f"upserts send only {names}, so each would rewrite whole fragments of up to {rows:,} rows"
-    return (
-        f"upserts seem to send only {names}, "
-        f"so one of {counted(upsert.matched + upsert.inserted, 'row')} would rewrite whole fragments of up to {rows:,}"
-    )
+    send = "send" if upsert.in_place else "seem to send"
+    return f"some upserts {send} only {names}, and each would then rewrite whole fragments of up to {rows:,} rows"
 
 
 def unique(rows: pa.Table, key: list[str]) -> pa.Table:
