@@ -80,6 +80,8 @@ def write(ours: Twin, others: list[Twin], workload: Workload, count: int) -> Non
             seconds += calls.run(ours).cpu
             running[OURS].refresh()
     print(f"{ROUNDS} runs took {seconds:.0f} s of CPU")
+    segments = {name: ours.open().index_stats(name).num_indices for name in ours.indexes()}
+    print(f"they leave {ours.open().stats()['fragment_stats']['num_fragments']} fragments, and the segments {segments}")
     for twin in others:
         grid.update(twin)
 
