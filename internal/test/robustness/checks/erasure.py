@@ -30,7 +30,8 @@ def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
     require(after == before, "an erasure changes hits or indexes", f"from {before} to {after}")
     said = " ".join(result["message"] for result in results)
     figures = results[-1]["figures"]
-    if any(result["outcome"] not in ("done", "nothing_to_do") for result in results[-2:]):
+    deciding = results if "unwritten_since_ms" in figures else results[-2:]  # a reclaim may erase before its other jobs
+    if any(result["outcome"] not in ("done", "nothing_to_do") for result in deciding):
         postponed = compactions.may_have_leftovers(table) and compactions.POSTPONED in said
         unlucky = model.indexed.get("vector", "").endswith("Q") and "it has a recall of" in said  # training is random
         require(
