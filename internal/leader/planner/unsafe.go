@@ -42,8 +42,16 @@ func (p *planner) unsafeIndexes() (drops []health.Problem, warnings reason.Notic
 	return drops, warnings
 }
 
+// sameUpserts is the oldest Lance whose upserts treat NULL keys and primary keys alike with and without an index.
+var sameUpserts = readers.Lance(15, 0)
+
 // mayBeUnsafe reports whether some rows would keep the index from being built for the application's present Lance.
 func (p *planner) mayBeUnsafe(x health.IndexHealth) bool {
+	findsKeys := p.typeOf(x) == indextype.BTree || p.typeOf(x) == indextype.Bitmap
+	return findsKeys && p.reader.Before(sameUpserts) || p.mayMeetFinding(x)
+}
+
+func (p *planner) mayMeetFinding(x health.IndexHealth) bool {
 	have := append(p.columnFeatures(p.index(x.Name).Column), readers.Nulls, readers.LeadingNulls, readers.RewrittenColumns)
 	return have.Check(p.reader, mutation.Create, p.typeOf(x)) != nil
 }
@@ -65,17 +73,21 @@ func (p *planner) builtByJob(index string) bool {
 	return p.Record.HasBuilt(index) || slices.ContainsFunc(p.index(index).Quality.Builds(0), func(s job.Sample) bool { return s.Version != 0 })
 }
 
-// safetyCheck has a scalar index of ours checked whose new rows no worker has seen. Without a reason, it is not.
+// safetyCheck has a scalar index checked whose verdict may be outdated. Without a reason, it is not.
 func (p *planner) safetyCheck(x health.IndexHealth) Chore {
 	st := p.index(x.Name)
 	c := Chore{Mutation: mutation.Check, Index: x.Name, Text: "check index " + x.Name}
-	if p.Level < job.UnsafeLevel || st.Quality.Unsafe != "" || !p.builtByJob(x.Name) || x.Type == indextype.Inverted || !p.mayBeUnsafe(x) {
+	if p.Level < job.UnsafeLevel || x.Type == indextype.Inverted || !p.mayBeUnsafe(x) {
 		return c
 	}
 	checked := cmp.Or(st.Quality.Newest(), &job.Sample{}).At
-	if times.MillisOf(x.At) > max(checked, st.TrainedAt, st.OptimizedAt, p.Record.Last(mutation.Compact)) {
+	optimized := times.MillisOf(x.At) > max(checked, st.TrainedAt, st.OptimizedAt, p.Record.Last(mutation.Compact))
+	switch {
+	case st.Quality.Unsafe == "" && p.builtByJob(x.Name) && optimized:
 		c.Reason = "the application has optimized it, and some rows would make it unsafe"
-		c.At = times.MillisOf(p.paced(checked.Time(), checkAgain))
+	case st.Quality.Unsafe != "" && !p.mayMeetFinding(x):
+		c.Reason = "it may have been unsafe only for an earlier Lance of the application"
 	}
+	c.At = times.MillisOf(p.paced(checked.Time(), checkAgain))
 	return c
 }

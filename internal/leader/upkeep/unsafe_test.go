@@ -18,11 +18,15 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
-// writeNulls adds rows after which each job on id_idx reports it as unsafe.
+// writeNulls adds rows after which each job on id_idx reports it as unsafe before Lance 11.
 func (w *world) writeNulls() {
 	remarks := reason.Remarks{{Severity: reason.Warning, Code: reason.IndexUnsafe, Subject: "id_idx", Parts: reason.Parts{Detail: "upserts skip rows"}}}
 	w.locked(func() {
 		w.amend = func(r *job.Record, end *job.Complete) {
+			remarks := remarks
+			if !r.Spec.OldestReader.Before(readers.Lance(11, 0)) {
+				remarks = nil
+			}
 			if m := r.Spec.Mutation; m == mutation.Optimize {
 				end.Remarks = remarks
 			} else if m == mutation.Check || m.Builds() {

@@ -22,10 +22,10 @@ from lance import LanceDataset, Transaction
 
 from engine import budget
 from engine.calls import miniature
+from engine.keys.faults import indexed_keys
 from engine.keys.upserts import rewritten
-from engine.lancelib import errors, fieldpaths, sources, transactions
+from engine.lancelib import errors, sources, transactions
 from engine.lancelib.deletions import Deletions
-from engine.lancelib.descriptions import type_of
 from engine.lancelib.table import Table
 
 LOOK_BACK, PAGE = 1024, 128  # versions
@@ -35,7 +35,6 @@ LOOKALIKES = 3  # upserts, for which one of whole rows vouches
 KEYS, FRAGMENTS = 1 << 16, 256  # of one upsert; beyond these, its new rows are not told from the others
 COMPARED, COMPARED_BYTES = 32, 4 * budget.MB  # rows of one upsert
 LONGEST = 1 << 18  # characters of a predicate
-FIND_KEYS = ("BTREE", "BITMAP")
 
 
 @dataclass(frozen=True)
@@ -196,10 +195,6 @@ def equal(one: pa.Scalar, other: pa.Scalar) -> bool:
     with contextlib.suppress(ValueError, OverflowError):  # Python has no such time
         return pickle.dumps(one.as_py()) == pickle.dumps(other.as_py())
     return False
-
-
-def indexed_keys(ds: LanceDataset) -> set[str]:
-    return {fieldpaths.spelled(ds, d.field_names[0]) for d in ds.describe_indices() if type_of(d) in FIND_KEYS}
 
 
 def kinds(upserts: list[Upsert], columns: frozenset[str]) -> tuple[Upsert, ...]:

@@ -14,16 +14,12 @@ from engine.calls import filters, history, miniature, texts, upserts
 from engine.calls.history import Writes
 from engine.calls.verdict import Verdict
 from engine.job import Job
-from engine.keys import find
+from engine.keys import faults, find
 from engine.lancelib import errors, fieldpaths
 from engine.lancelib.descriptions import Parameters
 from engine.outcome import Failure, Outcome
 from engine.protocol import Calls
-from engine.safety import compatibility
 
-# Before this Lance, an upsert through an index inserts no row whose key is NULL, and does not conflict with one that
-# inserts the same primary key. No trial in the worker's Lance shows that.
-SAME_UPSERTS = (15, 0)
 NEARLY_ALL = 0.9  # of the values of a possible key are different
 
 
@@ -50,7 +46,6 @@ class Trial:
         self.calls: Calls = json.loads(job.request["calls_json"])
         self.column = fieldpaths.spelled(ds, job.request["column_name"])
         self.path = fieldpaths.path(ds, self.column)
-        self.is_older = compatibility.reader(job.request) < SAME_UPSERTS
 
     def objection(self) -> str:
         verdict = self.of_texts() if self.calls.get("text") else self.of_values()
@@ -63,23 +58,18 @@ class Trial:
         return played(lambda: texts.play(*miniature.twins(self.ds, rows, indexes), self.column, prefilters))
 
     def of_values(self) -> Verdict:
-        primary = find.primary(self.ds)
-        if primary and self.is_older and self.completes(primary["columns"]):
-            return Verdict(harm="two upserts of a lancedb before 0.42 could then insert the same primary key")
+        if fault := faults.of_column(self.job, self.ds, self.column):
+            return Verdict(harm=fault)
         writes = Writes(self.job.table, self.ds)
         reads = self.of_filters(writes.deletes_by(self.root(self.column)))
-        known = find.given(self.ds, self.calls.get("key", [])) or primary
+        known = find.given(self.ds, self.calls.get("key", [])) or find.primary(self.ds)
         key = known["columns"] if known else [self.column]
         flat = {field.name for field in self.ds.schema if not pa.types.is_nested(field.type)}
         if reads.harm or self.column not in key or not set(key) <= flat:
             return reads
-        if reads.used and not self.completes(key):
+        if reads.used and not faults.completes(self.ds, self.column, key):
             return reads
         return together([reads, self.of_upserts(writes, key)])
-
-    def completes(self, key: list[str]) -> bool:
-        """Upserts use indexes only once each column of their key has one."""
-        return self.column in key and set(key) <= {self.column, *history.indexed_keys(self.ds)}
 
     def of_filters(self, deletes: Iterable[str]) -> Verdict:
         named = dict.fromkeys(filters.drawn(self.ds, self.path, self.calls.get("operators", [])), "a filter")
@@ -103,8 +93,8 @@ class Trial:
             return Verdict()
         kinds = writes.upserts(key)
         has_nulls = any(sample[name].null_count for name in key) or any(kind.null_keys for kind in kinds)
-        if has_nulls and self.is_older:
-            return Verdict(harm="upserts of a lancedb before 0.42 would then drop the rows whose key is NULL")
+        if has_nulls and faults.apply_to(self.job):
+            return Verdict(harm=faults.DROPS)
         if is_learned and not kinds:
             if not writes.is_whole:
                 return Verdict(harm="no recent version shows which columns the upserts send")

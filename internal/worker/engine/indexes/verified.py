@@ -19,6 +19,7 @@ from engine.indexes.checkpoint import Checkpoint
 from engine.indexes.choice import BUILDS, Chooser
 from engine.indexes.recipe import Recipe
 from engine.job import Job
+from engine.keys import faults
 from engine.lancelib import descriptions, fieldpaths, widths
 from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome, share, size
@@ -48,6 +49,7 @@ class Verifier:
         objection = Message(Reason.INDEX_REJECTED, "")
         for recipe in itertools.islice(self.recipes(), BUILDS):
             trial.require(self.job, self.ds, recipe.arguments())
+            faults.check_build(self.job, self.ds, recipe.type)
             with contextlib.ExitStack() as unless_passed:
                 segment = build(self.job, self.ds, recipe, self.checkpoint)
                 unless_passed.callback(self.job.table.files.discard, f"_indices/{segment.uuid}")

@@ -9,6 +9,7 @@ from lance import LanceDataset
 from engine.damage import diagnosis
 from engine.failures import classify
 from engine.job import ROUNDS, Job
+from engine.keys import faults
 from engine.lancelib import errors
 from engine.lancelib.descriptions import spoiled
 from engine.lancelib.errors import is_conflict
@@ -76,7 +77,7 @@ def update(job: Job, ds: LanceDataset, name: str, harms: list[Message]) -> tuple
             return ds, []
         try:
             index = Index(job, ds, name)
-            found = readers.harms(job.request, ds, index.description, index.unindexed)
+            found = faults.harms(job, ds, index.description, index.unindexed)
             harms += [replace(why, subject=name) for why in found]
             return ds, optimized(index)
         except BaseException as error:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from lance import LanceDataset
 
 from engine.job import Job
+from engine.keys import faults
 from engine.lancelib import descriptions
 from engine.lancelib.table import new_session
 from engine.message import Reason, note
@@ -14,7 +15,6 @@ from engine.outcome import Failure, Outcome
 from engine.protocol import Measurement, Result, done_result
 from engine.quality import vectors
 from engine.quality.exam import Exam
-from engine.safety import readers
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -40,7 +40,7 @@ def check(job: Job) -> Result:
             if options_pay(job, found, target):
                 found["options"] = exam.options(ds, index, NEARLY_ALL, OPTIONS)
             exam.cure_filters(ds, index, found, target)
-        if harms := readers.harms(job.request, ds, index):
+        if harms := faults.harms(job, ds, index):
             found["notices"] = harms + found.get("notices", [])
         job.measurements.append(found | {"verify_seconds": round(exam.seconds - before, 2)})
     job.count(bytes_read=ds.io_stats_snapshot().read_bytes)

@@ -141,6 +141,22 @@ def test_nulls_that_arrive_before_an_indexed_key_are_reported(tmp_path, kind, wr
     assert unsafe(done(path, "REPLACE", "9.0.0", kind=kind, index_name="key", by_name=True)) == ["key"]
 
 
+@pytest.mark.parametrize("primary", [False, True])
+def test_a_named_index_through_which_upserts_lose_writes_is_refused_or_reported(tmp_path, primary):
+    path = str(tmp_path)
+    marked = {"lance-schema:unenforced-primary-key": "true"} if primary else None
+    schema = pa.schema([pa.field("id", pa.int64(), not primary, marked), pa.field("n", pa.int64())])
+    ds = lance.write_dataset(pa.table([range(500), range(500)], schema=schema), path)
+    source = pa.table([[1, 600 if primary else None], [700, None]], schema=schema)
+    ds.merge_insert("id").when_matched_update_all().when_not_matched_insert_all().execute(source)
+
+    assert ("same primary key" if primary else "key is NULL") in refusal(path, "CREATE", "14.0.0")
+    assert unsafe(done(path, "CREATE", "14.0.0", column="n", index_name="other")) == []
+    assert unsafe(done(path, "CREATE", "14.0.0", index_name="key", by_name=True)) == ["key"]
+    assert unsafe(done(path, "CHECK", "14.0.0", index_name="")) == ["key"]
+    assert unsafe(done(path, "CHECK", "15.0.0", index_name="")) == []
+
+
 @pytest.mark.parametrize("reader", ["11.0.0", "14.0.0"])
 def test_no_recall_of_multivectors_is_promised_to_a_lance_that_searches_otherwise(tmp_path, reader):
     path = str(tmp_path)

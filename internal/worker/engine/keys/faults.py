@@ -1,0 +1,77 @@
+"""Finds the writes that an older Lance loses once its upserts match rows through an index.
+
+It then inserts no row whose key is NULL, and two upserts that insert the same primary key do not conflict. No trial in
+the worker's Lance shows that.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from lance import LanceDataset, LanceFragment
+
+from engine.job import Job
+from engine.keys import find, inference, upserts
+from engine.lancelib import fieldpaths
+from engine.lancelib.descriptions import type_of
+from engine.message import TABLE, Message, Reason, lancemaster
+from engine.outcome import Refusal
+from engine.safety import compatibility, readers
+from engine.safety.features import Features
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription
+
+FIXED_IN = (15, 0)
+FIND_KEYS = ("BTREE", "BITMAP")
+DOUBLES = "two upserts of a lancedb before 0.42 can insert the same primary key through it"
+DROPS = "upserts of a lancedb before 0.42 drop the rows whose key is NULL through it"
+
+
+def indexed_keys(ds: LanceDataset) -> set[str]:
+    return {fieldpaths.spelled(ds, d.field_names[0]) for d in ds.describe_indices() if type_of(d) in FIND_KEYS}
+
+
+def completes(ds: LanceDataset, column: str, key: list[str]) -> bool:
+    """Upserts use indexes only once each column of their key has one."""
+    return column in key and set(key) <= {column, *indexed_keys(ds)}
+
+
+def apply_to(job: Job) -> bool:
+    return compatibility.reader(job.request) < FIXED_IN
+
+
+def of_column(job: Job, ds: LanceDataset, column: str, among: list[LanceFragment] | None = None) -> str:
+    """Say what goes wrong with an index on a column, or nothing. NULLs count in some fragments, or in all."""
+    if not apply_to(job):
+        return ""
+    column = fieldpaths.spelled(ds, column)
+    if (primary := find.primary(ds)) and completes(ds, column, primary["columns"]):
+        return DOUBLES
+    features = Features(ds, column)
+    features.among = among
+    if not features.nulls or not features.may_be_key():
+        return ""
+    key = inference.infer(ds, upserts.recent(job.table, ds))
+    return DROPS if key and completes(ds, column, key.get("columns", [])) else ""
+
+
+def check_build(job: Job, ds: LanceDataset, index_type: str) -> None:
+    """Refuse a rule's new index. The application's own call has the same faults, so a person may accept them."""
+    fault = index_type in FIND_KEYS and of_column(job, ds, job.request["column_name"])
+    if not fault:
+        return
+    if job.request["mutation_type"] == "CREATE" and not job.request.get("by_name") and not job.damaged:
+        raise Refusal(Reason.READER_TOO_OLD, f"{job.index} is not safe: {fault}", readers.UPGRADE)
+    job.warnings.append(Message(Reason.INDEX_UNSAFE, fault, readers.UPGRADE))
+
+
+def harms(
+    job: Job, ds: LanceDataset, index: IndexDescription, among: list[LanceFragment] | None = None
+) -> list[Message]:
+    """Return `readers.harms`, or else the fault of upserts through the index."""
+    found = readers.harms(job.request, ds, index, among)
+    if not found and type_of(index) in FIND_KEYS and (fault := of_column(job, ds, index.field_names[0], among)):
+        drop = lancemaster("index", "drop", TABLE, index.name)
+        return [Message(Reason.INDEX_UNSAFE, fault, f"{readers.UPGRADE}, or run", drop)]
+    return found
