@@ -102,7 +102,7 @@ func (s *Server) inspect(ctx context.Context, in *Inspect) (Table, error) {
 		return Table{}, err
 	}
 	s.cfg.State.Read(func(l *job.Live) {
-		out.Quality = planner.Qualities(job.RuleOf(l.Rules(), l.Catalogs(), target), d, stored.PlannerStatus())
+		out.Quality = planner.Qualities(l.RuleInForce(target), d, stored.PlannerStatus())
 		for _, r := range l.Jobs() {
 			if r.HoldsFence() && r.Target.Locator == locator {
 				out.Held = append(out.Held, Held{IndexKey: r.Target.IndexKey, Job: r.ID, Store: r.Target.Store})

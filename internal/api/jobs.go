@@ -126,7 +126,7 @@ func (j Job) MayRetry() bool {
 func (s *Server) targets(rec *job.Record) map[string]float64 {
 	stored, _ := s.cfg.State.TableRecord(rec.Target.TableKey()) // the job is shown without them
 	var rule *rule.Rule
-	s.cfg.State.Read(func(l *job.Live) { rule = job.RuleOf(l.Rules(), l.Catalogs(), rec.Target) })
+	s.cfg.State.Read(func(l *job.Live) { rule = l.RuleInForce(rec.Target) })
 	status, targets := stored.PlannerStatus().Clone(), map[string]float64{}
 	for _, m := range rec.Result.Measurements {
 		st := cmp.Or(status.Index(m.Index), &job.IndexStatus{Name: m.Index, Column: m.Column})
@@ -206,7 +206,7 @@ func (s *Server) forecast(ctx context.Context, cleanup *job.Record, out *Submitt
 
 // comesBack says that a rule asks for the index that is dropped.
 func comesBack(l *job.Live, t job.Target) string {
-	r := job.RuleOf(l.Rules(), l.Catalogs(), t)
+	r := l.RuleInForce(t)
 	if r == nil {
 		return ""
 	}
@@ -215,8 +215,8 @@ func comesBack(l *job.Live, t job.Target) string {
 	case slices.ContainsFunc(r.Indexes, isDropped):
 		return fmt.Sprintf("the rule for %s asks for this index, so it will be built again; change the rule with: lancemaster keep", r.Tables)
 	case slices.ContainsFunc(r.Learned, func(u rule.Use) bool { return isDropped(rule.Index{Column: u.Column}) }):
-		return fmt.Sprintf("the rule for %s has learned this column, so its index may be built again, unless a trial shows that it harms a call;"+
-			" to rule that out, take it out of learned, and apply the rule", r.Tables)
+		return "the application was seen to use this column, so its index may be built again, unless a trial shows that it harms a call;" +
+			" to rule that out, stop learn, take the column out of learned, and apply the table's rule"
 	}
 	return ""
 }

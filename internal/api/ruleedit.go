@@ -69,7 +69,7 @@ func EditRules(ctx context.Context, m Master, body EditRulesBody, dryRun bool) (
 		}
 		out.Forbidden = after.Forbidden
 		for i, r := range out.Rules {
-			if stored := rule.Find(after.Rules, r.Tables); rule.Same(stored, &r) {
+			if stored := rule.Find(after.Rules, r.Tables); stored != nil && !r.Changes(stored) {
 				out.Rules[i] = *stored // with the time of the change
 			}
 		}
@@ -92,7 +92,7 @@ func prepareEdit(ctx context.Context, m Master, body EditRulesBody) (out EditedR
 		return out, change, refused(refusal)
 	}
 	out.Rules = merged.Rules
-	changed := slices.DeleteFunc(slices.Clone(merged.Rules), func(r rule.Rule) bool { return rule.Same(&r, rule.Find(stored.Rules, r.Tables)) })
+	changed := slices.DeleteFunc(slices.Clone(merged.Rules), func(r rule.Rule) bool { return !r.Changes(rule.Find(stored.Rules, r.Tables)) })
 	if len(changed) > 0 {
 		change = changeTo(merged.Rules, changed, body.Rules)
 		change.stillHolds = func(now []rule.Rule) bool {

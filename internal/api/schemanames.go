@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // releasedNames are those of the schemas whose Go types are called otherwise. Generated clients have them as class names.
@@ -30,6 +31,9 @@ func schemaName(t reflect.Type, hint string) string {
 	}
 	if t.PkgPath() == reflect.TypeFor[integrity.Report]().PkgPath() { // its Plan, Step and Report are not those of maintenance
 		return "Integrity" + t.Name()
+	}
+	if t.PkgPath() == reflect.TypeFor[usage.Report]().PkgPath() {
+		return "Observed" + t.Name()
 	}
 	return huma.DefaultSchemaNamer(t, hint)
 }

@@ -134,6 +134,7 @@ func New(cfg Config) *Server {
 	s.registerEvents()
 	s.registerCatalogs()
 	s.registerUpkeep()
+	s.registerObservations()
 	s.registerNotices()
 	s.registerBackends()
 	s.registerSettings()

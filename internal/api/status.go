@@ -44,6 +44,8 @@ type Status struct {
 	Delays     []report.Delay `json:"delays,omitzero" doc:"jobs that wait for another attempt, and tables whose work waits for writers or for space; 10 of them, by table"`
 	MoreDelays int            `json:"more_delays,omitzero"`
 
+	Advice reason.Notices `json:"advice,omitzero" doc:"tables that lack the index of an observed one with the same columns"`
+
 	Gains report.Gains `json:"gains" doc:"of the last 30 days; recall, query times and sizes are the current ones"`
 }
 
@@ -96,6 +98,9 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (Status, error) {
 	}
 	if out.Summary.Conditions[report.Degraded] > 0 {
 		out.Degraded = s.cfg.Upkeep.List(report.Query{Condition: report.Degraded, Limit: statusRows, Scope: scope(ctx)}).Tables
+	}
+	for _, similar := range s.cfg.Upkeep.Similar(ctx, scope(ctx)) {
+		out.Advice = append(out.Advice, similar.Notice())
 	}
 	s.addWork(&out, s.sees(ctx))
 	addDelays(&out, tables.Summary.Delays)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/authz"
@@ -12,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -53,21 +55,20 @@ type Rules struct {
 }
 
 func (s *Server) listRules(ctx context.Context, _ *struct{}) (Rules, error) {
-	out := Rules{Rules: []rule.Rule{}}
+	var stored []*rule.Rule
+	var observed usage.Tables
 	s.cfg.State.Read(func(l *job.Live) {
-		for _, r := range l.Rules() {
-			if scope(ctx).Meets(r.Tables) {
-				out.Rules = append(out.Rules, *r)
-			}
-		}
+		stored = l.Rules()
+		observed = l.Observed()
 	})
-	return out, nil
+	return Rules{Rules: slices.DeleteFunc(observed.Shown(stored), func(r rule.Rule) bool { return !scope(ctx).Meets(r.Tables) })}, nil
 }
 
 // RulesBody changes rules.
 type RulesBody struct {
 	Rules  []rule.Rule `json:"rules,omitzero" doc:"to add, or to put in the place of those for the same tables"`
 	Remove []string    `json:"remove,omitzero" doc:"the patterns of rules to remove"`
+	Forget []string    `json:"forget,omitzero" doc:"the tables, as CATALOG/NAME, of which all observations are removed"`
 	// Expected keeps two people who change one rule from losing a change.
 	Expected *times.Millis `json:"if_updated_at,omitzero" doc:"refuse if a given rule was last changed at another time; empty: if there is one"`
 
@@ -76,7 +77,7 @@ type RulesBody struct {
 }
 
 func (s *Server) changeRules(ctx context.Context, in *struct{ Body RulesBody }) (Rules, error) {
-	c := job.ChangeRules{Header: s.header(ctx), Remove: in.Body.Remove, Expected: in.Body.Expected}
+	c := job.ChangeRules{Header: s.header(ctx), Remove: in.Body.Remove, Forget: in.Body.Forget, Expected: in.Body.Expected}
 	for _, r := range in.Body.Rules {
 		checked, refusal := rule.Check(r) // also spells it as the journal does
 		if refusal != nil {

@@ -65,7 +65,7 @@ func (a *cli) applyFile(ctx context.Context, path string, prune, dryRun bool) er
 			}
 			body.Rules = append(body.Rules, rule.Edit{Rule: r, Replace: true})
 		}
-		edited, err := c.EditRules(ctx, body, dryRun)
+		edited, err := a.editRules(ctx, c, body, dryRun)
 		if err == nil && !dryRun {
 			err = flow.SubmitDrops(ctx, c, edited.Plan)
 		}

@@ -5,11 +5,15 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"os"
 	"slices"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/lancemaster/lancemaster/internal/app/service"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
@@ -18,7 +22,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/view"
 	"github.com/lancemaster/lancemaster/internal/cli/watch"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 )
 
@@ -26,6 +29,7 @@ func (a *cli) learnCmd() *cobra.Command {
 	var session localFlags
 	var o flow.LearnOptions
 	var flags ruleFlags
+	var ruleFlagNames []string
 	cmd := a.leaf(&cobra.Command{
 		Use:   "learn DIR|URI [-- COMMAND...]",
 		Short: "Watch an application's queries, and make the rule that indexes for them",
@@ -40,11 +44,12 @@ input. It must have been written with:
 The table's history adds the keys of upserts and the columns of deletes, also without a log. Only the shapes of queries
 are kept, and none of their values. Run it again to see which queries use which index, and why others still scan.
 
-Each table gets a rule of its own, which keeps all that its present rule says, and what was learned before. Flags win.
+With --yes it can stay on, around a service or on an endless log: what is new is saved within ten seconds, and
+lancemaster status shows whether the searches use their index. What was seen is kept beside the rules, and flags win.
 
 Exit status: 0 done, 1 failed or nothing was seen, 2 wrong usage, 5 timed out. With a COMMAND, it is always that one's.`,
 		Example: `  lancemaster learn ~/tables -- python app.py
-  docker logs app 2>&1 | lancemaster learn ~/tables --yes`,
+  docker logs -f --tail 0 app 2>&1 | lancemaster learn ~/tables --yes`,
 	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
 		s, err := a.session(cmd, &session)
 		if err != nil {
@@ -57,6 +62,7 @@ Exit status: 0 done, 1 failed or nothing was seen, 2 wrong usage, 5 timed out. W
 			return err
 		}
 		o.Folder = args[0]
+		o.Flagged = slices.ContainsFunc(ruleFlagNames, cmd.Flags().Changed)
 		if len(args) > 1 {
 			return a.watch(ctx, cmd, s, o, args[1:])
 		}
@@ -69,7 +75,8 @@ Exit status: 0 done, 1 failed or nothing was seen, 2 wrong usage, 5 timed out. W
 		return exit.Usagef("name the folder, and then a log as < app.log, or -- and a command, as in: lancemaster learn ~/tables -- python app.py").Of(cmd)
 	}
 	a.addRuleFlags(cmd, &flags)
-	cmd.Flags().BoolVar(&o.Yes, "yes", false, "save the rule without asking")
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) { ruleFlagNames = append(ruleFlagNames, flag.Name) })
+	cmd.Flags().BoolVar(&o.Yes, "yes", false, "save without asking, also while the application runs")
 	a.addSessionFlags(cmd, &session, "the time limit, from the end of the application or the log on")
 	return cmd
 }
@@ -84,7 +91,7 @@ func checkEdit(flags rule.Edit) error {
 	return nil
 }
 
-// watch runs the application, and learns once it has ended. It may make the folder only now, and no run is kept waiting meanwhile.
+// watch runs the application, which may make the folder only now, and reports once it has ended.
 func (a *cli) watch(ctx context.Context, cmd *cobra.Command, s *flow.Session, o flow.LearnOptions, command []string) error {
 	if _, err := a.ParseFolder(o.Folder); err != nil {
 		if o.Folder == "" || strings.Contains(o.Folder, "://") {
@@ -92,18 +99,27 @@ func (a *cli) watch(ctx context.Context, cmd *cobra.Command, s *flow.Session, o 
 		}
 		a.Note("note: there is no folder %s yet; unless the application makes it, nothing will be learned", o.Folder)
 	}
-	log, ended, err := watch.Run(ctx, command, a.In, a.Out, a.Err)
+	o.Wrapped = true
+	learner := flow.NewLearner(s, o)
+	stop, release := func() {}, func() {}
+	_, ended, err := watch.Run(ctx, command, a.In, a.Out, a.Err, func(log *planlog.Reader) {
+		learner.Log = log
+		if o.Yes {
+			_, release = service.StopSignals(syscall.SIGHUP, syscall.SIGPIPE) // those of an impatient host must not cost the last save
+			stop = learner.Follow(ctx)
+		}
+	})
+	stop()
 	if err != nil {
 		return exit.With(ended.Code, "%v", err).Next("check the command after --")
 	}
 	a.Out = a.Err // stdout is the application's alone
-	o.Log = log
-	o.Wrapped = true
-	err = a.learn(ctx, s, o)
+	err = a.learn(ctx, learner)
 	if usage, ok := errors.AsType[*exit.UsageError](err); ok {
 		err = usage.Of(cmd)
 	}
 	a.Report(err)
+	release()
 	ended.Raise()
 	return exit.Silently(ended.Code)
 }
@@ -114,10 +130,17 @@ func (a *cli) readLog(ctx context.Context, s *flow.Session, o flow.LearnOptions)
 		return err
 	}
 	o.Log = planlog.NewReader(nil)
+	learner := flow.NewLearner(s, o)
 	if a.Interactive() {
-		return a.learn(ctx, s, o)
+		return a.learn(ctx, learner)
 	}
-	if err := errors.Join(copyUntilSignal(ctx, o.Log, a.In), o.Log.Close()); err != nil {
+	stop := func() {}
+	if o.Yes {
+		stop = learner.Follow(ctx)
+	}
+	err := errors.Join(copyUntilSignal(ctx, o.Log, a.In), o.Log.Close())
+	stop()
+	if err != nil {
 		return err
 	}
 	if output.IsTerminal(a.Err) {
@@ -126,48 +149,51 @@ func (a *cli) readLog(ctx context.Context, s *flow.Session, o flow.LearnOptions)
 			a.In = keyboard
 		}
 	}
-	return a.learn(ctx, s, o)
+	return a.learn(ctx, learner)
 }
 
-func (a *cli) learn(ctx context.Context, s *flow.Session, o flow.LearnOptions) error {
-	o.Seen = func(result *flow.LearnResult) error {
+func (a *cli) learn(ctx context.Context, learner *flow.Learner) error {
+	learner.Seen = func(result *flow.LearnResult) error {
 		if a.JSON() {
 			return nil
 		}
 		return a.Show(func(out *output.Page) { view.Seen(out, result) })
 	}
 	if a.Interactive() {
-		o.Agree = func(ctx context.Context) bool {
-			reply, err := a.Ask(ctx, "\nSave this? Type yes or no: ")
-			return err == nil && slices.Contains([]string{"yes", "y"}, safetext.Lower(reply))
-		}
+		learner.Agree = func(ctx context.Context) bool { return a.agrees(ctx, "\nSave this?") }
 	}
-	result, err := flow.Learn(ctx, s, o)
+	result, err := learner.Finish(ctx)
 	if result == nil {
 		return err
 	}
-	return cmp.Or(a.Print(result, func(out *output.Page) { view.Learned(out, result, s.Session) }), err)
+	return cmp.Or(a.Print(result, func(out *output.Page) { view.Learned(out, result, learner.Session.Session) }), err)
 }
 
 // copyUntilSignal copies until the end of the input, or until Ctrl-C ends one that has none, such as that of docker logs -f.
-func copyUntilSignal(ctx context.Context, to io.Writer, from io.Reader) error {
+func copyUntilSignal(ctx context.Context, to *planlog.Reader, from io.Reader) error {
 	signals, end := service.StopSignals()
 	defer end()
-	pipe, input := io.Pipe()
+	pipe, input := net.Pipe() // unlike that of package io, it takes deadlines
 	defer pipe.Close()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	failed := make(chan error, 1)
 	go func() { // a read cannot be taken back, so it may be left to end with the process
 		_, err := io.Copy(input, from)
-		input.CloseWithError(err)
-	}()
-	go func() {
-		select {
-		case <-signals:
-		case <-ctx.Done():
-		}
+		failed <- err
 		_ = input.Close() // it does not fail
 	}()
-	_, err := io.Copy(to, pipe)
-	return err
+	for buffer := make([]byte, 32<<10); len(signals) == 0 && ctx.Err() == nil; {
+		_ = pipe.SetReadDeadline(time.Now().Add(quietLog)) // if it is closed, the read says so
+		n, err := pipe.Read(buffer)
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			to.Pause()
+		} else if err != nil {
+			return <-failed
+		} else if _, err := to.Write(buffer[:n]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
+
+// quietLog is after how long without input the last plan of a log counts.
+const quietLog = 200 * time.Millisecond

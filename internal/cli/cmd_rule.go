@@ -177,7 +177,7 @@ rebuilt when its recall under filters is below the target; a table without that 
 			if edit.Tables, err = flow.Namer(c).Pattern(ctx, args[0]); err != nil {
 				return err
 			}
-			edited, err := c.EditRules(ctx, api.EditRulesBody{Rules: []rule.Edit{edit}}, dryRun)
+			edited, err := a.editRules(ctx, c, api.EditRulesBody{Rules: []rule.Edit{edit}}, dryRun)
 			if err != nil {
 				return err
 			}

@@ -15,7 +15,7 @@ import (
 )
 
 func (a *cli) runCmd() *cobra.Command {
-	var o flow.RunOptions
+	o := flow.RunOptions{EditRules: a.editRules}
 	var session localFlags
 	var rules ruleFlags
 	var ruleFlagNames, forget []string
@@ -60,7 +60,7 @@ Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs at
 	f := cmd.Flags()
 	f.VisitAll(func(flag *pflag.Flag) { ruleFlagNames = append(ruleFlagNames, flag.Name) })
 	f.StringArrayVar(&o.Tables, "tables", nil, "the tables in the folder that the flags are for, as items or 'logs/*'; may be repeated; default: all")
-	f.StringArrayVar(&forget, "forget", nil, "remove the rule for these tables, and do nothing else")
+	f.StringArrayVar(&forget, "forget", nil, "remove the rule for these tables, or for one table also what was learned, and do nothing else")
 	f.StringVarP(&o.File, "rules", "f", "", "a file of rules, as for lancemaster apply")
 	f.BoolVar(&dryRun, "dry-run", false, "show what would be done, but change no table and no rule")
 	f.BoolVarP(&quiet, "quiet", "q", false, "print only what needs a person, and each warning once")

@@ -1,16 +1,23 @@
 package cli
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // ruleFlags are the flags of keep and run that change a rule.
@@ -106,4 +113,26 @@ func (f optionalFlag[T]) Set(s string) error {
 	value, err := f.parse(s)
 	*f.value = &value
 	return err
+}
+
+// agrees asks a question at the terminal.
+func (a *cli) agrees(ctx context.Context, question string) bool {
+	reply, err := a.Ask(ctx, question+" Type yes or no: ")
+	return err == nil && slices.Contains([]string{"yes", "y"}, safetext.Lower(reply))
+}
+
+// editRules is [client.Client.EditRules]. At a terminal, it first asks about each metric that contradicts the observed searches.
+func (a *cli) editRules(ctx context.Context, c *client.Client, body api.EditRulesBody, dryRun bool) (api.EditedRules, error) {
+	if dryRun || !a.Interactive() {
+		return c.EditRules(ctx, body, dryRun)
+	}
+	warnings, err := flow.Contradictions(ctx, c, body)
+	if err != nil {
+		return api.EditedRules{}, err
+	}
+	a.Aside(func(out *output.Page) { out.FewNotices(output.Labelled(warnings)) })
+	if len(warnings) > 0 && !a.agrees(ctx, "Build for this metric all the same?") {
+		return api.EditedRules{}, exit.With(exit.Failed, "not done: no rule was changed")
+	}
+	return c.EditRules(ctx, body, false)
 }

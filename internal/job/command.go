@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // Header is what every command carries: the time and the caller's name, as the leader saw them. Applying reads no other
@@ -330,6 +331,15 @@ type ChangeRules struct {
 	Expected *times.Millis `cbor:"5,keyasint,omitzero"`
 
 	ClosedHours []string `cbor:"6,keyasint,omitzero" level:"6"` // see Rulebook
+	Forget      []string `cbor:"7,keyasint,omitzero" level:"6"` // the tables whose observations go
+}
+
+// Observe adds what applications were seen to do.
+type Observe struct {
+	Header  `level:"6"`
+	Reports []usage.Report `cbor:"3,keyasint"`
+	// Adopt are the tables among them that get an implied rule, if they have none and were not seen before.
+	Adopt []string `cbor:"4,keyasint,omitzero"`
 }
 
 // NoteTable changes the facts or the status of a table.
@@ -399,4 +409,5 @@ func (PutToken) Name() string             { return "PUT_TOKEN" }
 func (RemoveToken) Name() string          { return "REMOVE_TOKEN" }
 func (ChangeRules) Name() string          { return "CHANGE_RULES" }
 func (NoteTable) Name() string            { return "NOTE_TABLE" }
+func (Observe) Name() string              { return "OBSERVE" }
 func (Told) Name() string                 { return "TOLD" }

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // Live is what a master holds in memory: the jobs that hold something or owe a late refresh, their indexes, and the
@@ -40,6 +41,7 @@ type Live struct {
 	members  map[string]*Member    // by node id
 	tokens   map[string]*Token     // by name
 	rules    map[string]*rule.Rule // by pattern
+	observed usage.Tables
 }
 
 type hostPort struct {
@@ -103,6 +105,7 @@ func (l *Live) Apply(c Change) {
 	for _, r := range c.Rules {
 		setEntry(l.rules, r.Tables, r.New)
 	}
+	l.observed = l.observed.After(c.Observed)
 }
 
 // LoadCluster takes the cluster's record, when the memory is rebuilt.
@@ -131,6 +134,9 @@ func (l *Live) LoadToken(t *Token) { setEntry(l.tokens, t.Name, t) }
 
 // LoadRule takes a rule, when the memory is rebuilt.
 func (l *Live) LoadRule(r *rule.Rule) { setEntry(l.rules, r.Tables, r) }
+
+// LoadObserved takes the observations, when the memory is rebuilt.
+func (l *Live) LoadObserved(all usage.Tables) { l.observed = append(l.observed, all...) }
 
 // LoadJob takes a job, when the memory is rebuilt. One that holds nothing and owes
 // no late refresh is not kept.

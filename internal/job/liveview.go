@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // Cluster returns the cluster's own record; ClusterID is 0 before formation.
@@ -95,6 +96,15 @@ func (l *Live) Tokens() []*Token {
 // Rules returns the rules of upkeep, sorted by pattern.
 func (l *Live) Rules() []*rule.Rule {
 	return slices.SortedFunc(maps.Values(l.rules), func(a, b *rule.Rule) int { return cmp.Compare(a.Tables, b.Tables) })
+}
+
+// Observed returns what was seen of the tables' applications.
+func (l *Live) Observed() usage.Tables { return l.observed }
+
+// RuleInForce returns that of a table with what was learned of it, or nil.
+func (l *Live) RuleInForce(t Target) *rule.Rule {
+	catalogs := l.Catalogs()
+	return UsageOf(l.observed, catalogs, t).Into(RuleOf(l.Rules(), catalogs, t))
 }
 
 // Token returns an access token by name, or nil.

@@ -12,12 +12,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // Rulebook is all that decides whether the rules in force permit a job.
 type Rulebook struct {
 	Rules    []*rule.Rule
 	Catalogs []*catalog.Catalog
+	Observed usage.Tables
 	// ClosedHours are the rules' hours in which no work may begin now. Masters may know different time zones, so only the
 	// leader works them out.
 	ClosedHours []string
@@ -26,7 +28,7 @@ type Rulebook struct {
 // RulebookAt returns the leader's Rulebook at some time.
 func RulebookAt(l *Live, now time.Time) Rulebook {
 	rules := l.Rules()
-	return Rulebook{Rules: rules, Catalogs: l.Catalogs(), ClosedHours: ClosedHours(rules, now)}
+	return Rulebook{Rules: rules, Catalogs: l.Catalogs(), Observed: l.Observed(), ClosedHours: ClosedHours(rules, now)}
 }
 
 // ClosedHours returns the hours of rules that do not include a time, each once.
@@ -43,7 +45,8 @@ func ClosedHours(rules []*rule.Rule, now time.Time) (closed []string) {
 
 // Same reports whether nothing has changed since another Rulebook was taken from the same state.
 func (b Rulebook) Same(other Rulebook) bool {
-	return slices.Equal(b.Rules, other.Rules) && slices.Equal(b.Catalogs, other.Catalogs) && slices.Equal(b.ClosedHours, other.ClosedHours)
+	return slices.Equal(b.Rules, other.Rules) && slices.Equal(b.Catalogs, other.Catalogs) && slices.Equal(b.Observed, other.Observed) &&
+		slices.Equal(b.ClosedHours, other.ClosedHours)
 }
 
 // RuleFor returns the rule that a job keeps to, or nil.
@@ -54,7 +57,7 @@ func (b Rulebook) RuleFor(r *Record) *rule.Rule {
 	}
 	own := RuleOf(b.Rules, b.Catalogs, t)
 	if own != nil || r.Spec.OfRule() {
-		return own
+		return UsageOf(b.Observed, b.Catalogs, t).Into(own)
 	}
 	return ProtectingRule(b.Rules, b.Catalogs, t.Locator, "")
 }
@@ -106,7 +109,7 @@ func objection(r *Record, now *rule.Rule, closed bool) string {
 func (m *Mandate) againstKind(s *Spec, now *rule.Rule) string {
 	kinds := []mutation.Kind{s.Mutation}
 	switch {
-	case s.Mutation == mutation.Verify && now.Repair && s.Integrity.ReadBytes == 0: // a repair needs it
+	case s.Integrity.KeyOnly, s.Mutation == mutation.Verify && now.Repair && s.Integrity.ReadBytes == 0: // an index or a repair needs it
 		return ""
 	case s.Mutation == mutation.Drop:
 		kinds = append(kinds, mutation.Replace)

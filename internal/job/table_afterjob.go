@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // NoteEnd has the status of a table follow a job that a command has ended. A table gets one from maintenance, or with
@@ -20,7 +21,11 @@ func (c *Change) NoteEnd(v View) {
 	}
 	old := c.Jobs[0].Old
 	r := c.Jobs[0].New
-	if old.State.Terminal() || !r.State.Terminal() || r.Spec.Integrity.KeyOnly { // that says nothing of the table's health
+	if old.State.Terminal() || !r.State.Terminal() {
+		return
+	}
+	if r.Spec.Integrity.KeyOnly { // that says nothing of the table's health
+		c.noteKey(v, r)
 		return
 	}
 	r = clone(r)
@@ -46,6 +51,19 @@ func (c *Change) NoteEnd(v View) {
 		stored.Status = new(WithinLevel(*status, v.Cluster().Level))
 		stored.Timeline = stored.Timeline.after(r, stored.Status)
 	})
+}
+
+// noteKey adds the key that a rule's job has found to what was seen of its table.
+func (c *Change) noteKey(v View, r *Record) {
+	seen := UsageOf(v.Observed(), v.Catalogs(), r.Target)
+	if seen == nil || !r.Spec.OfRule() {
+		return
+	}
+	var columns []string
+	if found := r.Report(); found != nil && found.Key != nil {
+		columns = found.Key.Columns
+	}
+	c.Observed = []usage.Change{{Table: seen.Name, New: seen.WithKey(columns, r.UpdatedAt)}}
 }
 
 func (r *Record) informsRules(level int32) bool {

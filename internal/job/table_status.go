@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // Bounds of a table's status.
@@ -91,6 +92,15 @@ type IndexStatus struct {
 // Unoptimizable is OptimizeRuins for this index.
 func (x IndexStatus) Unoptimizable() bool {
 	return indextype.OptimizeRuins(indextype.Type(x.Type), indextype.PairsToProperties(x.Set)[indextype.Metric])
+}
+
+// Bypassing returns the searches that still scan beside the index, which has been there since a time.
+func (x IndexStatus) Bypassing(seen *usage.Table, since, now times.Millis) (_ usage.Searches, found bool) {
+	metric := indextype.PairsToProperties(x.Set)[indextype.Metric]
+	if seen == nil || since == 0 || x.CoversNothing() || metric == "" && indextype.Type(x.Type) != indextype.Inverted {
+		return usage.Searches{}, false
+	}
+	return seen.Bypassing(x.Column, metric, since, now)
 }
 
 // CoversNothing reports whether the planner last saw the index without any of its table's rows.

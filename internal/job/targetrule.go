@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // RuleOf returns the rule that counts for a table, or nil. One that a namespace has named also goes by its folder's name,
@@ -23,6 +24,14 @@ func RuleOf(rules []*rule.Rule, all []*catalog.Catalog, t Target) *rule.Rule {
 		return other
 	}
 	return cmp.Or(r, other)
+}
+
+// UsageOf returns what was seen of a table, or nil.
+func UsageOf(observed usage.Tables, all []*catalog.Catalog, t Target) *usage.Table {
+	if len(observed) == 0 {
+		return nil
+	}
+	return observed.Of(t.FullName(all))
 }
 
 // Unprotected says which protection a table would lose under its rule, and which rule has that; or nothing. It looks at the

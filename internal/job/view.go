@@ -6,6 +6,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // View is what a transition may read: the state before its command. Records and
@@ -53,6 +54,8 @@ type View interface {
 	Token(name string) *Token
 	// Rules returns the rules of upkeep, sorted by pattern.
 	Rules() []*rule.Rule
+	// Observed returns what was seen of the tables' applications.
+	Observed() usage.Tables
 	// TableRecord returns what the journal keeps of a table, or nil.
 	TableRecord(TableKey) *TableRecord
 	// Closed lists up to limit jobs that are not open and were closed before a
@@ -75,6 +78,7 @@ type Change struct {
 	Members  []MemberChange // sorted by node id
 	Token    *TokenChange
 	Rules    []RuleChange
+	Observed []usage.Change
 	Tables   []TableChange
 	Answer   Answer
 }

@@ -47,7 +47,7 @@ func rulesPage(v *visit) (string, any, error) {
 	if err != nil {
 		return "", nil, err
 	}
-	d := rules{Rules: all.Rules, Changes: history.Changes}
+	d := rules{Rules: rule.Stored(all.Rules), Changes: history.Changes}
 	if d.Catalogs, err = v.catalogNames(); err != nil {
 		return "", nil, err
 	}
@@ -128,6 +128,7 @@ func (v *visit) edit(tables, like, back string) (e editor, r rule.Rule, err erro
 	if err != nil {
 		return e, r, err
 	}
+	all.Rules = rule.Stored(all.Rules)
 	if rule.Find(all.Rules, tables) == nil {
 		if tables, err = v.pattern(tables); err != nil {
 			return e, r, err

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -59,36 +60,64 @@ func (t *table) refresh() int {
 	return seldom
 }
 
-// Urgent is what a person has to act on: the damage, and the tasks that are not done before.
-func (t *table) Urgent() (list []reason.Reason) {
+// banners are what is said of a table, by severity.
+type banners struct {
+	Urgent  []reason.Reason // a person has to act
+	Remarks reason.Notices  // refused tasks, lag beyond the rule, warnings, and problems that no task is about
+	Routine reason.Notices  // notes, and what maintenance deals with by itself
+}
+
+// Banners sorts the notices, the refused tasks and the lag.
+func (t *table) Banners() (b banners) {
 	if t.Blocked != "" {
-		list = append(list, t.Blocker())
+		b.Urgent = append(b.Urgent, t.Blocker())
+	}
+	for _, n := range t.Notices {
+		n.Reason = report.OnOwnPage(n.Reason)
+		switch {
+		case n.Code == t.BlockedWhy.Code:
+		case n.Severity == reason.Failure && t.needsAttention(n.Code):
+			b.Urgent = append(b.Urgent, n.Reason)
+		case n.Severity == reason.Note, n.Severity == reason.Failure && slices.Contains(t.Routine, n.Code):
+			b.Routine = append(b.Routine, n)
+		default:
+			b.Remarks = append(b.Remarks, n)
+		}
+	}
+	var first reason.Notices
+	for _, trouble := range t.Troubles {
+		if trouble.Condition == report.Late {
+			first = append(first, report.OnOwnPage(trouble.Reason).As(reason.Warning))
+		}
 	}
 	for _, task := range t.Next {
 		if task.Wrong {
-			list = append(list, cannot(task))
+			b.Urgent = append(b.Urgent, cannot(task))
+		} else if task.Refused {
+			first = append(first, cannot(task).As(reason.Warning))
 		}
 	}
-	return list
+	b.Remarks = append(first, b.Remarks...)
+	return b
 }
 
-// Remarks are the other refused tasks, the problems, the warnings and the notes.
-func (t *table) Remarks() (list reason.Notices) {
-	for _, task := range t.Next {
-		if task.Refused && !task.Wrong {
-			list = append(list, cannot(task).As(reason.Warning))
-		}
-	}
-	for _, n := range t.Notices {
-		if n.Code != t.BlockedWhy.Code {
-			n.Reason = report.OnOwnPage(n.Reason)
-			list = append(list, n)
-		}
-	}
-	for _, trouble := range t.Troubles {
-		if trouble.Condition == report.Late {
-			list = append(list, report.OnOwnPage(trouble.Reason).As(reason.Warning))
-		}
+func (t *table) needsAttention(code reason.Code) bool {
+	return t.Condition == report.Attention &&
+		slices.ContainsFunc(t.Troubles, func(trouble report.Trouble) bool {
+			return trouble.Code == code && trouble.Condition == report.Attention
+		})
+}
+
+// call is a row of what the application was seen to do.
+type call struct {
+	usage.Call
+	What, IndexUse string
+}
+
+// Calls are all kinds that were seen.
+func (t *table) Calls() (list []call) {
+	for _, c := range t.Observed.Value().Calls {
+		list = append(list, call{c, text.Calls(c), text.IndexUse(c)})
 	}
 	return list
 }

@@ -369,6 +369,11 @@ func (c *Client) ChangeRules(ctx context.Context, b api.RulesBody) (api.Rules, e
 	return change[api.Rules](ctx, c, "changing rules", http.MethodPatch, b, "/rules")
 }
 
+// Observe adds reports of what applications do.
+func (c *Client) Observe(ctx context.Context, b api.Observations) (api.Observed, error) {
+	return call[api.Observed](ctx, c, request{method: http.MethodPost, path: api.Prefix + api.ObservePath, body: b, what: "saving observations", repeatable: true})
+}
+
 // PreviewDeletions says what the rules of a restored journal would delete.
 func (c *Client) PreviewDeletions(ctx context.Context) (api.DeletionPreview, error) {
 	return get[api.DeletionPreview](ctx, c, "previewing deletions", nil, "/rules/confirmation")

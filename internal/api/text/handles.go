@@ -9,7 +9,7 @@ import (
 
 // OpenHandles says what only an application can do to gain from maintenance.
 const OpenHandles = `An application that has a table open gains nothing yet: a LanceDB handle stays at the version that it last opened or wrote.
-Connect with read_consistency_interval, call table.checkout_latest(), or restart it; docs/applications.md has recipes.
+Restart it, connect with read_consistency_interval, or call table.checkout_latest(); docs/applications.md has recipes.
 After a compaction it must do so before it adds a column or builds an index.
 Cleanup keeps the last version that it wrote. Once its handles refresh, add --fresh-handles to release that space.`
 

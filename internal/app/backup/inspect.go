@@ -110,7 +110,11 @@ func (c *Content) readRegistries(r *store.Reader) error {
 	values, err := r.Settings()
 	faults[4] = err
 	rules, err := r.Rules()
-	c.Rules, faults[5] = append(c.Rules, rules...), err
+	observed, unread := r.Observed()
+	for _, shown := range observed.Shown(rules) {
+		c.Rules = append(c.Rules, &shown)
+	}
+	faults[5] = errors.Join(err, unread)
 	for _, s := range values {
 		if !slices.Contains(settings.Defaults(), settings.Value{Name: s.Name, Value: s.New}) {
 			c.Settings = append(c.Settings, s)

@@ -38,6 +38,16 @@ func Lock(dir string) (*os.File, error) {
 	return lockOpened(f, dir)
 }
 
+// InUse reports whether another process has the directory now.
+func InUse(dir string) bool {
+	f, err := os.Open(filepath.Join(dir, LockFile))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return errors.Is(takeLock(f), errLocked)
+}
+
 func lockOpened(f *os.File, dir string) (_ *os.File, err error) {
 	deadline := time.Now().Add(lockPatience)
 	for err = takeLock(f); errors.Is(err, errLocked) && time.Now().Before(deadline); err = takeLock(f) {

@@ -1,13 +1,13 @@
 package flow
 
 import (
-	"encoding/csv"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -50,24 +50,7 @@ func AdvisedFlags(r rule.Rule, a report.IndexAdvice, prose []ProseColumn) remedy
 	if !changed {
 		return nil
 	}
-	return indexFlags(r.Indexes)
-}
-
-func indexFlags(indexes []rule.Index) (flags remedy.Command) {
-	for _, x := range indexes {
-		flags = append(flags, "--index", indexArgument(x))
-	}
-	return flags
-}
-
-// indexArgument writes an index so that it passes the flag's list of comma-separated values, and its trimming.
-func indexArgument(x rule.Index) string {
-	if strings.TrimSpace(x.Column) != x.Column {
-		x.Column = "`" + strings.ReplaceAll(x.Column, ".", "`.`") + "`"
-	}
-	var field strings.Builder
-	_ = csv.NewWriter(&field).WriteAll([][]string{{x.Word()}}) // it writes to memory
-	return strings.TrimSuffix(field.String(), "\n")
+	return hint.IndexFlags(r.Indexes)
 }
 
 // ProseColumn holds long texts, and has got an index that finds only whole values.
@@ -131,7 +114,7 @@ func withoutSuccessor(old, now []rule.Index) []rule.Index {
 
 // restoringFlags asks for both lists, and says where flags fall short: they give all vector indexes the same settings.
 func restoringFlags(kept, dropped []rule.Index) string {
-	flags := indexFlags(slices.Concat(dropped, kept))
+	flags := hint.IndexFlags(slices.Concat(dropped, kept))
 	var goal rule.IndexGoal
 	for _, x := range dropped {
 		if own, settings := goalOf(x); x.MayBeVector() && !own.IsZero() {

@@ -3,30 +3,39 @@ package flow
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/inbox"
 	"github.com/lancemaster/lancemaster/internal/cli/learn"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
-// keyTime bounds the wait for the keys of upserts, as a cluster may have no free worker.
-const keyTime = 5 * time.Minute
+const (
+	// lastWords is how long the end of an application may be delayed for what is not needed to save its calls.
+	lastWords = 700 * time.Millisecond
+
+	mostWarnings = 100
+)
 
 // LearnOptions say what to learn from, and whether to save it.
 type LearnOptions struct {
 	Folder  string
 	Log     *planlog.Reader
 	Edit    rule.Edit // that the flags make
+	Flagged bool      // one of them was given
 	Wrapped bool      // the command has run the application itself
 	Yes     bool
 	// Seen is called once the rules are known. Agree, if set, is then asked whether to save them.
@@ -47,37 +56,61 @@ type LearnResult struct {
 	Warnings  []string       `json:"warnings,omitzero"`
 	Notices   reason.Notices `json:"notices,omitzero"`
 
-	Forbidden []job.ForbiddenJob `json:"forbidden_jobs,omitzero"` // by the saved rules
+	Unruled   []string           `json:"tables_without_rule,omitzero"` // and so without indexes
+	Forbidden []job.ForbiddenJob `json:"forbidden_jobs,omitzero"`      // by the saved rules
 
 	FirstRule bool        `json:"-"` // a table had none so far
 	HowToLog  remedy.Step `json:"-"`
 }
 
-type learner struct {
-	*Session
+// Learner follows a log, and the history of a folder's tables. It keeps no master: each of its rounds has a session of its own.
+type Learner struct {
+	*Session // of the present round
 	LearnOptions
-	tables []*watchedTable
-	level  int32 // the cluster's feature level
+	unused *Session // from which each is copied
+
+	tables   []*watchedTable
+	rules    []rule.Rule
+	owners   map[string]*watchedTable // by the shapes of queries; nil for those of other tables
+	logged   []string                 // the paths of tables in the log
+	surveyed time.Time                // when all tables were last read
+	placed   int64                    // queries without a table that were given to one
+
+	saving
 	result LearnResult
 }
 
-// Learn makes the rules that follow from a log and from the history of a folder's tables.
-func Learn(ctx context.Context, s *Session, o LearnOptions) (_ *LearnResult, err error) {
+// NewLearner returns one that has done nothing yet.
+func NewLearner(s *Session, o LearnOptions) *Learner {
+	return &Learner{unused: s, LearnOptions: o, result: LearnResult{Tables: []*learn.Table{}, Rules: []rule.Rule{}}}
+}
+
+// round works with the master that the folder has now.
+func (l *Learner) round(ctx context.Context, prepare func(*local.Session), work func(context.Context) error) (err error) {
+	l.Session = &Session{Session: new(*l.unused.Session), Waiter: l.unused.Waiter}
+	s := l.Session
+	prepare(s.Session)
 	if s.Remote.Named() { // only that one needs access to the store
-		s.Folder, err = s.ParseFolder(o.Folder)
+		s.Folder, err = s.ParseFolder(l.Folder)
 	} else {
-		err = s.Enter(ctx, o.Folder)
+		err = s.Enter(ctx, l.Folder)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	s.Need = local.PreviewJournal
-	if o.Yes || o.Agree != nil {
-		s.Need = local.NewJournal
+	return s.Run(ctx, s.FindMaster, work)
+}
+
+// isBrief reports whether somebody waits for the end who has stopped a service, and not for a report.
+func (l *Learner) isBrief() bool { return l.Yes && (l.Wrapped || l.followed) }
+
+// Finish learns from the rest of a log that has ended, and returns what follows from all of it.
+func (l *Learner) Finish(ctx context.Context) (*LearnResult, error) {
+	work := l.reportAndSave
+	if deadline := time.Now().Add(lastWords); l.isBrief() {
+		work = func(ctx context.Context) error { return l.saveAndReport(ctx, deadline) }
 	}
-	l := &learner{Session: s, LearnOptions: o}
-	l.result = LearnResult{Folder: s.Folder.String(), Log: o.Log.Stats(), Tables: []*learn.Table{}, Rules: []rule.Rule{}, HowToLog: l.howToLog()}
-	if err := s.Run(ctx, s.FindMaster, l.work); err != nil {
+	if err := l.round(ctx, l.prepareLast, work); err != nil {
 		return nil, err
 	}
 	if len(l.result.Tables) == 0 {
@@ -86,130 +119,166 @@ func Learn(ctx context.Context, s *Session, o LearnOptions) (_ *LearnResult, err
 	return &l.result, nil
 }
 
-func (l *learner) warn(table string, why reason.Reason) {
-	warning := why.As(reason.Warning).About(table)
-	l.result.Notices = append(l.result.Notices, warning)
-	l.result.Warnings = append(l.result.Warnings, warning.Line())
+func (l *Learner) prepareLast(s *local.Session) {
+	s.Need = local.PreviewJournal
+	if l.Yes || l.Agree != nil {
+		s.Need = local.NewJournal
+	}
+	if l.Yes {
+		s.Manner = local.TakesFree
+	}
+	if l.isBrief() {
+		s.Beside = l.Wrapped
+		s.Limit = min(s.Limit, roundTime)
+	}
+	if l.followed { // at most the last seconds are at stake
+		s.Patience = lastWords
+	}
 }
 
-func (l *learner) work(ctx context.Context) (err error) {
-	if l.level, err = l.Master.FeatureLevel(ctx); err != nil {
+func (l *Learner) warn(table string, why reason.Reason) {
+	warning := why.As(reason.Warning).About(table)
+	if !slices.Contains(l.result.Warnings, warning.Line()) && len(l.result.Warnings) < mostWarnings {
+		l.result.Notices = append(l.result.Notices, warning)
+		l.result.Warnings = append(l.result.Warnings, warning.Line())
+	}
+}
+
+// reportAndSave shows what would follow, and saves that if it is agreed.
+func (l *Learner) reportAndSave(ctx context.Context) error {
+	if l.Posts() {
+		return l.saveAndReport(ctx, time.Time{})
+	}
+	if err := l.collect(ctx, true); err != nil {
 		return err
 	}
-	if err := l.readTables(ctx); err != nil {
-		return err
-	}
-	if slices.ContainsFunc(l.tables, (*watchedTable).lacksKey) {
-		// Whoever has stopped a service may not wait for a worker, and the queries cannot be read again.
-		if l.Yes && l.Wrapped {
-			if err := l.save(ctx); err != nil {
-				return err
-			}
-		}
-		l.findKeys(ctx)
-	}
+	l.findKeys(ctx)
 	if err := l.preview(ctx); err != nil {
 		return err
 	}
-	if err := l.Seen(&l.result); err != nil || !l.result.Changed {
+	if err := l.report(); err != nil {
 		return err
 	}
-	l.result.Saved = l.Yes || l.Agree != nil && l.Agree(ctx)
-	if !l.result.Saved {
+	if !l.Yes && (!l.result.Changed || l.Agree == nil || !l.Agree(ctx)) {
 		return ctx.Err()
 	}
-	return l.save(ctx)
+	l.result.Saved = l.result.Changed
+	return l.save(ctx, false)
 }
 
-// edits give each table that has something to keep a rule of its own, as a copy of its present one.
-func (l *learner) edits() (list []rule.Edit) {
+// saveAndReport waits for no worker, and says what the rules will build only if that is known by a deadline.
+func (l *Learner) saveAndReport(ctx context.Context, deadline time.Time) error {
+	if err := l.collect(ctx, true); err != nil {
+		return err
+	}
+	if err := l.save(ctx, false); err != nil {
+		return err
+	}
+	l.result.Changed = l.changed || l.Taken.Changed || l.Posts() && slices.ContainsFunc(l.tables, (*watchedTable).isSeen)
+	l.result.Saved = l.result.Changed
+	if l.Posts() {
+		return l.report()
+	}
+	all, err := l.Master.Rules(ctx)
+	if err != nil {
+		return err
+	}
+	l.rules = all.Rules
+	for _, t := range only(l.tables, (*watchedTable).isSeen) {
+		if r := rule.Find(all.Rules, rule.OnlyTable(t.seen.Name)); r != nil {
+			l.result.Rules = append(l.result.Rules, *r)
+			l.result.Unruled = only(l.result.Unruled, func(name string) bool { return name != t.seen.Name })
+			t.key.Columns = r.Key()
+			t.seen.SetHistory(t.writes(), t.key, t.content.At)
+		}
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	l.result.Plan, _ = l.Master.Plan(ctx, api.PlanBody{Rules: l.result.Rules, CatchUp: true}) // the report does without it
+	return l.report()
+}
+
+// preview finds the rules that follow, and what they would do.
+func (l *Learner) preview(ctx context.Context) error {
+	level, err := l.Master.FeatureLevel(ctx)
+	if err != nil {
+		return err
+	}
+	var edits []rule.Edit
 	for _, t := range l.tables {
-		if t.seen == nil {
+		i := slices.IndexFunc(l.pending, func(e inbox.Entry) bool { return e.Table == t.content.Locator })
+		if i < 0 {
 			continue
 		}
-		current := cmp.Or(t.rule, &rule.Rule{})
-		e := l.Edit
-		e.Tables = rule.OnlyTable(t.seen.Name)
-		e.CopyOf = current.Tables
-		e.NeverMode = rule.NeverAdd
-		e.Learned = t.seen.Uses(current.Learned)
-		for i, use := range e.Learned {
-			e.Learned[i] = job.WithinLevel(use, max(l.level, rule.LearnedLevel))
-		}
-		if !e.Vectors.IsZero() {
-			aimAt(&e, t.seen.Searched(), current)
-		}
-		if len(e.Learned) > 0 {
-			list = append(list, e)
+		present := rule.Find(l.rules, t.health.Rule)
+		if learned := l.pending[i].LearnedEdit(t.health, present, level); len(learned.Learned) > 0 {
+			edits = append(append(edits, l.pending[i].Edits(t.seen.Name, present)...), learned)
 		}
 	}
-	return list
+	if len(edits) == 0 {
+		return nil
+	}
+	edited, err := l.Master.EditRules(ctx, api.EditRulesBody{Rules: edits, CatchUp: true}, true)
+	if p, refused := errors.AsType[*api.Problem](err); refused && p.Code == refuse.CodePermission { // a token for some tables gets no plan
+		merged, _ := rule.Merge(l.rules, edits, rule.Lookups{})
+		edited.Rules = merged.Rules
+	} else if err != nil {
+		return err
+	}
+	l.result.Rules = append(l.result.Rules, edited.Rules...)
+	l.result.Plan = edited.Plan
+	l.result.Changed = slices.ContainsFunc(edited.Rules, func(r rule.Rule) bool { return r.Changes(rule.Find(l.rules, r.Tables)) })
+	return nil
 }
 
-// aimAt has the flags for vector indexes apply to the searched columns. A table without searches is left out.
-func aimAt(e *rule.Edit, searched []string, current *rule.Rule) {
-	if len(searched) == 0 {
-		e.Vectors = rule.IndexGoal{}
-		return
-	}
-	if e.Columns == nil {
-		for _, x := range current.Indexes {
-			e.Columns = append(e.Columns, x.Word())
-		}
-	}
-	var asked rule.Rule
-	asked.AskFor(e.Columns)
-	for _, column := range searched {
-		if !slices.ContainsFunc(asked.Indexes, func(x rule.Index) bool { return rule.Use{Column: column}.IsOf(x.Column) }) {
-			e.Columns = append(slices.Clip(e.Columns), rule.Index{Column: column}.Word())
-		}
-	}
-}
-
-// preview finds the rules that follow, and what they would do about each call.
-func (l *learner) preview(ctx context.Context) error {
-	if edits := l.edits(); len(edits) > 0 {
-		edited, err := l.Master.EditRules(ctx, api.EditRulesBody{Rules: edits, CatchUp: true}, true)
-		if err != nil {
-			return err
-		}
-		l.result.Rules = edited.Rules
-		l.result.Plan = edited.Plan
-	}
-	l.adapt(&l.result.Plan)
-	l.result.FirstRule = slices.ContainsFunc(l.tables, func(t *watchedTable) bool { return t.seen != nil && t.rule == nil })
-	for _, t := range l.tables {
-		if t.seen == nil || len(t.seen.Calls) == 0 {
-			continue
-		}
+// report completes the result, and shows it.
+func (l *Learner) report() error {
+	res := &l.result
+	res.Folder = l.Session.Folder.String()
+	res.HowToLog = l.howToLog()
+	res.Log = l.Log.Stats()
+	res.Log.Unreadable -= l.placed
+	l.adapt(&res.Plan)
+	for _, t := range only(l.tables, (*watchedTable).isSeen) {
 		var tasks []planner.Chore
-		for _, w := range l.result.Plan.Work {
+		for _, w := range res.Plan.Work {
 			if w.Locator == t.content.Locator {
 				tasks = append(tasks, w.Chore)
 			}
 		}
-		r := rule.Find(l.result.Rules, rule.OnlyTable(t.seen.Name))
-		t.seen.Explain(r, tasks)
-		l.result.Tables = append(l.result.Tables, t.seen)
-		if r != nil && !rule.Same(r, t.rule) {
-			l.result.Changed = true
-		}
+		t.seen.Explain(cmp.Or(rule.Find(res.Rules, rule.OnlyTable(t.seen.Name)), &rule.Rule{Learned: t.uses}), tasks)
+		res.Tables = append(res.Tables, t.seen)
+		res.FirstRule = res.FirstRule || ruleFor(rule.Written(l.rules), t.seen.Name) == nil
 	}
-	return nil
+	l.offerSharedRules()
+	return l.Seen(res)
 }
 
-func (l *learner) save(ctx context.Context) error {
-	edits := l.edits()
-	if len(edits) == 0 {
-		return nil
+func ruleFor(rules []rule.Rule, table string) *rule.Rule {
+	own := rule.Rule{Tables: rule.OnlyTable(table)}
+	return cmp.Or(rule.Find(rules, own.Tables), own.WiderIn(rules))
+}
+
+// offerSharedRules names the tables that are alike.
+func (l *Learner) offerSharedRules() {
+	rules := slices.Concat(l.result.Rules, l.rules)
+	var all []report.Profile
+	for _, t := range l.tables {
+		p := report.Profile{Name: t.name, Schema: health.SchemaOf(t.content.Columns()), Rule: ruleFor(rules, t.name)}
+		for _, x := range t.content.Indexes {
+			p.Indexed = append(p.Indexed, x.Path)
+		}
+		all = append(all, p)
 	}
-	edited, err := l.Master.EditRules(ctx, api.EditRulesBody{Rules: edits, Plan: api.PlanNone}, false)
-	l.result.Forbidden = edited.Forbidden
-	return err
+	for _, similar := range report.FindSimilar(all) {
+		note := similar.Notice()
+		note.Reason = l.Locate(note.Reason, "", "")
+		l.result.Notices = append(l.result.Notices, note)
+	}
 }
 
 // nothingSeen is the failure of a learn that has no call to show.
-func (l *learner) nothingSeen() error {
+func (l *Learner) nothingSeen() error {
 	failure := exit.With(exit.Failed, "nothing was learned of the tables in %s", l.result.Folder)
 	switch {
 	case len(l.result.Warnings) > 0:
@@ -223,11 +292,12 @@ func (l *learner) nothingSeen() error {
 }
 
 // howToLog says how to get a log with plans.
-func (l *learner) howToLog() remedy.Step {
+func (l *Learner) howToLog() remedy.Step {
+	const silent = "; a Rust client without a logger and very old clients log no plans, so name their columns with run --index"
 	setting := planlog.Variable + "=" + planlog.Setting
 	if l.Wrapped {
-		return remedy.Do("let it search; the process that uses LanceDB must inherit its stderr and " + setting + "; very old clients log no plans")
+		return remedy.Do("let it search; the process that uses LanceDB must inherit its stderr and " + setting + silent)
 	}
-	action := "start the application with " + setting + " (for pylance, " + planlog.PylanceVariable + "), and pipe its stderr here, as with 2>&1; or run"
+	action := "start the application with " + setting + " (for pylance, " + planlog.PylanceVariable + "), and pipe its stderr here, as with 2>&1" + silent + "; or run"
 	return remedy.Run(action, l.Command("learn").With("--", "COMMAND"))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -33,6 +34,23 @@ func NewPlanResult(edited api.EditedRules, edits []rule.Edit, protect func(table
 		result.Unprotected = append(result.Unprotected, Unprotected{Unprotected: u, Command: protect(u.Rule).String() + " " + u.Flags, InFile: inFile})
 	}
 	return result
+}
+
+// Contradictions returns the warnings of the builds that edits would lead to, for another metric than searches were seen to send.
+func Contradictions(ctx context.Context, c *client.Client, body api.EditRulesBody) (list reason.Notices, _ error) {
+	if !slices.ContainsFunc(body.Rules, func(e rule.Edit) bool { return e.Vectors.Metric != nil || len(e.Indexes) > 0 }) {
+		return nil, nil
+	}
+	body.Plan = api.PlanChanged
+	edited, err := c.EditRules(ctx, body, true)
+	for _, w := range edited.Plan.Work {
+		for _, n := range w.Notices {
+			if n.Code == reason.MetricMismatch {
+				list = append(list, n.About(w.Table))
+			}
+		}
+	}
+	return list, err
 }
 
 // isInFile reports whether the edits replace a rule, as those of a file do.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -33,6 +34,8 @@ type RunOptions struct {
 	Tables  []string
 	File    string
 	Rules   []rule.Rule // of the file
+	// EditRules sends the edits, and may ask a person first.
+	EditRules func(ctx context.Context, c *client.Client, body api.EditRulesBody, dryRun bool) (api.EditedRules, error)
 }
 
 // RunObserver is notified of what a run does.
@@ -122,6 +125,7 @@ func (r *runner) catchUp(ctx context.Context) error {
 	defer r.Open()
 	moving := r.Now()
 	for {
+		r.TakeInbox(ctx) // it may contradict a build
 		b, err := r.Master.CatchUp(ctx, r.ask)
 		if err != nil {
 			return err

@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -29,12 +30,20 @@ func (r *runner) summarize() {
 	res.Gains = tally.Gains()
 	res.Failed = countFailed(res.Jobs)
 	res.IndexWarnings = measured.Lines(reason.Warning)
+	res.Attention = slices.DeleteFunc(res.Attention, func(t report.UnreadTable) bool { // nobody could restart the application yet
+		return t.Why.Code == reason.SearchesScan && slices.ContainsFunc(res.Jobs, func(j api.Job) bool { return j.Target.Locator == t.Locator && j.Spec.Mutation.Builds() })
+	})
 	r.locate(res.Attention)
+	r.locateWork(res.Later)
+	r.locateWork(res.Refused)
 	built := slices.ContainsFunc(res.Jobs, func(j api.Job) bool { return j.Spec.Mutation.Builds() && j.State == job.StateCommitted })
 	if res.HasStaleHandles() && (r.first || built) {
 		res.Advice = text.OpenHandles
 	}
 	warnings := res.Remainder.Notices.OrTexts(reason.Warning, slices.Concat(res.Warnings, res.Guessed))
+	for i, n := range warnings {
+		warnings[i].Reason = r.Locate(n.Reason, "", "")
+	}
 	newer := only(res.Remainder.Notices, func(n reason.Notice) bool { return n.Code == reason.NewerWriter })
 	res.Notices = slices.Concat(r.advice(), newer, r.indexAdvice(), res.Writes.Notices(), measured, warnings)
 	for _, s := range res.Skipped {
@@ -56,6 +65,14 @@ func (s *Session) locate(tables []report.UnreadTable) {
 	}
 }
 
+func (s *Session) locateWork(work []report.PlannedJob) {
+	for i, w := range work {
+		if len(w.Why.Command) > 0 {
+			work[i].WaitFor(s.Locate(w.Why, w.Table, w.Locator))
+		}
+	}
+}
+
 // HasStaleHandles reports whether an application may keep a table open without refreshing it.
 func (res *RunResult) HasStaleHandles() bool {
 	return !res.FreshHandles && res.Tables > res.Applications.FreshTables() && slices.ContainsFunc(res.Rules, func(rule rule.Rule) bool { return !rule.FreshHandles })
@@ -69,7 +86,10 @@ func (r *runner) advice() (list reason.Notices) {
 		case application.NoMetric:
 			detail = fmt.Sprintf("recognized %s, whose queries name no metric", app.Name)
 		case application.UnknownMetric:
-			detail = fmt.Sprintf("has the columns of %s, which do not tell its metric", app.Name)
+			detail = "has the columns of " + app.Name
+			if !slices.ContainsFunc(cmp.Or(ruleFor(res.Rules, app.Tables[0]), &rule.Rule{}).Learned, rule.Use.IsSearched) {
+				detail += ", which do not tell its metric"
+			}
 		}
 		list = append(list, reason.ApplicationFound.With(detail).As(reason.Note).About(andOthers(app.Tables[0], app.Count)))
 	}

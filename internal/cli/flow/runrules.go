@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -56,7 +57,7 @@ func (r *runner) chooseEdits(ctx context.Context) (standing []rule.Rule, err err
 		return nil, err
 	}
 	standing = slices.DeleteFunc(slices.Clone(all.Rules), func(stored rule.Rule) bool { return !rule.MayShareTables(stored.Tables, r.allTables) })
-	r.first = !slices.ContainsFunc(standing, func(stored rule.Rule) bool { return !stored.OnlyLearned() })
+	r.first = len(rule.Written(standing)) == 0
 
 	// Nobody reads a warning between a run's start and its cleanup, so its flags take no protection away by accident.
 	flags := r.Edit
@@ -93,10 +94,16 @@ func (r *runner) sendEdits(ctx context.Context, body api.EditRulesBody, dryRun b
 	standing, err := r.chooseEdits(ctx)
 	if err == nil && len(r.edits) > 0 {
 		body.Rules = r.edits
-		edited, err = r.Master.EditRules(ctx, body, dryRun)
+		edited, err = r.EditRules(ctx, r.Master, body, dryRun)
 	}
 	untouched := only(standing, func(old rule.Rule) bool { return rule.Find(edited.Rules, old.Tables) == nil })
 	r.result.Rules = slices.Concat(edited.Rules, untouched)
+	written := rule.Written(r.result.Rules)
+	for i, one := range r.result.Rules {
+		if one.Implied {
+			r.result.Rules[i] = one.Following(one.WiderIn(written))
+		}
+	}
 	return edited, err
 }
 
@@ -128,7 +135,7 @@ func Preview(ctx context.Context, s *Session, o RunOptions) (result *PlanResult,
 		if err != nil {
 			return err
 		}
-		if edited.Plan, err = s.Master.Plan(ctx, api.PlanBody{Rules: r.result.Rules, CatchUp: true}); err != nil {
+		if edited.Plan, err = s.Master.Plan(ctx, api.PlanBody{Rules: rule.Stored(r.result.Rules), CatchUp: true}); err != nil {
 			return err
 		}
 		s.adapt(&edited.Plan)
@@ -153,6 +160,7 @@ func (s *Session) adapt(plan *report.Plan) {
 	}
 	s.locate(plan.Failed)
 	s.locate(plan.Blocked)
+	s.locateWork(plan.Work)
 	for i, n := range plan.Notices {
 		plan.Notices[i].Reason = s.Locate(n.Reason, "", "")
 	}
@@ -178,7 +186,17 @@ func Forget(ctx context.Context, s *Session, tables []string) (removed RemovedRu
 			}
 			removed.Patterns = append(removed.Patterns, pattern)
 		}
-		removed.After, err = s.Master.ChangeRules(ctx, api.RulesBody{Remove: removed.Patterns})
+		level, err := s.Master.FeatureLevel(ctx)
+		if err != nil {
+			return err
+		}
+		change := api.RulesBody{Remove: removed.Patterns}
+		for _, pattern := range removed.Patterns {
+			if table := (&rule.Rule{Tables: pattern}).Table(); table != "" && level >= usage.Level {
+				change.Forget = append(change.Forget, table)
+			}
+		}
+		removed.After, err = s.Master.ChangeRules(ctx, change)
 		return err
 	})
 	return removed, err

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -96,7 +97,10 @@ func (r *runner) scanningWrites(ctx context.Context, t report.TableHealth) (repo
 	if err != nil || inspected.Writes == nil { // an older master ignores the parameter
 		return report.ScanningWrites{}, false
 	}
-	return report.Scanning(t.Name, t.Health.Rows, *inspected.Writes, &r.result.Rules[i])
+	if t.Observed.Value().LastSeen(usage.Upsert) != 0 { // another learn would tell no more
+		inspected.Writes.Upserts = 0
+	}
+	return report.Scanning(t.Name, t.Health.Rows, *inspected.Writes, t.Observed.Into(&r.result.Rules[i]))
 }
 
 // Notices has one for each table.

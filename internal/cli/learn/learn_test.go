@@ -1,14 +1,18 @@
 package learn
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 )
@@ -31,6 +35,10 @@ func indexed(metric string) planlog.Query {
 	return planlog.Query{Kind: planlog.Search, Index: "vector_idx", Metric: metric, Count: 1}
 }
 
+func after(before []rule.Use, seen usage.Seen) []rule.Use {
+	return (&usage.Table{Seen: usage.Seen{Learned: before}}).Add(usage.Report{Seen: seen}, 0).Learned
+}
+
 func TestWhichPlansProveAMetric(t *testing.T) {
 	old, current := readers.Lance(0, 39), readers.Lance(12, 0)
 	for name, c := range map[string]struct {
@@ -47,11 +55,8 @@ func TestWhichPlansProveAMetric(t *testing.T) {
 		"an earlier log":                   {current, []planlog.Query{scan("cosine")}, []string{"l2"}, []string{"cosine", "l2"}},
 	} {
 		table := newTable(c.reader)
-		for _, q := range c.queries {
-			table.AddQuery(q)
-		}
 
-		uses := table.Uses([]rule.Use{{Column: "vector", Metrics: c.before}})
+		uses := after([]rule.Use{{Column: "vector", Metrics: c.before}}, table.AddQueries(c.queries...))
 
 		if len(uses) != 1 || !slices.Equal(uses[0].Metrics, c.want) {
 			t.Errorf("%s: got %+v, want %q", name, uses, c.want)
@@ -69,9 +74,8 @@ func TestOnlyTheTablesColumnsAreKept(t *testing.T) {
 	for _, column := range []string{"image", "tenant", "a secret"} {
 		q.Conditions = append(q.Conditions, predicate.Condition{Column: column, Operator: predicate.Equals})
 	}
-	table.AddQuery(q)
 
-	got := rule.Rule{Learned: table.Uses(nil)}
+	got := rule.Rule{Learned: after(nil, table.AddQueries(q))}
 
 	want := rule.Rule{Learned: []rule.Use{
 		{Column: "vector", Metrics: []string{"cosine"}, Filters: []string{"Tenant"}, Limits: []int64{3, rule.MaxLimit}, ExactDistances: true, FilteredPercent: 100},
@@ -87,7 +91,7 @@ func TestASearchOfAStructsOnlyFieldHasItsColumn(t *testing.T) {
 	q := scan("l2")
 	q.Read = []string{"nest"}
 
-	table.AddQuery(q)
+	table.AddQueries(q)
 
 	if got := table.Searched(); !slices.Equal(got, []string{"nest.v"}) {
 		t.Errorf("got %q", got)
@@ -113,5 +117,41 @@ func TestMatch(t *testing.T) {
 		if !maps.Equal(got, c.want) {
 			t.Errorf("%s: got %v", name, got)
 		}
+	}
+}
+
+func TestUnusualNamesAreLearnedOrMentioned(t *testing.T) {
+	for name, readable := range map[string]bool{
+		"user id": true, "größe": true, "a-b": true, "price (usd)": true, "x[0]": true, "a,b": true, "'s": true, "NULL": true, "%": true, "a = b": false, "p AND q": false,
+	} {
+		table := NewTable("local/items", api.Table{Fields: []api.Field{{ParentID: lance.TopLevel, Name: name, Type: "string"}}}, 0)
+		filter := name + ` = Utf8("secret AND f(secret) = x")`
+
+		seen := table.AddQueries(planlog.Query{Kind: planlog.Lookup, Count: 1, Conditions: predicate.Logical(filter), Verbatim: predicate.Verbatim(filter)})
+
+		if (len(seen.Learned) == 1) != readable || (len(table.Notes) == 0) != readable || strings.Contains(fmt.Sprint(seen, table.Notes), "secret") {
+			t.Errorf("%s gives %+v and %q", name, seen.Learned, table.Notes)
+		}
+	}
+}
+
+func TestAMixOfStaleAndFreshHandlesDoesNotFlap(t *testing.T) {
+	table := newTable(0)
+	var all usage.Seen
+	changes, before := 0, false
+	for i := range 1000 {
+		q := indexed("cosine")
+		if i%10 == 0 {
+			q = scan("cosine")
+		}
+		q.LastAt = times.Millis(1e12 + 4000*i)
+		all = all.Plus(table.AddQueries(q))
+		if _, now := all.Bypassing("vector", "cosine", 1, q.LastAt); now != before {
+			changes++
+			before = now
+		}
+	}
+	if changes > 5 || !before {
+		t.Errorf("the verdict changed %d times, and ends as %t", changes, before)
 	}
 }

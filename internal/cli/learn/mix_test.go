@@ -30,16 +30,16 @@ func TestTheShareOfFilteredSearches(t *testing.T) {
 		table := newTable(0)
 		q := scan("cosine")
 		q.Count = c.plain
-		table.AddQuery(q)
+		seen := table.AddQueries(q)
 		if c.filtered > 0 {
 			q.Count = c.filtered
 			q.Conditions = []predicate.Condition{{Column: "tenant", Operator: predicate.Equals}}
 			q.Postfilter = c.postfilter
-			table.AddQuery(q)
+			seen = seen.Plus(table.AddQueries(q))
 		}
 
-		first := rule.Rule{Learned: table.Uses(c.before)}
-		second := rule.Rule{Learned: table.Uses(first.Learned)}
+		first := rule.Rule{Learned: after(c.before, seen)}
+		second := rule.Rule{Learned: after(first.Learned, seen)}
 
 		if first.UseOf("vector").FilteredPercent != c.want || !rule.Same(&first, &second) {
 			t.Errorf("%s: learned %+v, and then %+v", name, first.Learned, second.Learned)

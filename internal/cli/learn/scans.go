@@ -7,9 +7,11 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -22,6 +24,7 @@ type Scan struct {
 
 // Explain says of each call which columns it scans. r is the rule that follows, and tasks are those of the table under it.
 func (t *Table) Explain(r *rule.Rule, tasks []planner.Chore) {
+	sortCalls(t.Calls)
 	t.noteMetrics(r, tasks)
 	for i := range t.Calls {
 		c := &t.Calls[i]
@@ -32,7 +35,7 @@ func (t *Table) Explain(r *rule.Rule, tasks []planner.Chore) {
 			t.Notes = append(t.Notes, tiedTexts)
 		}
 		for _, column := range c.Texts {
-			c.Scans = append(c.Scans, Scan{column, cmp.Or(t.planned(column, tasks), "it has no full-text index")})
+			c.Scans = append(c.Scans, Scan{column, cmp.Or(t.planned(column, tasks), t.unusedByText(column))})
 		}
 		for _, condition := range c.Conditions {
 			if !c.Postfilter && !slices.Contains(c.indexed, condition.Column) { // a postfilter reads only the hits
@@ -122,8 +125,15 @@ func (t *Table) unusedBySearch(c *Call) string {
 	return bypassed(x)
 }
 
+func (t *Table) unusedByText(column string) string {
+	if x, indexed := t.textIndexOn(column); indexed {
+		return bypassed(x)
+	}
+	return "it has no full-text index"
+}
+
 func bypassed(x api.Index) string {
-	return fmt.Sprintf("the log or the application's handle is older than %s, or its Lance does not use that here", x.Name)
+	return fmt.Sprintf("the application opened the table before %s was built, so restart it; or its Lance does not use that index here", x.Name)
 }
 
 // answers reports whether an index's type can answer an operator. Of a type that is not known, it is assumed.
@@ -161,24 +171,13 @@ func (c Call) Shape() string {
 	if c.Range {
 		parts = append(parts, "a distance range")
 	}
-	var conditions []string
-	for _, condition := range c.Conditions {
-		conditions = append(conditions, condition.Column+" "+symbols[condition.Operator])
+	if where := text.Where(c.Conditions, c.Postfilter); c.Guessed {
+		parts = append(parts, "probably "+where)
+	} else if where != "" {
+		parts = append(parts, where)
 	}
-	if len(conditions) > 0 {
-		lead := "where "
-		if c.Postfilter {
-			lead = "then where "
-		}
-		if c.Guessed {
-			lead = "probably " + lead
-		}
-		parts = append(parts, lead+strings.Join(conditions, ", "))
+	if c.Kind == usage.Upsert && len(c.Conditions) == 0 {
+		parts = append(parts, "by a key that maintenance will look for")
 	}
 	return strings.Join(parts, ", ")
-}
-
-var symbols = map[predicate.Operator]string{
-	predicate.Equals: "= ?", predicate.Range: "in a range", predicate.Prefix: "LIKE ?%", predicate.Contains: "LIKE %?%",
-	predicate.Labels: "has ?", predicate.Other: "(other)",
 }

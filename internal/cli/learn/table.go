@@ -8,14 +8,18 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 )
 
-// Upsert is the kind of a call that only the table's history shows.
-const Upsert planlog.Kind = "upsert"
+// maxCalls bounds those of a table that a report shows.
+const maxCalls = 256
 
 // Call is one shape of the application's calls. It has no value, and names only columns and indexes that its table has.
 type Call struct {
@@ -30,7 +34,7 @@ type Call struct {
 	Range    bool   `json:"distance_range,omitzero"`
 	Pylance  bool   `json:"pylance,omitzero"` // it seems to come from there, and not from LanceDB
 
-	Texts []string `json:"texts,omitzero"` // the columns of a text search that have no full-text index
+	Texts []string `json:"texts,omitzero"` // the columns of a text search that it scans
 
 	Conditions []predicate.Condition `json:"conditions,omitzero"`
 	Postfilter bool                  `json:"postfilter,omitzero"`
@@ -40,6 +44,7 @@ type Call struct {
 	Scans   []Scan   `json:"scans,omitzero"`
 
 	searchesIndex bool
+	text          string   // the column of a text search, if it is known to have one
 	indexed       []string // the columns of its conditions that an index answers
 }
 
@@ -54,16 +59,42 @@ type Table struct {
 	schema  *lance.Dataset
 	indexes []api.Index
 	reader  readers.LanceVersion
+	handles map[[2]string]*handle // by column and metric
 }
 
 // NewTable returns one without calls. reader is the oldest Lance that uses it.
 func NewTable(name string, t api.Table, reader readers.LanceVersion) *Table {
-	return &Table{Name: name, schema: t.Columns(), indexes: t.Indexes, reader: reader}
+	return &Table{Name: name, schema: t.Columns(), indexes: t.Indexes, reader: reader, handles: map[[2]string]*handle{}}
 }
 
-// AddQuery adds a query of the log, unless it names no column of the table.
-func (t *Table) AddQuery(q planlog.Query) {
-	c := Call{Kind: q.Kind, Count: q.Count, Conditions: t.known(q.Conditions), Postfilter: q.Postfilter}
+// Refresh takes the table's present columns and indexes.
+func (t *Table) Refresh(now api.Table) {
+	t.schema = now.Columns()
+	t.indexes = now.Indexes
+}
+
+// AddQueries adds those of a part of the log that name a column of the table, and returns what they show.
+func (t *Table) AddQueries(queries ...planlog.Query) (seen usage.Seen) {
+	var calls []Call
+	for _, q := range queries {
+		c := t.callOf(q)
+		if c.Column != "" || q.Kind == planlog.Text || q.Kind != planlog.Search && len(c.Conditions) > 0 {
+			t.add(c)
+			calls = append(calls, c)
+			seen = seen.Plus(t.counted(c, q))
+		}
+	}
+	sortCalls(calls)
+	seen.Learned = t.uses(calls)
+	for i := range seen.Searches {
+		t.follow(&seen.Searches[i])
+	}
+	return seen
+}
+
+func (t *Table) callOf(q planlog.Query) Call {
+	c := Call{Kind: q.Kind, Count: q.Count, Conditions: t.known(slices.Concat(q.Conditions, q.Verbatim)), Postfilter: q.Postfilter}
+	t.noteUnread(q, c)
 	for _, name := range append([]string{q.Index}, q.ScalarIndexes...) {
 		if x, found := t.indexNamed(name); found {
 			c.Indexes = append(c.Indexes, x.Name)
@@ -87,16 +118,47 @@ func (t *Table) AddQuery(q planlog.Query) {
 			c.Indexes = append(c.Indexes, x.Name)
 		}
 	}
+	if q.Kind == planlog.Text {
+		t.readTexts(&c, q)
+	}
+	return c
+}
+
+// readTexts tells the columns that a text search scans from those whose index it uses. It scans unindexed rows there, too.
+func (t *Table) readTexts(c *Call, q planlog.Query) {
+	var columns []string
 	for _, column := range q.Texts {
-		_, indexed := t.index(func(x api.Index) bool {
-			return t.path(x.Path) == t.path(column) && x.Type == string(indextype.Inverted)
-		})
-		if t.path(column) != "" && !indexed {
-			c.Texts = append(c.Texts, t.path(column))
+		columns = with(columns, t.path(column))
+	}
+	for _, x := range t.indexes {
+		if x.Type == string(indextype.Inverted) && len(q.Texts) == 0 {
+			columns = with(columns, t.path(x.Path))
 		}
 	}
-	if c.Column != "" || q.Kind == planlog.Text || q.Kind != planlog.Search && len(c.Conditions) > 0 {
-		t.add(c)
+	for _, column := range columns {
+		if x, indexed := t.textIndexOn(column); indexed && q.TextIndexed {
+			c.Indexes = append(c.Indexes, x.Name)
+			c.searchesIndex = true
+		} else if column != "" {
+			c.Texts = append(c.Texts, column)
+		}
+	}
+	if len(columns) == 1 {
+		c.text = columns[0]
+	}
+}
+
+// noteUnread says that a filter was not understood. Its text may have values, so the note names only the table's columns.
+func (t *Table) noteUnread(q planlog.Query, c Call) {
+	unknown := func(condition predicate.Condition) bool {
+		isPart := func(known predicate.Condition) bool {
+			return strings.Contains(strings.ReplaceAll(known.Column, "`", ""), condition.Column)
+		}
+		return t.path(condition.Column) == "" && !slices.ContainsFunc(c.Conditions, isPart)
+	}
+	const note = "some filters name no column that the table has, or one whose name the log garbles; to index such a column, give --index, and --filter for searches"
+	if (slices.ContainsFunc(q.Conditions, unknown) || len(q.Verbatim) > 0 && len(q.Conditions)+len(c.Conditions) == 0) && !slices.Contains(t.Notes, note) {
+		t.Notes = append(t.Notes, note)
 	}
 }
 
@@ -114,7 +176,9 @@ func (t *Table) add(c Call) {
 			return
 		}
 	}
-	t.Calls = append(t.Calls, c)
+	if len(t.Calls) < maxCalls {
+		t.Calls = append(t.Calls, c)
+	}
 }
 
 // Searched returns the columns of the vector searches.
@@ -127,105 +191,37 @@ func (t *Table) Searched() (columns []string) {
 	return columns
 }
 
-// AddDeletes adds the deletes of the history that have a condition, unless the log has shown some.
-func (t *Table) AddDeletes(count int64, condition predicate.Condition) {
-	known := t.known([]predicate.Condition{condition})
-	if len(known) > 0 && !slices.ContainsFunc(t.Calls, func(c Call) bool { return c.Kind == planlog.Delete && slices.Contains(c.Conditions, known[0]) }) {
-		t.Calls = append(t.Calls, Call{Kind: planlog.Delete, Count: count, FromHistory: true, Conditions: known})
-	}
-}
-
-// AddUpserts adds the upserts of the history, which match rows by a key.
-func (t *Table) AddUpserts(count int64, key []string, guessed bool) {
-	var conditions []predicate.Condition
-	for _, column := range key {
-		conditions = append(conditions, predicate.Condition{Column: column, Operator: predicate.Equals})
-	}
-	if conditions = t.known(conditions); len(conditions) > 0 {
-		t.Calls = append(t.Calls, Call{Kind: Upsert, Count: count, FromHistory: true, Conditions: conditions, Guessed: guessed})
-	}
-}
-
-// known returns the conditions on the table's scalar columns, in their stored spelling. Anything else may be part of a value.
-func (t *Table) known(conditions []predicate.Condition) (list []predicate.Condition) {
-	for _, c := range conditions {
-		c.Column = t.path(c.Column)
-		if c.Column != "" && !t.holdsVectors(c.Column) && !slices.Contains(list, c) {
-			list = append(list, c)
+// SetHistory takes the deletes and upserts of the table's newest versions, the last of which was written at a time, and returns
+// what they show. It leaves out the deletes that the log has shown.
+func (t *Table) SetHistory(w inspect.Writes, key integrity.Key, at times.Millis) (seen usage.Seen) {
+	t.Calls = slices.DeleteFunc(t.Calls, func(c Call) bool { return c.FromHistory })
+	var calls []Call
+	for _, deletes := range w.Conditions {
+		known := t.known([]predicate.Condition{deletes.Condition})
+		if len(known) > 0 && !slices.ContainsFunc(t.Calls, func(c Call) bool { return c.Kind == usage.Delete && slices.Contains(c.Conditions, known[0]) }) {
+			calls = append(calls, Call{Kind: usage.Delete, Count: deletes.Deletes, FromHistory: true, Conditions: known})
 		}
 	}
-	return list
-}
-
-// searched returns the column of a vector search, or nothing if that cannot be told.
-func (t *Table) searched(q planlog.Query) string {
-	if x, found := t.indexNamed(q.Index); found {
-		return x.Path
-	}
-	candidates := q.Read
-	if q.Index == planlog.Unnamed {
-		candidates = nil
-		for _, x := range t.indexes {
-			candidates = append(candidates, x.Path)
+	if w.Upserts > 0 {
+		var conditions []predicate.Condition
+		for _, column := range key.Columns {
+			conditions = append(conditions, predicate.Condition{Column: column, Operator: predicate.Equals})
 		}
+		calls = append(calls, Call{Kind: usage.Upsert, Count: w.Upserts, FromHistory: true, Conditions: t.known(conditions), Guessed: key.Guessed})
 	}
-	var read []string
-	for _, f := range t.schema.Fields {
-		path := t.path(t.schema.PathOf(f.ID))
-		// A plan names a whole struct where it reads all of its fields.
-		isRead := slices.ContainsFunc(candidates, func(column string) bool { return strings.HasPrefix(path+".", t.path(column)+".") })
-		if isRead && t.holdsVectors(path) && !slices.Contains(read, path) {
-			read = append(read, path)
-		}
+	for _, c := range calls {
+		seen = seen.Plus(t.counted(c, planlog.Query{LastAt: at}))
 	}
-	if len(read) > 1 { // the filter has read the others
-		read = slices.DeleteFunc(read, func(path string) bool {
-			return slices.ContainsFunc(q.Conditions, func(c predicate.Condition) bool { return t.path(c.Column) == path })
-		})
-	}
-	if len(read) != 1 {
-		return ""
-	}
-	return read[0]
+	t.Calls = append(t.Calls, calls...)
+	seen.Learned = t.uses(calls)
+	return seen
 }
-
-// path returns the stored spelling of a column, or nothing.
-func (t *Table) path(column string) string {
-	c, err := t.schema.Column(column)
-	if err != nil {
-		return ""
-	}
-	return c.Path
-}
-
-func (t *Table) holdsVectors(path string) bool {
-	column, err := t.schema.Column(path)
-	return err == nil && column.HoldsVectors()
-}
-
-func (t *Table) indexNamed(name string) (api.Index, bool) {
-	return t.index(func(x api.Index) bool { return x.Name == name })
-}
-
-func (t *Table) indexOn(column string) (api.Index, bool) {
-	return t.index(func(x api.Index) bool { return t.path(x.Path) == column })
-}
-
-func (t *Table) index(fits func(api.Index) bool) (api.Index, bool) {
-	if i := slices.IndexFunc(t.indexes, fits); i >= 0 {
-		return t.indexes[i], true
-	}
-	return api.Index{}, false
-}
-
-// kinds are in the order in which calls are shown.
-var kinds = []planlog.Kind{planlog.Search, planlog.Text, planlog.Lookup, planlog.Count, Upsert, planlog.Delete}
 
 // sortCalls puts the most frequent of each kind first.
-func (t *Table) sortCalls() {
-	slices.SortStableFunc(t.Calls, func(a, b Call) int {
+func sortCalls(calls []Call) {
+	slices.SortStableFunc(calls, func(a, b Call) int {
 		return cmp.Or(
-			cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind)),
+			cmp.Compare(slices.Index(usage.Kinds, a.Kind), slices.Index(usage.Kinds, b.Kind)),
 			cmp.Compare(b.Count, a.Count),
 			strings.Compare(a.Shape(), b.Shape()),
 		)

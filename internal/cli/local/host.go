@@ -17,6 +17,8 @@ type Host struct {
 	Env   []string // as from os.Environ
 	Stdin io.Reader
 	Warn  func(format string, args ...any)
+	// HasChild says that this process must keep its user, or it could no longer signal the application that it has started.
+	HasChild bool
 
 	became int // the user for whom this process has given up root, or 0
 }

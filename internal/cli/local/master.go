@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/inbox"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -61,11 +63,13 @@ func (s *Session) FindMaster(ctx context.Context) error {
 	if s.Rescues && !first && !hasRoom(data, journalRoom) { // an up would die of its next write, too
 		return s.startOnCopy(ctx, root, data)
 	}
+	s.Inbox = inbox.Of(data)
 	if found, err := s.useUp(ctx, data); found || err != nil {
 		return err
 	}
 	if s.Options.Data == "" {
 		if found, err := s.useDefaultMaster(ctx, data, first); found || err != nil {
+			s.Inbox = ""
 			return err
 		}
 	}
@@ -75,6 +79,9 @@ func (s *Session) FindMaster(ctx context.Context) error {
 // startOwn starts the session's own master, on the journal or in its place. first says that there is none yet.
 func (s *Session) startOwn(ctx context.Context, root Folder, data string, first bool) error {
 	switch {
+	case s.leaves(data):
+		s.unserved = root
+		return nil
 	case first && s.Need == OldJournal:
 		return exit.With(exit.Failed, "%s has no journal, and no master serves it", s.Folder).Next(OtherJournal)
 	case s.Need == ReadJournal && !s.hasJournal(data):
@@ -91,7 +98,7 @@ func (s *Session) startOwn(ctx context.Context, root Folder, data string, first 
 
 func (s *Session) hasJournal(data string) bool {
 	_, err := fs.Stat(s.root.files(data), datadir.IdentityFile)
-	return !errors.Is(err, fs.ErrNotExist)
+	return !errors.Is(err, fs.ErrNotExist) || !s.Inbox.IsEmpty()
 }
 
 // awaitJournal starts the session's own master once no other run has the journal.
@@ -106,6 +113,10 @@ func (s *Session) awaitJournal(ctx context.Context, root Folder, data string) er
 		}
 		if found, err := s.useUp(ctx, data); found || err != nil { // it may have been starting
 			return err
+		}
+		if s.leaves(data) {
+			s.unserved = root
+			return nil
 		}
 		if !warned && !s.Quiet {
 			s.Warn("another run has the journal in %s; waiting for it", data)
@@ -159,6 +170,8 @@ func (s *Session) useNamedMaster(ctx context.Context) error {
 	if err := s.Dial(); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.Patience, s.Limit))
+	defer cancel()
 	served, err := s.FindCatalog(ctx)
 	if err != nil || served {
 		return err
@@ -205,7 +218,7 @@ func (s *Session) probe(ctx context.Context, address string, connect func() (*cl
 	if s.Master, err = connect(); err != nil {
 		return false, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeTime)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.Patience/2, probeTime)) // there are two to ask
 	defer cancel()
 	found, err = s.FindCatalog(ctx)
 	if !found {
@@ -291,7 +304,11 @@ func (s *Session) startMaster(ctx context.Context, root Folder, data string) err
 	if err := errors.Join(s.noteOrigin(data, Folder(s.Catalog.Root)), s.root.restore(ctx, s.Master)); err != nil {
 		return err
 	}
-	return CheckStore(ctx, s.Master, s.Catalog.Name)
+	if err := CheckStore(ctx, s.Master, s.Catalog.Name); err != nil {
+		return err
+	}
+	s.TakeInbox(ctx)
+	return nil
 }
 
 // FindMasterOfJob connects to the master of the folder, if one is given.

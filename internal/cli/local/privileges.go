@@ -74,6 +74,9 @@ func (h *Host) becomeOwner(f Folder, journal fs.FileInfo) error {
 		return exit.With(exit.Failed, "the journal in %s is that of user %d, who does not own the folder, and root does not trust it", f, uid).
 			Next("run this command as that user")
 	}
+	if h.HasChild {
+		return fmt.Errorf("the journal in %s is that of user %d, and root becomes that user only once the application has ended", f, uid)
+	}
 	env := []string{"PATH=" + h.Getenv("PATH", "/usr/bin:/bin"), "LANG=" + h.Getenv("LANG", "C"), "TERM=" + h.Getenv("TERM", "dumb")}
 	var groups []int
 	if owner, err := user.LookupId(strconv.Itoa(uid)); err == nil {

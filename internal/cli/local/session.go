@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/app/service"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/inbox"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -55,15 +56,23 @@ type Session struct {
 	Rescues bool   // it goes on with a copy of the journal, if that has no room
 	Quiet   bool
 
+	Manner   Manner
+	Beside   bool          // it runs beside an application, whose signals are not meant for it
+	Patience time.Duration // how long a master may take for its first answer; 0: the usual time
+
 	Folder    Folder
 	Master    *client.Client
-	Address   string      // of that master, without a password; empty for the session's own
-	Catalog   api.Catalog // that has the folder
-	Own       *app.Single // nil: another process is the master
-	Data      string      // the journal of the session's own master
-	Temporary bool        // that journal is removed at the end
-	Copied    bool        // it stands in for one that has no room
+	Address   string        // of that master, without a password; empty for the session's own
+	Catalog   api.Catalog   // that has the folder
+	Own       *app.Single   // nil: another process is the master
+	Data      string        // the journal of the session's own master
+	Temporary bool          // that journal is removed at the end
+	Copied    bool          // it stands in for one that has no room
+	Inbox     inbox.Folder  // of the folder's journal; empty if the master has another one
+	Taken     inbox.Receipt // of what the session's own master has found there
 
+	unserved  Folder // the journal's, if the session does without that
+	inboxDue  time.Time
 	bare      bool         // the folder is a table that lacks the suffix in a store, or is empty or set aside
 	root      *rootJournal // nil, unless root keeps the folder's journal outside of it
 	hasWorker bool
@@ -80,8 +89,12 @@ var (
 
 // Run finds a master and works with it, until the time limit or a signal. Then it stops what it has started.
 func (s *Session) Run(ctx context.Context, find, work func(context.Context) error) (err error) {
-	signals, end := s.stopSignals(s.Options)
-	defer end()
+	var signals <-chan os.Signal
+	if !s.Beside {
+		var end func()
+		signals, end = s.stopSignals(s.Options)
+		defer end()
+	}
 	ctx, s.stop = context.WithCancelCause(ctx)
 	defer s.stop(nil)
 	ctx, cancel := context.WithTimeoutCause(ctx, s.Limit, errTimeLimit)

@@ -83,6 +83,8 @@ func (h *Host) Serve(ctx context.Context, u Up) (err error) {
 func (h *Host) serve(ctx context.Context, u Up, root *rootJournal) error {
 	signals, end := h.stopSignals(u.Options)
 	defer end()
+	serving, stopServing := context.WithCancel(ctx)
+	defer stopServing()
 	var master *app.Single
 	addressFile := filepath.Join(u.Data, datadir.AddressFile)
 	return service.Run(ctx, service.Lifecycle{
@@ -110,9 +112,13 @@ func (h *Host) serve(ctx context.Context, u Up, root *rootJournal) error {
 			if err := root.follow(ctx, address); err != nil {
 				return err
 			}
+			if err := h.followInbox(serving, u, address); err != nil {
+				return err
+			}
 			return u.Ready(address, u.Data)
 		},
 		Stopping: func() {
+			stopServing()
 			_ = os.Remove(addressFile) // one that stays is found to be wrong
 			_ = root.follow(ctx, master.Addrs().HTTP)
 		},

@@ -20,6 +20,9 @@ import (
 // which it installs if need be. That goes into the user's cache folder, or else into the given one.
 func (h *Host) findPython(ctx context.Context, named, folder string, check worker.PythonCheck) (string, error) {
 	missing := check(ctx, named)
+	if ctx.Err() != nil { // so the check says nothing
+		return "", ctx.Err()
+	}
 	if missing != nil && named != "" && h.became != 0 {
 		missing = fmt.Errorf("%w; this runs as user %d, who owns the journal, so name a Python that this user can run", missing, h.became)
 	}
@@ -44,6 +47,9 @@ func (h *Host) findPython(ctx context.Context, named, folder string, check worke
 	defer lock.Close()
 	if python, ok := worker.Installed(ctx, folder, check); ok {
 		return python, nil
+	}
+	if ctx.Err() != nil {
+		return "", ctx.Err()
 	}
 	why := "pylance, which builds the indexes, is not installed"
 	if differs {

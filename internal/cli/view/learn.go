@@ -13,8 +13,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/learn"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/lance/planlog"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // Seen shows the calls, and the rules that follow.
@@ -33,7 +35,7 @@ func Seen(out *output.Page, res *flow.LearnResult) {
 		out.Printf("note: the log also has queries of %s, which matches no table in this folder\n", path)
 	}
 	out.Notices(output.Labelled(res.Notices))
-	if !res.Changed {
+	if !res.Changed || len(res.Rules) == 0 {
 		return
 	}
 	out.Printf("\nThis follows, in the form of a file for --rules:\n\n")
@@ -49,15 +51,6 @@ func Seen(out *output.Page, res *flow.LearnResult) {
 	cleanupText(out, res.Plan)
 }
 
-var callNames = map[planlog.Kind][2]string{
-	planlog.Search: {"search", "searches"},
-	planlog.Text:   {"text search", "text searches"},
-	planlog.Lookup: {"lookup", "lookups"},
-	planlog.Count:  {"count", "counts"},
-	planlog.Delete: {"delete", "deletes"},
-	learn.Upsert:   {"upsert", "upserts"},
-}
-
 func callsText(out *output.Page, t *learn.Table) {
 	if t.Logged != "" {
 		out.Printf("%s, which the log calls %s:\n", t.Name, t.Logged)
@@ -66,11 +59,7 @@ func callsText(out *output.Page, t *learn.Table) {
 	}
 	shown := output.First(out, output.Many, t.Calls)
 	for _, c := range shown {
-		name := callNames[c.Kind][min(c.Count, 2)-1]
-		if c.FromHistory {
-			name += " in the history"
-		}
-		out.Printf("  %s %s\n", text.Grouped(c.Count), strings.TrimSuffix(name+": "+c.Shape(), ": "))
+		out.Printf("  %s\n", strings.TrimSuffix(text.CallCount(c.Kind, c.Count, c.FromHistory)+": "+c.Shape(), ": "))
 		if len(c.Indexes) > 0 {
 			out.Printf("    uses %s\n", strings.Join(c.Indexes, " and "))
 		}
@@ -88,7 +77,9 @@ func callsText(out *output.Page, t *learn.Table) {
 func Learned(out *output.Page, res *flow.LearnResult, s *local.Session) {
 	forbiddenText(out, res.Forbidden, false)
 	switch {
-	case res.Saved && s.Own == nil:
+	case len(res.Unruled) > 0:
+		out.Printf("Saved, but no rule matches %s, so nothing is built there. Make one with:\n  %v\n", report.FirstNames(res.Unruled), keepCommand(s, res.Unruled[0]))
+	case res.Saved && s.Address != "":
 		out.Printf("Saved. The master at %s builds the indexes.\n", s.Address)
 		halted(out, res.Plan.HaltedWhy, res.Plan.Halted)
 	case res.Saved:
@@ -100,10 +91,18 @@ func Learned(out *output.Page, res *flow.LearnResult, s *local.Session) {
 	}
 }
 
+func keepCommand(s *local.Session, table string) remedy.Command {
+	if s.FindsByFolder() {
+		return s.Command("run").With("--tables", rule.OnlyTable(table))
+	}
+	return hint.KeepCommand(table)
+}
+
 // rulesYAML writes rules as a file has them, with a line for each index and each learned column.
 func rulesYAML(rules []rule.Rule) string {
 	rules = slices.Clone(rules)
 	for i := range rules {
+		rules[i].Implied = false
 		rules[i].UpdatedAt = 0
 		rules[i].UpdatedBy = ""
 	}

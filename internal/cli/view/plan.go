@@ -3,6 +3,7 @@ package view
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
@@ -134,7 +135,11 @@ func workNotesText(out *output.Page, work []report.PlannedJob) {
 func Rules(out *output.Page, list api.Rules) {
 	t := out.Table("TABLES", "LAG", "VERSIONS", "CHANGED", "SAYS").Wide("BY")
 	for _, r := range list.Rules {
-		t.Row(r.Tables, times.Duration(r.MaxLag()), text.Retention(r), out.Age(r.UpdatedAt), text.RuleExtras(r), r.UpdatedBy)
+		says := text.RuleExtras(r)
+		if r.Implied {
+			says = strings.TrimSuffix("implied: "+says, ": ")
+		}
+		t.Row(r.Tables, times.Duration(r.MaxLag()), text.Retention(r), out.Age(r.UpdatedAt), says, r.UpdatedBy)
 	}
 	t.End()
 }

@@ -11,12 +11,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
-// Status shows what was done, what runs, and what needs attention.
+// Status shows what was done, what runs, and what needs attention, the most urgent first.
 func Status(out *output.Page, s *local.Session, status api.Status) {
 	switch sum := status.Summary; {
 	case sum.Tables > 0:
@@ -28,17 +29,20 @@ func Status(out *output.Page, s *local.Session, status api.Status) {
 	}
 	statusCard(out, s, status)
 	if out.Wide {
-		gainsText(out, "Measured", text.Measures(status.Gains))
+		gainsText(out, "Measured with our own queries", text.Measures(status.Gains))
 	}
 	out.Blank()
-	conditionText(out, s, status, report.Degraded, output.Degraded)
-	conditionText(out, s, status, report.Late, output.Behind)
-	delaysText(out, s, status)
+	attentionText(out, s, status)
 	for _, j := range status.Losses {
 		subject := fmt.Sprintf("job %d, %s, %s ago", j.ID, text.TableName(j.Target), out.Age(j.Result.At))
 		out.Notice(lossNotice(subject, j))
 	}
-	attentionText(out, s, status)
+	conditionText(out, s, status, report.Late, output.Behind)
+	conditionText(out, s, status, report.Degraded, output.Degraded)
+	for _, n := range output.First(out, output.Few, status.Advice) {
+		out.Notice(output.Notice{Label: output.Note, Subject: n.Subject, Reason: s.Locate(n.Reason, "", "")})
+	}
+	delaysText(out, s, status)
 	masterHint(out, s)
 }
 
@@ -51,6 +55,12 @@ func statusCard(out *output.Page, s *local.Session, status api.Status) {
 	}
 	c.Add("last 30 days", cmp.Or(strings.Join(work, ", "), "no rows indexed, and no space freed"))
 	c.Add("recall", text.RecallRange(status.Gains))
+	if sum := status.Summary; sum.Tables > 0 {
+		callLines(out, c, sum.Calls.Totals)
+		if others := sum.Tables - sum.Calls.Tables; others > 0 && sum.Calls.Tables > 0 {
+			c.Add("calls", "none observed of "+text.Counted(others, "other table"))
+		}
+	}
 	if sum := status.Summary; sum.Reclaimable > 0 {
 		c.Addf("size", "%s, of which about %s are reclaimable", text.Bytes(cmp.Or(sum.Stored, sum.Bytes+sum.Reclaimable)), text.Bytes(sum.Reclaimable)) // older masters send no Stored
 	}
@@ -85,6 +95,8 @@ func attentionText(out *output.Page, s *local.Session, status api.Status) {
 	case status.Summary.Incomplete:
 		out.Line("Not all tables were read yet.")
 	}
+	out.FewNotices(warningNotices(s, status.Warnings, true))
+	conditionText(out, s, status, report.Attention, output.Attention)
 	failed := output.First(out, output.Few, status.Failed)
 	for _, f := range failed {
 		n := failureNotice(f.Job)
@@ -99,16 +111,21 @@ func attentionText(out *output.Page, s *local.Session, status api.Status) {
 		out.Printf("failed: and %d more\n", more)
 		out.Step(remedy.Run("", remedy.Lancemaster("job", "list", "--state", "failed")))
 	}
-	conditionText(out, s, status, report.Attention, output.Attention)
-	var list []output.Notice
-	for _, w := range status.Warnings {
-		why := reason.Reason{Code: reason.Code(w.Code), Detail: w.Message, Step: w.Step}
-		list = append(list, output.Notice{Label: output.Attention, Reason: s.Locate(why, "", "")})
-	}
+	list := warningNotices(s, status.Warnings, false)
 	for _, gap := range status.Notices.OrTexts(reason.Warning, status.Gaps) {
 		list = append(list, output.Notice{Label: output.Attention, Reason: gap.Reason})
 	}
 	out.FewNotices(list)
+}
+
+func warningNotices(s *local.Session, warnings []members.Warning, urgent bool) (list []output.Notice) {
+	for _, w := range warnings {
+		if w.Urgent == urgent {
+			why := reason.Reason{Code: reason.Code(w.Code), Detail: w.Message, Step: w.Step}
+			list = append(list, output.Notice{Label: output.Attention, Reason: s.Locate(why, "", "")})
+		}
+	}
+	return list
 }
 
 // conditionText names the worst tables that have a condition.

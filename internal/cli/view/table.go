@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -110,7 +111,7 @@ func qualityLines(out *output.Page, c *output.Card, q planner.IndexQuality) {
 		c.Add("  recall", text.IndexRecall(q))
 	}
 	c.Add("  earlier", text.EarlierRecall(q))
-	c.Add("  time", text.QueryTime(q.Current))
+	c.Add("  our timing", text.QueryTime(q.Current))
 	if q.MetricSource == indextype.MetricUnknown {
 		c.Add("  note", remedy.Run(text.MayGoUnused+"; see", remedy.Lancemaster("learn", "--help")))
 	}
@@ -218,6 +219,7 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 		qualityLines(out, c, v.QualityOf(x.Name))
 	}
 	c.Add("application", v.Application)
+	callLines(out, c, v.Observed.Value().Calls)
 	if v.OldestReader != 0 {
 		c.Add("oldest reader", v.OldestReader.String())
 	}
@@ -245,6 +247,20 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 	}
 	c.Add("rule", v.Rule)
 	c.End()
+}
+
+// callLines say what the application was seen to get.
+func callLines(out *output.Page, c *output.Card, calls []usage.Call) {
+	if len(calls) == 0 {
+		c.Add("calls", text.NoCalls)
+	}
+	for _, call := range output.First(out, output.Many, calls) {
+		if call.FromHistory {
+			c.Add("calls", text.Calls(call))
+		} else {
+			c.Addf("calls", "%s; %s; last seen %s ago", text.Calls(call), text.IndexUse(call), out.Age(call.LastAt))
+		}
+	}
 }
 
 // verifiedText says when a table was last verified and when it will be again, or nothing if it never was.

@@ -15,7 +15,7 @@ const (
 	quiet = 100 * time.Millisecond
 
 	// maxDrain is how long we read on after the application has ended, if its children keep writing.
-	maxDrain = time.Second
+	maxDrain = 200 * time.Millisecond
 )
 
 // pump reads until all writers have closed the log, and reports true. Or it gives up some time after the application has ended.

@@ -15,12 +15,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 )
 
-// Run runs an application with the plan log turned on, and returns when it has ended, with a closed Reader.
+// Run runs an application with the plan log turned on, and returns when it has ended, with a closed Reader. started, if it
+// is set, gets that Reader as soon as the application runs, and must not wait.
 //
 // The application stays in our process group, and gets stdin and stdout themselves if they are files. What it writes to stderr is passed
 // on, without plans unless its own settings ask for them. Signals are forwarded, so ctx, which sends it SIGTERM, must not end by one.
 // If we are killed, so is the application. An error means that it did not start; Exit is then that of a shell.
-func Run(ctx context.Context, argv []string, stdin io.Reader, stdout, stderr io.Writer) (*planlog.Reader, Exit, error) {
+func Run(ctx context.Context, argv []string, stdin io.Reader, stdout, stderr io.Writer, started func(*planlog.Reader)) (*planlog.Reader, Exit, error) {
 	if len(argv) == 0 {
 		return planlog.NewReader(nil), Exit{Code: exitNotFound}, exec.ErrNotFound
 	}
@@ -60,6 +61,9 @@ func Run(ctx context.Context, argv []string, stdin io.Reader, stdout, stderr io.
 	go forward(signals, ended, cmd.Process, standby, log)
 
 	relay := planlog.NewRelay(stderr, showsPlans)
+	if started != nil {
+		started(relay.Reader())
+	}
 	isAtEnd := pump(log.reader, relay, ended)
 	<-ended
 	if isAtEnd {

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) < 2 || os.Args[1] != "watch" {
 		os.Exit(m.Run())
 	}
-	reader, exit, _ := Run(context.Background(), os.Args[2:], os.Stdin, os.Stdout, os.Stderr)
+	reader, exit, _ := Run(context.Background(), os.Args[2:], os.Stdin, os.Stdout, os.Stderr, nil)
 	fmt.Printf("plans: %d\n", reader.Stats().Plans)
 	exit.Raise()
 	os.Exit(exit.Code)
@@ -118,7 +118,7 @@ func TestWatchDiesOfTheSameSignal(t *testing.T) {
 
 func TestWatchFailsToStartAsAShellDoes(t *testing.T) {
 	for command, want := range map[string]int{"no-such-command": 127, "./no/such/file": 127, os.DevNull: 126} {
-		_, exit, err := Run(t.Context(), []string{command}, nil, nil, nil)
+		_, exit, err := Run(t.Context(), []string{command}, nil, nil, nil, nil)
 
 		if err == nil || exit.Code != want {
 			t.Errorf("%s: %v, %v", command, exit, err)
@@ -227,7 +227,7 @@ type panicking struct{}
 func (panicking) Write([]byte) (int, error) { panic("a fault of ours") }
 
 func TestAPanicHarmsNobody(t *testing.T) {
-	_, exit, err := Run(t.Context(), []string{"sh", "-c", "seq 500000 >&2"}, nil, nil, panicking{})
+	_, exit, err := Run(t.Context(), []string{"sh", "-c", "seq 500000 >&2"}, nil, nil, panicking{}, nil)
 
 	ok(t, err)
 	equal(t, exit, Exit{})

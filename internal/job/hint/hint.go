@@ -2,7 +2,9 @@
 package hint
 
 import (
+	"encoding/csv"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
@@ -39,6 +41,32 @@ func RebuildCommand(table, column, index string, recall float64) remedy.Command 
 // KeepCommand is the command that puts one table under a rule.
 func KeepCommand(table string) remedy.Command {
 	return remedy.Lancemaster("keep", rule.OnlyTable(table))
+}
+
+// MetricCommand is the command that has the rule for some tables index a column for a metric. has are the indexes that it keeps.
+func MetricCommand(tables string, has []rule.Index, column, metric string) remedy.Command {
+	if !(&rule.Rule{Indexes: has}).Names(column) {
+		has = append(slices.Clip(has), rule.Index{Column: column})
+	}
+	return remedy.Lancemaster("keep", tables).With(IndexFlags(has)...).With("--metric", metric)
+}
+
+// IndexFlags are those that ask for some indexes.
+func IndexFlags(indexes []rule.Index) (flags remedy.Command) {
+	for _, x := range indexes {
+		flags = append(flags, "--index", indexArgument(x))
+	}
+	return flags
+}
+
+// indexArgument writes an index so that it passes the flag's list of comma-separated values, and its trimming.
+func indexArgument(x rule.Index) string {
+	if strings.TrimSpace(x.Column) != x.Column {
+		x.Column = "`" + strings.ReplaceAll(x.Column, ".", "`.`") + "`"
+	}
+	var field strings.Builder
+	_ = csv.NewWriter(&field).WriteAll([][]string{{x.Word()}}) // it writes to memory
+	return strings.TrimSuffix(field.String(), "\n")
 }
 
 // DropCommand is the command that drops an index.

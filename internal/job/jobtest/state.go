@@ -176,6 +176,7 @@ func (s *State) Rebuilt() (*job.Live, error) {
 	for _, r := range s.Rules() {
 		live.LoadRule(r)
 	}
+	live.LoadObserved(s.Observed())
 	for _, r := range s.All() {
 		live.LoadJob(r)
 	}

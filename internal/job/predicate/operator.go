@@ -19,6 +19,6 @@ func Operators() []Operator { return []Operator{Equals, Range, Prefix, Contains,
 
 // Condition is one comparison in a filter.
 type Condition struct {
-	Column   string   `json:"column"`
-	Operator Operator `json:"operator"`
+	Column   string   `cbor:"1,keyasint" json:"column"`
+	Operator Operator `cbor:"2,keyasint" json:"operator"`
 }

@@ -3,8 +3,9 @@ package reason
 // What run and scan advise.
 var (
 	ApplicationFound = define("APPLICATION_FOUND", "the table's columns show a known application", "")
-	StaleHandles     = define("STALE_HANDLES", "an open handle gains nothing until it calls checkout_latest()", "")
+	StaleHandles     = define("STALE_HANDLES", "to use this, restart your application, or call checkout_latest()", "")
 	NoRule           = define("NO_RULE", "no rule matches the table", "to maintain all, add --tables '**'")
 	WritesScan       = define("WRITES_SCAN", "deletes or upserts scan the table", "", "learn", "FOLDER")
+	SimilarTables    = define("SIMILAR_TABLES", "tables with the columns of an observed one have no index", "give all of them one rule")
 	DataLost         = define("DATA_LOST", "a repair has lost rows or commits", "")
 )

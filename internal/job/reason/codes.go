@@ -26,6 +26,8 @@ var (
 		"see how to drop it with", "table", "show", remedy.Table)
 	IndexUnsafe = define("INDEX_UNSAFE", "with this index, the application's Lance loses writes or misses rows",
 		"upgrade the application, or drop the index")
+	SearchesScan = define("SEARCHES_SCAN", "the application's searches scan the table, although it has an index",
+		"restart your application, or see the cause with", "table", "show", remedy.Table)
 	RecallLow = define("RECALL_LOW", "an index is below its recall target, or has lost recall",
 		"see why it is not rebuilt with", "table", "show", remedy.Table)
 	RecallPoor = define("RECALL_POOR", "an index without a target has a recall below 0.9",

@@ -48,6 +48,13 @@ func (e *Edit) Set(f Field, text string) error {
 
 func (e *Edit) gives(f Field) bool { return !f.IsDefault(&e.Rule) || slices.Contains(e.Reset, f.Name) }
 
+func (e *Edit) givesLearned() bool { return e.Learned != nil || slices.Contains(e.Reset, "learned") }
+
+// isStale reports whether the edit was made for another state of the rule. Nobody has written an implied one, so nothing is lost there.
+func (e *Edit) isStale(next, old *Rule) bool {
+	return e.IfUpdatedAt != nil && *e.IfUpdatedAt != next.UpdatedAt && next.Changes(old) && (old == nil || !old.Implied)
+}
+
 // StoredPattern is the pattern of the rule that the edit makes or changes.
 func (e *Edit) StoredPattern() string { return strings.TrimSuffix(e.Tables, uri.DatasetSuffix) }
 

@@ -28,7 +28,7 @@ func someValue(t reflect.Type) reflect.Value {
 
 func TestEveryFieldHasARow(t *testing.T) {
 	for _, sf := range reflect.VisibleFields(reflect.TypeFor[Rule]()) {
-		if slices.Contains([]string{"Tables", "UpdatedAt", "UpdatedBy"}, sf.Name) {
+		if slices.Contains([]string{"Tables", "Implied", "UpdatedAt", "UpdatedBy"}, sf.Name) {
 			continue
 		}
 		key, _, _ := strings.Cut(sf.Tag.Get("json"), ",")

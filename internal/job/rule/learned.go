@@ -1,6 +1,7 @@
 package rule
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -55,10 +56,66 @@ func (r *Rule) UseOf(column string) Use {
 	if r == nil {
 		return Use{}
 	}
-	if i := slices.IndexFunc(r.Learned, func(u Use) bool { return u.IsOf(column) }); i >= 0 {
-		return r.Learned[i]
+	return UseIn(r.Learned, column)
+}
+
+// UseIn returns that of a column, or the zero value.
+func UseIn(list []Use, column string) Use {
+	if i := slices.IndexFunc(list, func(u Use) bool { return u.IsOf(column) }); i >= 0 {
+		return list[i]
 	}
 	return Use{}
+}
+
+// SameUses reports whether two lists say the same.
+func SameUses(a, b []Use) bool { return slices.EqualFunc(a, b, sameUse) }
+
+// IsSearched reports whether the column has vector searches.
+func (u Use) IsSearched() bool { return len(u.Metrics)+len(u.Limits) > 0 }
+
+// Union returns a copy of a list with more uses. It takes nothing away, since a log shows only some of the queries. A key stays as
+// it is, which a person may have corrected.
+func Union(list, more []Use) []Use {
+	hasKey := slices.ContainsFunc(list, func(u Use) bool { return u.Key })
+	list = slices.Clone(list)
+	for _, u := range more {
+		if u.Key && hasKey {
+			u.Key = false
+			if sameUse(u, Use{Column: u.Column}) {
+				continue
+			}
+		}
+		if i := slices.IndexFunc(list, func(has Use) bool { return has.IsOf(u.Column) }); i >= 0 {
+			list[i] = list[i].plus(u)
+		} else if len(list) < MaxIndexes {
+			list = append(list, Use{Column: u.Column}.plus(u))
+		}
+	}
+	return list
+}
+
+func (u Use) plus(more Use) Use {
+	u.Metrics = joined(u.Metrics, more.Metrics, len(metrics))
+	u.Filters = joined(u.Filters, more.Filters, indextype.MaxFilters)
+	u.Operators = joined(u.Operators, more.Operators, len(predicate.Operators()))
+	if limits := slices.Concat(u.Limits, more.Limits); len(more.Limits) > 0 {
+		u.Limits = slices.Compact([]int64{min(slices.Min(limits), MaxLimit), min(slices.Max(limits), MaxLimit)})
+	}
+	u.FilteredPercent = cmp.Or(u.FilteredPercent, more.FilteredPercent)
+	u.ExactDistances = u.ExactDistances || more.ExactDistances
+	u.Key = u.Key || more.Key
+	u.Text = u.Text || more.Text
+	return u
+}
+
+// joined returns a set with the first of some more members that fit. One that grows is a sorted copy.
+func joined[T ~string](set, more []T, most int) []T {
+	for _, member := range more {
+		if len(set) < most && !slices.Contains(set, member) {
+			set = slices.Sorted(slices.Values(append([]T{member}, set...)))
+		}
+	}
+	return set
 }
 
 // Key returns the columns by which upserts match rows. The rule may be nil.
@@ -115,6 +172,9 @@ func (r *Rule) checkLearned(of string) *refuse.Refusal {
 
 // metrics are those that a query can send.
 var metrics = []string{"l2", "cosine", "dot", "hamming"}
+
+// IsMetric reports whether a query can send one of this name.
+func IsMetric(name string) bool { return slices.Contains(metrics, name) }
 
 func (u Use) check() *refuse.Refusal {
 	for i, metric := range u.Metrics {

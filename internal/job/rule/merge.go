@@ -22,6 +22,7 @@ func (e *Edit) NeedsOverridden(stored []Rule) (Rule, bool) {
 	if e.Replace || Find(stored, e.Tables) != nil || e.CopyOf != "" {
 		return Rule{}, false
 	}
+	stored = Written(stored)
 	r := New(e.Tables, stored, nil)
 	return r, slices.ContainsFunc(stored, func(other Rule) bool { return r.mayOverlap(&other) && len(r.Lacks(&other)) > 0 })
 }
@@ -31,7 +32,7 @@ func (e *Edit) NeedsSchema() bool { return !e.Pattern() && e.Vectors.setsAny() }
 
 // Merged is the outcome of some edits.
 type Merged struct {
-	// Rules are the edited rules as they are to be, and then the narrower ones that have gained a protection or follow them.
+	// Rules are the edited rules as they are to be, and then the narrower ones that have gained a protection or a goal.
 	Rules []Rule
 
 	stored   []Rule
@@ -69,22 +70,40 @@ func Merge(stored []Rule, edits []Edit, lookups Lookups) (Merged, *refuse.Refusa
 			}
 		}
 	}
+	if refusal := m.reachNarrower(passedOn, aimed); refusal != nil {
+		return Merged{}, refusal
+	}
+	m.stored = Written(stored)
+	return m, nil
+}
+
+// reachNarrower adds the rules that gain a protection or a goal. An implied one has the protections of its wider rule anyway.
+func (m *Merged) reachNarrower(passedOn []request, aimed []Edit) *refuse.Refusal {
 	edited := m.Rules
-	for _, old := range stored {
-		r := follow(old, stored, edited)
+	isEdited := func(r Rule) bool { return Find(edited, r.Tables) != nil }
+	rules := slices.Concat(edited, slices.DeleteFunc(Written(m.stored), isEdited))
+	for _, old := range slices.DeleteFunc(slices.Clone(m.stored), isEdited) {
+		if old.Implied {
+			old = old.Following(old.WiderIn(rules))
+		}
+		r := old
 		for _, asked := range passedOn {
 			asked.passTo(&r)
 		}
+		if old.Implied {
+			old = r
+		}
 		for _, e := range aimed {
 			if refusal := e.aimAt(&r); refusal != nil {
-				return Merged{}, refusal
+				return refusal
 			}
 		}
-		if !Same(&r, &old) && Find(m.Rules, r.Tables) == nil {
+		if !Same(&r, &old) {
+			r.written(false)
 			m.Rules = append(m.Rules, r)
 		}
 	}
-	return m, nil
+	return nil
 }
 
 // apply merges one edit into m.Rules.
@@ -112,7 +131,8 @@ func (m *Merged) apply(e Edit, lookups Lookups) (request, *refuse.Refusal) {
 		return request{}, refusal
 	}
 	old := Find(m.stored, e.Tables)
-	if e.IfUpdatedAt != nil && *e.IfUpdatedAt != r.UpdatedAt && !Same(&r, old) {
+	r.written(e.givesLearned() || earlier != nil && earlier.Learned != nil)
+	if e.isStale(&r, old) {
 		return request{}, ChangedMeanwhile(e.Tables)
 	}
 	if earlier != nil {
@@ -135,7 +155,7 @@ func (m *Merged) startOf(e *Edit, lookups Lookups) (r Rule, inherited bool) {
 	case e.CopyOf != "":
 		r = *Find(m.stored, e.CopyOf)
 	default:
-		return New(e.Tables, m.stored, lookups.Overridden[e.Tables]), true
+		return New(e.Tables, Written(m.stored), lookups.Overridden[e.Tables]), true
 	}
 	if old == nil {
 		old = &defaults

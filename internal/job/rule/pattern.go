@@ -3,6 +3,7 @@ package rule
 import (
 	"cmp"
 	"path"
+	"regexp"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
@@ -87,6 +88,22 @@ func OnlyTable(table string) string {
 	}
 	return pattern.String()
 }
+
+// Table returns the name of the only table that the rule can fit, or nothing.
+func (r *Rule) Table() string {
+	switch {
+	case !r.Pattern():
+		return r.Tables
+	case !strings.Contains(r.Tables, `\`):
+		return ""
+	}
+	if name := escaped.ReplaceAllString(r.Tables, "$1"); OnlyTable(name) == r.Tables {
+		return name
+	}
+	return ""
+}
+
+var escaped = regexp.MustCompile(`\\(.)`)
 
 // In returns the patterns of the rules that are about a catalog's tables.
 func In(v interface{ Rules() []*Rule }, catalog string) (patterns []string) {

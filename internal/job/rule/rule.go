@@ -40,9 +40,11 @@ type Rule struct {
 	VerifyBytes int64          `cbor:"14,keyasint,omitzero" json:"verify_bytes,omitzero" level:"3" minimum:"0" doc:"how many bytes each such verification decodes; the next one goes on from there; default: 1 GB"`
 	Repair      bool           `cbor:"15,keyasint,omitzero" json:"repair,omitzero" level:"3" doc:"repair damage without asking, if that loses only what a crash has destroyed"`
 
-	Learned []Use `cbor:"16,keyasint,omitzero" json:"learned,omitzero" level:"5" doc:"how the application uses its columns, as lancemaster learn has seen it; each gets the index that serves it, unless indexes says otherwise"`
+	Learned []Use `cbor:"16,keyasint,omitzero" json:"learned,omitzero" level:"5" doc:"how the application uses its columns, as lancemaster learn has seen it; each gets the index that serves it, unless indexes says otherwise. For one table, a list that is left out stays, and an empty one forgets all"`
 
 	EraseWithin times.Duration `cbor:"17,keyasint,omitzero" json:"erase_within,omitzero" level:"5" doc:"how soon deleted and overwritten values are gone from all files of a table; it needs fresh_handles; default: no deadline"`
+
+	Implied bool `cbor:"18,keyasint,omitzero" json:"implied,omitzero" level:"6" doc:"nobody has written it: it has what was learned of one table, and else follows the wider rule or the defaults; ignored in input"`
 
 	UpdatedAt times.Millis `cbor:"8,keyasint,omitzero" json:"updated_at,omitzero"`
 	UpdatedBy string       `cbor:"9,keyasint,omitzero" json:"updated_by,omitzero"`

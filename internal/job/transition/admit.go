@@ -56,7 +56,7 @@ func checkMandate(v job.View, c job.Admit) *refuse.Refusal {
 	if c.Spec.Mandate == nil {
 		return nil
 	}
-	return CheckAdmission(job.Rulebook{Rules: v.Rules(), Catalogs: v.Catalogs()}, &job.Record{State: job.StatePending, Target: c.Target, Spec: c.Spec})
+	return CheckAdmission(job.Rulebook{Rules: v.Rules(), Catalogs: v.Catalogs(), Observed: v.Observed()}, &job.Record{State: job.StatePending, Target: c.Target, Spec: c.Spec})
 }
 
 // CheckAdmission refuses a new job that the rules forbid.

@@ -29,6 +29,7 @@ func Apply(v job.View, p job.Position, c job.Command) (job.Change, *refuse.Refus
 	}
 	change, refusal := applyFormed(v, p, c)
 	outdatePreviews(&change, v)
+	forgetCatalog(&change, v, c)
 	return change, refusal
 }
 
@@ -123,6 +124,8 @@ func applyRegistry(v job.View, p job.Position, c job.Command) (job.Change, *refu
 		change, refusal := changeRules(v, c)
 		stopForbidden(&change, v, p, c)
 		return change, refusal
+	case job.Observe:
+		return observe(v, p, c)
 	case job.NoteTable:
 		return noteTable(v, c)
 	case job.Told:

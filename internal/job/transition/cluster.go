@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // FirstIncarnation is the incarnation of a cluster that was never restored.
@@ -75,8 +76,14 @@ func raiseLevel(v job.View, c job.RaiseLevel) (job.Change, *refuse.Refusal) {
 	if refusal != nil {
 		return job.Change{}, refusal
 	}
+	var change job.Change
+	if cluster.Level < usage.Level && c.Level >= usage.Level {
+		change = separateLearned(v, c.Header)
+	}
 	cluster.Level = c.Level
-	return job.Change{Settings: changes, Cluster: &cluster}, nil
+	change.Settings = changes
+	change.Cluster = &cluster
+	return change, nil
 }
 
 // termStart begins a leader's term. Refreshes that older terms began are owed again.

@@ -27,7 +27,7 @@ func permit(v job.View, p job.Position, c job.Permit) (job.Change, *refuse.Refus
 	if refusal != nil {
 		return job.Change{}, refusal
 	}
-	if refusal := CheckPermit(job.Rulebook{Rules: v.Rules(), Catalogs: v.Catalogs()}, r); refusal != nil {
+	if refusal := CheckPermit(job.Rulebook{Rules: v.Rules(), Catalogs: v.Catalogs(), Observed: v.Observed()}, r); refusal != nil {
 		return job.Change{}, refusal
 	}
 	if r.Permitted {

@@ -2,6 +2,8 @@ package transition
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -13,20 +15,32 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // ruleView is what changed rules depend on.
 type ruleView interface {
 	Cluster() job.Cluster
 	Rules() []*rule.Rule
+	Observed() usage.Tables
 	Catalog(name string) *catalog.Catalog
 	Settings() settings.Settings
 }
 
-// TryRules returns what given rules would change, or why they would be refused.
+// TryRules returns what given rules would change in a list of the rules, or why they would be refused.
 func TryRules(v ruleView, put []rule.Rule) ([]job.RuleChange, *refuse.Refusal) {
-	change, refusal := changeRules(v, job.ChangeRules{Put: put})
-	return append([]job.RuleChange{}, change.Rules...), refusal
+	change, refusal := changeRules(v, spellLearned(v, job.ChangeRules{Put: put}))
+	before := v.Observed().Shown(v.Rules())
+	after := v.Observed().After(change.Observed).Shown(rulesAfter(v.Rules(), change.Rules))
+	changes := []job.RuleChange{}
+	for _, given := range put {
+		r, _ := rule.Check(given)
+		c := job.RuleChange{Tables: r.Tables, Old: rule.Find(before, r.Tables), New: rule.Find(after, r.Tables)}
+		if c.New != nil && (!rule.Same(c.Old, c.New) || c.Old.Implied != c.New.Implied) {
+			changes = append(changes, c)
+		}
+	}
+	return changes, refusal
 }
 
 // ruleAt refuses to change a rule that is not as the caller has seen it.
@@ -37,69 +51,136 @@ func ruleAt(old *rule.Rule, tables string, expected *times.Millis) *refuse.Refus
 	return rule.ChangedMeanwhile(tables)
 }
 
+// draft is the rules and the observations while a command changes them.
+type draft struct {
+	job.Change
+	by       job.Header
+	rules    map[string]*rule.Rule
+	observed usage.Tables // before the command
+}
+
+func newDraft(v ruleView, by job.Header) *draft {
+	d := &draft{by: by, rules: map[string]*rule.Rule{}, observed: v.Observed()}
+	for _, r := range v.Rules() {
+		d.rules[r.Tables] = r
+	}
+	return d
+}
+
+// set stores a rule, or removes it if it is nil.
+func (d *draft) set(tables string, r *rule.Rule) {
+	d.Rules = append(d.Rules, job.RuleChange{Tables: tables, Old: d.rules[tables], New: r, At: d.by.At, Actor: d.by.Actor})
+	if r == nil {
+		delete(d.rules, tables)
+	} else {
+		d.rules[tables] = r
+	}
+}
+
+// has reports whether a rule is stored just so.
+func (d *draft) has(r *rule.Rule) bool {
+	old := d.rules[r.Tables]
+	return rule.Same(r, old) && r.Implied == old.Implied
+}
+
+func (d *draft) put(r rule.Rule) {
+	r.UpdatedAt = d.by.At
+	r.UpdatedBy = d.by.Actor
+	d.set(r.Tables, &r)
+}
+
+func (d *draft) sorted() (list []rule.Rule) {
+	for _, tables := range slices.Sorted(maps.Keys(d.rules)) {
+		list = append(list, *d.rules[tables])
+	}
+	return list
+}
+
+// remove takes a rule away. Where a list has only an implied copy, what was learned goes.
+func (d *draft) remove(tables string) *refuse.Refusal {
+	old := d.rules[tables]
+	table := (&rule.Rule{Tables: tables}).Table()
+	if old == nil && d.observed.Of(table) == nil {
+		return refuse.New(refuse.CodeNotFound, fmt.Sprintf("there is no rule for %+q", safetext.Clipped(tables)), remedy.Run("see", remedy.Lancemaster("rule", "list")))
+	}
+	if old == nil {
+		d.see(table, nil)
+	} else {
+		d.set(tables, nil)
+	}
+	return nil
+}
+
 // changeRules changes rules together: all or none. One that says the same as before stays as it is.
 func changeRules(v ruleView, c job.ChangeRules) (job.Change, *refuse.Refusal) {
-	var change job.Change
-	next := map[string]*rule.Rule{}
-	given := map[string]bool{}
-	for _, r := range v.Rules() {
-		next[r.Tables] = r
-	}
-	set := func(tables string, r *rule.Rule) {
-		change.Rules = append(change.Rules, job.RuleChange{Tables: tables, Old: next[tables], New: r, At: c.At, Actor: c.Actor})
-		if r == nil {
-			delete(next, tables)
-		} else {
-			next[tables] = r
-		}
-	}
+	d := newDraft(v, c.Header)
 	for _, tables := range c.Remove {
-		if next[tables] == nil {
-			return job.Change{}, refuse.New(refuse.CodeNotFound, fmt.Sprintf("there is no rule for %+q", safetext.Clipped(tables)), remedy.Run("see", remedy.Lancemaster("rule", "list")))
+		if refusal := d.remove(tables); refusal != nil {
+			return job.Change{}, refusal
 		}
-		set(tables, nil)
-		given[tables] = true
 	}
+	for _, table := range c.Forget {
+		d.see(table, nil)
+	}
+	put, refusal := checkRules(v, c)
+	if refusal != nil {
+		return job.Change{}, refusal
+	}
+	if v.Cluster().Level >= usage.Level {
+		put = d.takeLearned(put)
+	}
+	for _, r := range put {
+		if d.has(&r) {
+			continue
+		}
+		if refusal := ruleAt(d.rules[r.Tables], r.Tables, c.Expected); refusal != nil && !d.implies(&r) {
+			return job.Change{}, refusal
+		}
+		d.put(r)
+	}
+	d.dropImplied()
+	if len(d.rules) > rule.MaxRules {
+		return job.Change{}, refuse.Invalid("a cluster has at most %d rules", rule.MaxRules).
+			Then(remedy.Do("let one with ** stand for many"))
+	}
+	return d.finish()
+}
+
+// checkRules returns those to put in their stored spelling.
+func checkRules(v ruleView, c job.ChangeRules) (put []rule.Rule, _ *refuse.Refusal) {
 	for _, ru := range c.Put {
 		r, refusal := rule.Check(ru)
 		if refusal != nil {
-			return job.Change{}, refusal
+			return nil, refusal
 		}
 		if refusal := r.CheckDeadline(); refusal != nil {
-			return job.Change{}, refusal
+			return nil, refusal
 		}
 		for _, word := range r.Never { // an older master would refuse a kind that it does not know
 			kind, _ := mutation.Parse(word)
 			if refusal := mutation.CheckLevel(v.Cluster().Level, kind); refusal != nil {
-				return job.Change{}, refusal
+				return nil, refusal
 			}
 		}
-		name, _, _ := strings.Cut(r.Tables, "/")
-		if catalog := v.Catalog(name); catalog == nil || catalog.Root == "" {
-			return job.Change{}, refuse.New(refuse.CodeNotFound, fmt.Sprintf("%+q is under no catalog that has a root", safetext.Clipped(r.Tables)), remedy.Run("see", remedy.Lancemaster("catalog", "list")))
+		if refusal := checkRooted(v, r.Tables); refusal != nil {
+			return nil, refusal
 		}
 		if least := job.LeastRetention(v.Cluster().Level, v.Settings()); r.KeepVersions != 0 && r.KeepVersions < least {
-			return job.Change{}, refuse.With(refuse.CodeInvalid, fmt.Sprintf("the rule for %+q keeps versions for %s; jobs may need those of the last %s", safetext.Clipped(r.Tables), r.KeepVersions, least),
+			return nil, refuse.With(refuse.CodeInvalid, fmt.Sprintf("the rule for %+q keeps versions for %s; jobs may need those of the last %s", safetext.Clipped(r.Tables), r.KeepVersions, least),
 				keepLonger(v.Cluster().Level))
 		}
-		if given[r.Tables] {
-			return job.Change{}, refuse.Invalid("the rule for %+q is given twice", safetext.Clipped(r.Tables))
+		if slices.Contains(c.Remove, r.Tables) || rule.Find(put, r.Tables) != nil {
+			return nil, refuse.Invalid("the rule for %+q is given twice", safetext.Clipped(r.Tables))
 		}
-		given[r.Tables] = true
-		if rule.Same(&r, next[r.Tables]) {
-			continue
-		}
-		if refusal := ruleAt(next[r.Tables], r.Tables, c.Expected); refusal != nil {
-			return job.Change{}, refusal
-		}
-		r.UpdatedAt = c.At
-		r.UpdatedBy = c.Actor
-		set(r.Tables, &r)
+		put = append(put, r)
 	}
-	if len(next) > rule.MaxRules {
-		return job.Change{}, refuse.Invalid("a cluster has at most %d rules", rule.MaxRules).
-			Then(remedy.Do("let one with ** stand for many"))
+	return put, nil
+}
+
+func checkRooted(v ruleView, tables string) *refuse.Refusal {
+	name, _, _ := strings.Cut(tables, "/")
+	if catalog := v.Catalog(name); catalog == nil || catalog.Root == "" {
+		return refuse.New(refuse.CodeNotFound, fmt.Sprintf("%+q is under no catalog that has a root", safetext.Clipped(tables)), remedy.Run("see", remedy.Lancemaster("catalog", "list")))
 	}
-	change.Answer = job.Answer{Existing: len(change.Rules) == 0, Count: len(change.Rules)}
-	return change, nil
+	return nil
 }

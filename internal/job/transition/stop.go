@@ -13,12 +13,13 @@ const maxClosedHours = 256
 
 // PrepareRules returns the command as the leader journals it, and the jobs that it would forbid now.
 func PrepareRules(c job.ChangeRules, l *job.Live) (job.ChangeRules, []job.ForbiddenJob, *refuse.Refusal) {
+	c = spellLearned(l, c)
 	change, refusal := changeRules(l, c)
-	if refusal != nil || len(change.Rules) == 0 {
+	if refusal != nil || change.Answer.Existing {
 		return c, nil, refusal
 	}
 	rules := rulesAfter(l.Rules(), change.Rules)
-	book := job.Rulebook{Rules: rules, Catalogs: l.Catalogs(), ClosedHours: job.ClosedHours(rules, c.At.Time())}
+	book := job.Rulebook{Rules: rules, Catalogs: l.Catalogs(), Observed: l.Observed().After(change.Observed), ClosedHours: job.ClosedHours(rules, c.At.Time())}
 	if l.Cluster().Level >= job.MandateLevel {
 		c.ClosedHours = book.ClosedHours[:min(len(book.ClosedHours), maxClosedHours)]
 	}
@@ -39,10 +40,10 @@ func rulesAfter(before []*rule.Rule, changes []job.RuleChange) []*rule.Rule {
 // stopForbidden cancels the jobs that changed rules forbid, in the same step. Below MandateLevel it only names them, and
 // leaves them to the dispatcher.
 func stopForbidden(c *job.Change, v job.View, p job.Position, cause job.ChangeRules) {
-	if len(c.Rules) == 0 {
+	if len(c.Rules)+len(c.Observed) == 0 {
 		return
 	}
-	book := job.Rulebook{Rules: rulesAfter(v.Rules(), c.Rules), Catalogs: v.Catalogs(), ClosedHours: cause.ClosedHours}
+	book := job.Rulebook{Rules: rulesAfter(v.Rules(), c.Rules), Catalogs: v.Catalogs(), Observed: v.Observed().After(c.Observed), ClosedHours: cause.ClosedHours}
 	c.Answer.Forbidden = book.Forbidden(v)
 	level := v.Cluster().Level
 	if level < job.MandateLevel {

@@ -17,6 +17,9 @@ func noteTable(v job.View, c job.NoteTable) (job.Change, *refuse.Refusal) {
 		return job.Change{}, refuse.With(refuse.CodeRevisionMismatch, "the status of the table has changed meanwhile", "read it again")
 	}
 	var change job.Change
+	if c.Forget {
+		change = forgetGone(v, c.Header, table)
+	}
 	change.EditTable(v, table, func(stored *job.TableRecord) {
 		f := &stored.Facts
 		stored.Status = cmp.Or(c.Status, stored.Status)

@@ -2,6 +2,7 @@
 package health
 
 import (
+	"crypto/sha256"
 	"slices"
 	"strings"
 	"time"
@@ -54,6 +55,8 @@ type Report struct {
 	Indexes  []IndexHealth `json:"indexes"`
 	// Unindexed are the vector columns that have no index, and are large enough to gain from one.
 	Unindexed []string `json:"unindexed_columns,omitzero"`
+
+	Schema string `json:"-"` // see SchemaOf
 }
 
 // IndexHealth is the health of an index.
@@ -127,7 +130,17 @@ func Of(d *lance.Dataset) Report {
 	}
 	slices.SortFunc(t.Indexes, func(a, b IndexHealth) int { return strings.Compare(a.Name, b.Name) })
 	t.Unindexed = unindexed(d)
+	t.Schema = SchemaOf(d)
 	return t
+}
+
+// SchemaOf returns a digest of the names and the types of a table's columns.
+func SchemaOf(d *lance.Dataset) string {
+	sum := sha256.New()
+	for _, f := range d.Fields {
+		sum.Write([]byte(f.Name + "\x00" + f.LogicalType + "\x00"))
+	}
+	return string(sum.Sum(nil))
 }
 
 // UnindexedRows are those of the index that has the most.

@@ -30,6 +30,9 @@ const (
 // Cures are those of maintenance, in their order.
 var Cures = []Cure{Compact, Optimize, Index, Retarget, Cleanup}
 
+// Application is the cure of a problem that ends only when the application, or what its rule says of it, changes.
+const Application Cure = "application"
+
 // Problem is why a table needs care.
 type Problem struct {
 	reason.Reason
@@ -41,7 +44,9 @@ type Problem struct {
 }
 
 // NeedsPerson reports whether the table needs attention for it.
-func (p Problem) NeedsPerson() bool { return p.Cure == Repair || p.Cure == Drop }
+func (p Problem) NeedsPerson() bool {
+	return p.Cure == Repair || p.Cure == Drop || p.Cure == Application
+}
 
 // NeedsRepair reports whether one of some problems calls for a repair.
 func NeedsRepair(problems []Problem) bool {

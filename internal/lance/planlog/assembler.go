@@ -45,7 +45,7 @@ func (a *assembler) line(raw string, sent int) bool {
 		return true
 	}
 	lead := plain(raw[:start])
-	a.open(&plan{lead: strings.Clone(lead[:min(len(lead), 2*maxPrefix)]), unsent: strings.Clone(unsent)})
+	a.open(&plan{at: headerTime(raw[start:]), lead: strings.Clone(lead[:min(len(lead), 2*maxPrefix)]), unsent: strings.Clone(unsent)})
 	return true
 }
 
@@ -116,7 +116,7 @@ func (a *assembler) continues(p *plan, text string, hasHeader bool) bool {
 			a.finish(p)
 		}
 		return true
-	case text == "" && !p.hasEnd && p.mayEnd():
+	case strings.TrimRight(text, blanks) == "" && !p.hasEnd && p.mayEnd():
 		p.hasEnd = true // a collector has trimmed the line, or the application wrote it
 		return true
 	case p.isRestOfLine(text):

@@ -21,6 +21,7 @@ func (q *Query) readFilters(nodes []*node) {
 		case n.isScan():
 			full, _ := n.filters()
 			whole = append(whole, predicate.Logical(full)...)
+			q.Verbatim = predicate.Sorted(append(q.Verbatim, predicate.Verbatim(full)...))
 		case n.isIndexQuery():
 			parts = append(parts, q.readIndexQuery(n)...)
 		case n.is("FilterExec") && n.isFreeText():

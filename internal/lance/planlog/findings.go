@@ -1,8 +1,12 @@
 package planlog
 
 import (
+	"cmp"
 	"slices"
 	"sync"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // findings turns plans into counted queries.
@@ -15,6 +19,7 @@ type findings struct {
 	unended  tally // also holds the certain ones, until the log has shown a blank last line
 	doubtful int64 // the queries that only unended holds
 	hasEnds  bool
+	last     times.Millis // of the previous plan
 }
 
 func (f *findings) add(p *plan) {
@@ -22,6 +27,8 @@ func (f *findings) add(p *plan) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.stats.Plans++
+	q.FirstAt = f.timeOf(p)
+	q.LastAt = q.FirstAt
 	if p.hasEnd && !f.hasEnds && result != isUnreadable {
 		f.hasEnds = true
 		f.stats.Unreadable += f.doubtful
@@ -44,6 +51,43 @@ func (f *findings) add(p *plan) {
 	case !isCertain:
 		f.doubtful++
 	}
+	f.keep(q, isCertain)
+}
+
+// timeOf refines the second in a plan's header: by when it came, if the log is live, and else by its place.
+func (f *findings) timeOf(p *plan) times.Millis {
+	const rest = 999
+	second := cmp.Or(p.at, f.last)
+	at := second
+	for _, finer := range []times.Millis{times.MillisOf(time.Now()), f.last + 1, f.last} {
+		if finer <= second+rest {
+			at = max(at, finer)
+		}
+	}
+	f.last = at
+	return at
+}
+
+func (f *findings) take() []Query {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	taken := f.tally().queries()
+	f.stats.Dropped += f.tally().dropped
+	f.certain = tally{}
+	f.unended = tally{}
+	f.doubtful = 0
+	return taken
+}
+
+func (f *findings) putBack(queries []Query) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, q := range queries {
+		f.keep(q, true)
+	}
+}
+
+func (f *findings) keep(q Query, isCertain bool) {
 	if isCertain {
 		f.certain.add(q)
 	}

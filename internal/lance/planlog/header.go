@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"regexp"
 	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 const (
@@ -37,6 +40,13 @@ func findHeader(line string) (start int, isPlan bool) {
 	}
 	last := matches[len(matches)-1]
 	return from + last[0], last[2] >= 0
+}
+
+// headerTime returns that of the header with which a text begins, or 0.
+func headerTime(text string) times.Millis {
+	stamp, _, _ := strings.Cut(strings.TrimPrefix(plain(text[:min(len(text), maxHeader)]), "["), " ")
+	at, _ := time.Parse(time.RFC3339, stamp)
+	return times.MillisOf(at.Truncate(time.Second))
 }
 
 // possibleHeader returns where the end of an unfinished line may be the beginning of a header, or else its length.

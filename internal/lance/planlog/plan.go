@@ -3,11 +3,16 @@ package planlog
 import (
 	"slices"
 	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 const (
 	// indent follows every newline of a record, also those in values. A plan ends with a line of only that.
 	indent = "    "
+
+	// blanks are what a terminal or an editor may add to the end of a line.
+	blanks = " \t"
 
 	maxPlan  = 4 << 20 // bytes
 	maxDepth = 128
@@ -21,6 +26,8 @@ type plan struct {
 	lead   string // what stood before the header
 	unsent string // the part of that which the application may have written, and is held back
 	prefix prefix // nil before the first node
+
+	at times.Millis // by its header
 
 	root *node
 	path []*node // from the root to the last node
@@ -41,6 +48,7 @@ func (p *plan) last() *node { return p.path[len(p.path)-1] }
 
 // add takes a line without the indent, and reports false if the application wrote it.
 func (p *plan) add(line string) bool {
+	line = strings.TrimRight(line, blanks)
 	p.size += len(line) + 64
 	if p.size > maxPlan || p.work > maxWork {
 		p.discard()

@@ -3,18 +3,24 @@
 // The text is no API of Lance. `make compatibility` checks the reader against each release.
 package planlog
 
-import "github.com/lancemaster/lancemaster/internal/job/predicate"
+import (
+	"encoding/json"
+
+	"github.com/lancemaster/lancemaster/internal/job/predicate"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
+)
 
 // Kind is what a query does.
-type Kind string
+type Kind = usage.Kind
 
-// The kinds. A hybrid search logs a Search and a Text.
+// The kinds that a log shows.
 const (
-	Search Kind = "search" // by a vector
-	Text   Kind = "text"   // full-text search
-	Lookup Kind = "lookup" // rows by a filter; also the read of an update
-	Count  Kind = "count"
-	Delete Kind = "delete"
+	Search = usage.Search
+	Text   = usage.Text
+	Lookup = usage.Lookup
+	Count  = usage.Count
+	Delete = usage.Delete
 )
 
 // Unnamed is the Index of a search whose plan uses one without naming it, as for a batch of query vectors.
@@ -37,12 +43,27 @@ type Query struct {
 
 	Texts []string `json:"texts,omitempty"` // the columns that a text search scans, wholly or for unindexed rows
 
+	TextIndexed bool `json:"text_indexed,omitempty"`
+
 	Conditions    []predicate.Condition `json:"conditions,omitempty"`
+	Verbatim      []predicate.Condition `json:"verbatim,omitempty"` // see [predicate.Verbatim]
 	Postfilter    bool                  `json:"postfilter,omitempty"`
 	ScalarIndexes []string              `json:"scalar_indexes,omitempty"` // older releases name none
 	Indexed       []string              `json:"indexed,omitempty"`        // the columns that scalar indexes answer
 
 	Count int64 `json:"count"`
+
+	FirstAt, LastAt times.Millis `json:"-"` // as the log has them; the milliseconds only give their order
+}
+
+// Shape identifies a query whatever its count, its times and its limits.
+func (q *Query) Shape() string {
+	plain := *q
+	plain.Count = 0
+	plain.MinLimit = 0
+	plain.MaxLimit = 0
+	key, _ := json.Marshal(plain) // it has only texts and numbers
+	return string(key)
 }
 
 // Stats counts what a Reader has seen.

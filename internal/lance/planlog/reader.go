@@ -2,7 +2,7 @@ package planlog
 
 import "io"
 
-// Reader takes a log in any chunks, and collects the queries in it. Queries and Stats may be called while another goroutine writes.
+// Reader takes a log in any chunks, and collects the queries in it. They may be read and taken while another goroutine writes.
 type Reader struct {
 	decoder  decoder
 	splitter splitter
@@ -36,6 +36,15 @@ func (r *Reader) Queries() []Query { return r.findings.queries(true) }
 
 // Tableless returns the queries whose plans name no table, which Stats counts as unreadable. Most were answered by an index alone.
 func (r *Reader) Tableless() []Query { return r.findings.queries(false) }
+
+// Take returns both kinds of queries, and forgets them.
+func (r *Reader) Take() []Query { return r.findings.take() }
+
+// PutBack leaves queries for the next Take.
+func (r *Reader) PutBack(queries []Query) { r.findings.putBack(queries) }
+
+// Pause says that the log is quiet, so that its last plan counts now. It must not be called during a Write.
+func (r *Reader) Pause() { r.splitter.pause() }
 
 // Stats returns the counts so far.
 func (r *Reader) Stats() Stats { return r.findings.totals() }

@@ -108,6 +108,8 @@ var collectors = map[string]func(line, time string) string{
 	"journald":              prefixed("Jan  1 TIME host python3[812]: "),
 	"journald, ISO":         prefixed("2027-01-01TTIME+0000 host node[812]: "),
 	"pm2":                   prefixed("0|app    | 2027-01-01 TIME +00:00: "),
+	"trailing blanks":       func(line, _ string) string { return line + "  \t \n" },
+	"padded JSON":           func(line, _ string) string { return strings.TrimSuffix(asJSON("MESSAGE", line), "\n") + " \n" },
 	"CRLF":                  func(line, _ string) string { return line + "\r\n" },
 	"json-file":             func(line, _ string) string { return asJSON("log", line+"\n") },
 	"journald, JSON":        func(line, _ string) string { return asJSON("MESSAGE", line) },
@@ -323,4 +325,18 @@ func BenchmarkReader(b *testing.B) {
 	for b.Loop() {
 		_, _ = r.Write(log)
 	}
+}
+
+func TestQueriesAreTakenOnceWithTheirTimes(t *testing.T) {
+	r := NewReader(nil)
+	_, _ = r.Write([]byte(lookupPlan("a") + lookupPlan("b")))
+	r.PutBack(r.Take())
+	_, _ = r.Write([]byte(strings.Replace(lookupPlan("c"), ":49Z", ":55Z", 1)))
+
+	taken := r.Take()
+
+	equal(t, taken[0].Count, 3)
+	equal(t, taken[0].FirstAt.Time().Second(), 49)
+	equal(t, taken[0].LastAt.Time().Second(), 55)
+	equal(t, len(r.Take()), 0)
 }

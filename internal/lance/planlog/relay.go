@@ -51,6 +51,9 @@ func (r *Relay) enqueue(next *plan) {
 	r.waiting <- next
 }
 
+// Reader has the queries so far.
+func (r *Relay) Reader() *Reader { return r.reader }
+
 // SkipPlans has the plans go unread.
 func (r *Relay) SkipPlans() { r.reader.splitter.finished = func(*plan) {} }
 

@@ -53,7 +53,7 @@ func shape(root *node) (Query, verdict) {
 		}
 	case q.Kind == Text:
 		q.readText(nodes)
-	case len(q.Conditions) == 0 || isTraining(q, nodes):
+	case len(q.Conditions)+len(q.Verbatim) == 0 || isTraining(q, nodes):
 		return q, isNoQuery
 	}
 	q.MaxLimit = q.MinLimit
@@ -163,6 +163,7 @@ func (q *Query) readSearch(nodes []*node) {
 func (q *Query) readText(nodes []*node) {
 	for _, n := range nodes {
 		if !n.isTextSearch() || !strings.HasPrefix(n.name, "Flat") {
+			q.TextIndexed = q.TextIndexed || n.isTextSearch() && !n.is("BooleanQuery", "BoostQuery") // those only combine others
 			continue
 		}
 		read := columnsRead(n.all(nil))

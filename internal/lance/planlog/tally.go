@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 const (
@@ -32,36 +34,38 @@ type counted struct {
 	count    int64
 	minLimit int64
 	maxLimit int64
+	firstAt  times.Millis
+	lastAt   times.Millis
 }
 
 func (t *tally) add(q Query) {
 	if t.shapes == nil {
 		t.shapes = map[string]*counted{}
 	}
-	limit := q.MaxLimit
-	q.MinLimit = 0
-	q.MaxLimit = 0
-	key, err := json.Marshal(q)
-	if err != nil || len(key) > maxShapeSize {
-		t.dropped++
+	key := q.Shape()
+	if len(key) > maxShapeSize {
+		t.dropped += q.Count
 		return
 	}
-	c := t.shapes[string(key)]
+	limit := q.MinLimit
+	c := t.shapes[key]
 	if c == nil {
 		if len(t.shapes) == maxShapes {
 			t.evict()
 		}
 		t.added++
-		c = &counted{group: group{q.Table, q.Kind, q.Metric}, order: t.added, minLimit: limit}
-		t.shapes[string(key)] = c
+		c = &counted{group: group{q.Table, q.Kind, q.Metric}, order: t.added, minLimit: limit, firstAt: q.FirstAt}
+		t.shapes[key] = c
 	}
-	c.count++
+	c.count += q.Count
+	c.firstAt = min(c.firstAt, q.FirstAt)
+	c.lastAt = max(c.lastAt, q.LastAt)
 	if q.Kind == Search && min(c.minLimit, limit) == 0 { // a search has one, but a plan may not tell it
 		c.minLimit = max(c.minLimit, limit)
 	} else {
 		c.minLimit = min(c.minLimit, limit)
 	}
-	c.maxLimit = max(c.maxLimit, limit)
+	c.maxLimit = max(c.maxLimit, q.MaxLimit)
 }
 
 // evict makes room for many shapes at once. It drops the rarest of the largest groups, and the last of a group only if all are the last.
@@ -94,6 +98,8 @@ func (t *tally) queries() []Query {
 		q.Count = c.count
 		q.MinLimit = c.minLimit
 		q.MaxLimit = c.maxLimit
+		q.FirstAt = c.firstAt
+		q.LastAt = c.lastAt
 		queries = append(queries, q)
 	}
 	return queries

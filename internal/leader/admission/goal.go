@@ -128,7 +128,7 @@ func (s *Service) qualities(p *plan, d *lance.Dataset) ([]planner.IndexQuality, 
 }
 
 func (s *Service) ruleOf(p *plan) (rule *rule.Rule) {
-	s.state.Read(func(l *job.Live) { rule = job.RuleOf(l.Rules(), l.Catalogs(), p.target) })
+	s.state.Read(func(l *job.Live) { rule = l.RuleInForce(p.target) })
 	return rule
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/application"
@@ -61,22 +60,16 @@ func (p *planner) changesScores(x rule.Index) reason.Reason {
 	switch choice := p.metricOf(x.Column, x.Name); {
 	case choice.Source == indextype.MetricOfQueries && choice.Metric == "" && len(p.Rule.UseOf(x.Column).Metrics) == 1:
 		why := reason.MetricUnknown.With(p.observedMetrics(x.Column) + ", and an index of multivectors would give them cosine")
-		return why.Then(remedy.Do("to accept that, give the rule --metric cosine"))
+		return why.Then(remedy.Run("to accept that, run", p.metricCommand(x.Column, string(lance.Cosine))))
 	case choice.Source == indextype.MetricOfQueries && choice.Metric == "":
-		return reason.MetricUnknown.With(p.observedMetrics(x.Column) + ", and any index would change the scores of some").Then(sameMetric)
+		return reason.MetricUnknown.With(p.observedMetrics(x.Column) + ", and any index would change the scores of some").Then(p.sameMetric(x.Column))
 	case choice.Source == indextype.MetricUnknown && p.reader.IgnoresMetric() && !sets(x.Set, indextype.Metric):
 		return reason.MetricUnknown.With(p.ignoresMetric()).Then(remedy.Do(findMetric))
 	}
 	return reason.Reason{}
 }
 
-var sameMetric = remedy.Do("once all send the same, give the rule that --metric")
-
 const findMetric = "find it out with lancemaster learn, or give the rule --metric cosine if your queries send that, or --metric l2 if they name none"
-
-func (p *planner) observedMetrics(column string) string {
-	return fmt.Sprintf("the queries on %s send %s", column, strings.Join(p.Rule.UseOf(column).Metrics, " and "))
-}
 
 func (p *planner) ignoresMetric() string {
 	return p.reader.String() + " answers a query from the index whatever metric it names, and returns the index's distances"
@@ -102,10 +95,11 @@ func (p *planner) otherMetric(st job.IndexStatus) reason.Reason {
 	isFor := fmt.Sprintf("index %s is for the metric %s", st.Name, has)
 	switch {
 	case len(sent) > 1 && source != indextype.MetricOfRule:
-		return reason.MetricMismatch.Withf("%s, but %s, so some %s", isFor, p.observedMetrics(st.Column), p.reader.OtherMetricEffect()).Then(sameMetric)
+		return reason.MetricMismatch.Withf("%s, but %s, so some %s", isFor, p.observedMetrics(st.Column), p.reader.OtherMetricEffect()).
+			Then(p.sameMetric(st.Column))
 	case len(sent) == 1 && sent[0] != has && sent[0] != l2:
 		why := reason.MetricMismatch.Withf("%s, but %s send %s and %s", isFor, sender, sent[0], p.reader.OtherMetricEffect())
-		return why.Then(remedy.Do("give the rule --metric " + sent[0] + p.indexFlag(st)))
+		return why.Then(remedy.Run("switch this table with", p.metricCommand(st.Column, sent[0])))
 	case has == l2 && source == indextype.MetricUnknown && p.reader.IgnoresMetric():
 		return reason.MetricUnknown.With(isFor + ": " + p.ignoresMetric()).Then(remedy.Do(findMetric + p.indexFlag(st)))
 	}

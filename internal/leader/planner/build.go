@@ -44,6 +44,7 @@ func (p *planner) describe(c *Chore) {
 	c.Column = c.build.Column
 	c.Metric = choice.Metric
 	c.MetricSource = choice.Source
+	c.against = p.contradicted(c.Column, choice)
 }
 
 func (p *planner) create(m missing) Chore {

@@ -160,8 +160,11 @@ func (p *planner) notYet(x rule.Index) reason.Reason {
 	if x.Type == "" {
 		types = []indextype.Type{indextype.BTree, indextype.Bitmap}
 	}
-	if refusal := p.possibleFeatures(x.Column).Check(p.reader, mutation.Create, types...); refusal != nil {
-		return reason.Of(refusal).Then(remedy.Step{}) // nobody has asked for the index
+	// Nobody has asked for the index, and the writes that it would be unsafe with may never come. So there is no step, and no detail.
+	if needs := p.possibleFeatures(x.Column).Needs(p.reader, mutation.Create, types...); needs == readers.Unreleased {
+		return reason.ReaderTooOld.With("no Lance is known to be safe with this index").Then(remedy.Step{})
+	} else if p.reader.Before(needs) {
+		return reason.ReaderTooOld.Withf("the table is used with %s, and this index is safe from %s on", p.reader, needs).Then(remedy.Step{})
 	}
 	return reason.Reason{}
 }
@@ -180,12 +183,20 @@ func (p *planner) possibleFeatures(path string) readers.Features {
 	return have
 }
 
-// unknownColumns warns of learned columns that the table lacks, as after a drop or a misspelling.
-func (p *planner) unknownColumns() (list reason.Notices) {
+// ownUses are those of this very table. A pattern may have some for others.
+func (p *planner) ownUses() []rule.Use {
+	if p.Rule.Table() == "" {
+		return p.Usage.Value().Learned
+	}
+	return p.Rule.Learned
+}
+
+// UnknownColumns warns of learned columns that a table lacks, as after a drop or a misspelling.
+func UnknownColumns(d *lance.Dataset, uses []rule.Use) (list reason.Notices) {
 	var unknown []string
-	for _, use := range p.Rule.Learned {
+	for _, use := range uses {
 		for _, path := range append([]string{use.Column}, use.Filters...) {
-			if _, err := p.Manifest.Column(path); err != nil && !p.Rule.Pattern() && !slices.Contains(unknown, path) {
+			if _, err := d.Column(path); err != nil && !slices.Contains(unknown, path) {
 				unknown = append(unknown, path)
 			}
 		}

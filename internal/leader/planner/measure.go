@@ -81,6 +81,8 @@ func (p *planner) checkOf(st job.IndexStatus) Chore {
 		c.Reason = "it has not been measured at " + indextype.LimitWords(limits)
 	case float64(changed) >= max(checkShare*float64(p.report.Rows), 1):
 		c.Reason = fmt.Sprintf("%s changed since it was measured, and the table has %d", counted(changed, "row"), p.report.Rows)
+	case p.quality(st.Name).Current == nil && last.Built && p.Usage != nil:
+		c.Reason = "the application has replaced it"
 	case p.quality(st.Name).Current == nil:
 		c.Reason, c.At = "somebody else has rebuilt it since it was measured", times.MillisOf(last.At.Time().Add(checkAgain))
 	case p.slowSamples(st) == 1:

@@ -56,6 +56,8 @@ func DropChangesMetric(d *lance.Dataset, index string) reason.Notices {
 func (c *Chore) Warn(d *lance.Dataset) {
 	switch {
 	case c.Stuck && c.Why.Code == reason.ReaderTooOld: // it is not built
+	case c.against.Code != "":
+		c.Notices = reason.Notices{c.against.As(reason.Warning)}
 	case c.Mutation == mutation.Drop:
 		c.Notices = DropChangesMetric(d, c.Index)
 	case c.build != nil && c.build.MayBeVector():

@@ -59,7 +59,7 @@ func (p *planner) currentBackoffs() []job.Backoff {
 
 // reconfigured is when something last happened after which earlier failures prove nothing.
 func (p *planner) reconfigured() times.Millis {
-	return min(max(p.Rule.UpdatedAt, p.CatalogChanged, p.overwritten()), times.MillisOf(p.Now))
+	return min(max(p.Rule.UpdatedAt, p.Usage.Value().LearnedAt, p.CatalogChanged, p.overwritten()), times.MillisOf(p.Now))
 }
 
 // overwritten is when the table last was, or 0. A writer's clock may be ahead, and then all would seem to be from before.

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
@@ -22,8 +23,9 @@ import (
 
 // Input is all that a plan depends on.
 type Input struct {
-	Table    string // as commands name it
-	Rule     *rule.Rule
+	Table    string             // as commands name it
+	Rule     *rule.Rule         // with what was learned
+	Usage    *usage.Table       // may be nil
 	Manifest *lance.Dataset     // as a reader that is Whole returns it
 	Record   *job.TableRecord   // may be nil
 	Status   *job.PlannerStatus // may be nil
@@ -67,6 +69,7 @@ type Evidence struct {
 
 // Plan is how a table is, and what it needs.
 type Plan struct {
+	Usage    *usage.Table // that of the input
 	Report   health.Report
 	Problems []health.Problem // the worst first
 	Quality  []IndexQuality
@@ -146,18 +149,20 @@ func For(in Input) Plan {
 	out := Plan{Report: p.report, Problems: p.report.Problems(in.StoredBytes), Blocked: p.blocked(), OldestReader: p.reader, Prunable: p.prunable()}
 	out.Quality, out.Problems = p.qualities, append(out.Problems, p.qualityProblems()...)
 	drops, unsafe := p.unsafeIndexes()
-	out.Problems = slices.Concat(p.lockOut(), drops, p.slowedUpserts(), out.Problems)
+	out.Problems = slices.Concat(p.lockOut(), drops, p.slowedUpserts(), p.bypassedIndexes(), out.Problems)
 	out.IndexesKey = len(p.keyIndexes()) > 0
 	out.AppBuilds, out.AppManaged = appBuilds, p.managed
-	slices.SortStableFunc(out.Problems, func(a, b health.Problem) int { return cmp.Compare(b.Degree, a.Degree) })
 	if out.Tasks = p.tasks(); p.dropBackoffs(out.Tasks) {
 		out.Tasks = p.tasks()
 	}
+	out.Problems = append(out.Problems, p.replacedIndexes(out.Tasks)...)
+	slices.SortStableFunc(out.Problems, func(a, b health.Problem) int { return cmp.Compare(b.Degree, a.Degree) })
+	out.Usage = in.Usage
 	out.Indexable = out.Blocked.Code == "" && p.mayIndex()
 	out.Application = p.app
 	out.TooNew = p.novelty.Reason
 	out.NewerWriter = p.newerWriter()
-	out.Warnings = slices.Concat(p.metricWarnings(), p.scaleWarnings(), p.unknownColumns(), p.guessedMetrics(), p.holderWarnings())
+	out.Warnings = slices.Concat(p.metricWarnings(), p.scaleWarnings(), UnknownColumns(in.Manifest, p.ownUses()), p.guessedMetrics(), p.holderWarnings())
 	out.Warnings = append(out.Warnings, unsafe...)
 	for i, q := range out.Quality {
 		out.Quality[i].MetricSource = p.metricOf(p.index(q.Index).Column, q.Index).Source
@@ -197,6 +202,9 @@ func (p *planner) tasks() []Chore {
 		p.judge(&list[i])
 	}
 	first := p.againstDamage()
+	if len(first) == 0 {
+		first = p.findKey()
+	}
 	if len(first) > 0 && first[0].Mutation == mutation.Verify { // one at a time; the next plan has the other, if it is still due
 		list = slices.DeleteFunc(list, func(c Chore) bool { return c.Mutation == mutation.Verify })
 	}

@@ -46,6 +46,8 @@ type Chore struct {
 	kind   indextype.Type // that a new index gets
 	spared []string       // the indexes whose fragments a compaction leaves out
 	scope  scope
+
+	against reason.Reason // what was seen, if the rule's metric contradicts that
 }
 
 // scope says whether an optimize may be done by a job on all indexes.

@@ -6,13 +6,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
@@ -23,6 +27,19 @@ const harmMemory = 7 * times.Day
 
 // upsertsByRow is the oldest Lance that is measured to rewrite only the matched rows, unless the key has an index.
 var upsertsByRow = readers.Lance(7, 0)
+
+// findKey returns the task that reads by which columns the observed upserts match rows. The trials of other indexes need that.
+func (p *planner) findKey() []Chore {
+	seen := p.Usage.Value()
+	if len(p.Rule.Key()) > 0 || seen.LastSeen(usage.Upsert) <= seen.KeyReadAt || !p.verifies() || p.blocked().Code != "" ||
+		p.paced(seen.KeyReadAt.Time(), checkAgain).After(p.Now) {
+		return nil
+	}
+	return []Chore{{
+		Mutation: mutation.Verify, Text: "find the key of its upserts", Reason: "the application upserts rows", Optional: true,
+		Options: job.Options{Integrity: integrity.Options{KeyOnly: true}}, exclusive: true,
+	}}
+}
 
 // keyIndexes returns the indexes of our jobs through which upserts find their rows. Without a learned key, all that could.
 func (p *planner) keyIndexes() (ours []lance.Index) {

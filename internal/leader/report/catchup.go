@@ -98,7 +98,7 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 		m.Warn(t.Name, reason.RecallPoor.With(poor).Then(step))
 	}
 	if t.Outlook.Indexable {
-		m.AddUnindexed(t.Name, t.Rule, t.Outlook.Report)
+		m.AddUnindexed(t.Name, t.RuleInForce(), t.Outlook.Report)
 	}
 	for i, task := range t.Outlook.Tasks {
 		if task.Refused {
@@ -139,6 +139,16 @@ const maxRemaining = 100
 // Warn adds a warning about a table, or about the rules if the subject is empty.
 func (m *Remainder) Warn(subject string, why reason.Reason) {
 	m.Notices = append(m.Notices, why.As(reason.Warning).About(subject))
+}
+
+// AddSimilar names tables that lack the index of a similar one, in place of the advice that knows no metric.
+func (m *Remainder) AddSimilar(groups []Similar) {
+	for _, s := range groups {
+		m.Unindexed = slices.DeleteFunc(m.Unindexed, func(c UnindexedColumn) bool {
+			return s.use.IsOf(c.Column) && slices.Contains(s.Unindexed, c.Tables[0])
+		})
+		m.Warn(s.Notice().Subject, s.Notice().Reason)
+	}
 }
 
 // Finish sorts and bounds the lists, and derives the notices and the texts from each other.

@@ -68,6 +68,17 @@ func (t *Table) unplanned(p health.Problem) bool {
 	})
 }
 
+// routine returns the codes of which every problem has its task.
+func (t *Table) routine() (codes []reason.Code) {
+	for _, p := range t.Outlook.Problems {
+		isLeft := func(other health.Problem) bool { return other.Code == p.Code && t.unplanned(other) }
+		if !slices.Contains(codes, p.Code) && !slices.ContainsFunc(t.Outlook.Problems, isLeft) {
+			codes = append(codes, p.Code)
+		}
+	}
+	return codes
+}
+
 func (t *Table) due(now time.Time) bool {
 	for i := range t.Outlook.Tasks {
 		if t.Outlook.Tasks[i].Due(now) {

@@ -59,6 +59,7 @@ func (x IndexGain) vector() bool { return x.Recall != nil || indextype.Type(x.Ty
 type Tally struct {
 	sums   Gains
 	newest map[indexKey]IndexGain
+	built  map[string]int64 // the rows of each table's largest build, as its indexes share their rows
 }
 
 type indexKey struct{ locator, index string }
@@ -81,13 +82,21 @@ func (t *Tally) Add(r *job.Record) {
 	case m == mutation.Drop:
 		t.Forget(r.Target.Locator, r.Target.IndexName)
 	case m.Builds():
-		t.sums.Built++
-		t.sums.Rows += r.Result.Figures.Get(job.FigureRows)
+		t.addBuild(r.Target.Locator, r.Result.Figures.Get(job.FigureRows))
 	}
 	for _, m := range r.Result.Measurements {
 		t.note(r.Target.DisplayName(), r.Target.Locator, m.Index, job.SampleOf(r, m))
 		t.SetMetricSource(r.Target.Locator, m.Index, r.Spec.MetricSource)
 	}
+}
+
+func (t *Tally) addBuild(locator string, rows int64) {
+	if t.built == nil {
+		t.built = map[string]int64{}
+	}
+	t.sums.Built++
+	t.sums.Rows += max(rows-t.built[locator], 0)
+	t.built[locator] = max(t.built[locator], rows)
 }
 
 // AddRecord counts what the journal keeps of a table's jobs since a time.
@@ -104,8 +113,7 @@ func (t *Tally) AddRecord(table string, c *job.TableRecord, since times.Millis) 
 	}
 	for _, x := range c.Status.Indexes {
 		for _, b := range x.Quality.Builds(since) {
-			t.sums.Built++
-			t.sums.Rows += b.Rows
+			t.addBuild(c.Locator, b.Rows)
 		}
 		if s := x.Quality.Newest(); s != nil && s.Version != 0 && !x.CoversNothing() && (c.Status.GoneAt == 0 || s.At >= since) {
 			t.note(table, c.Locator, x.Name, *s)

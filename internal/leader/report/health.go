@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
@@ -45,6 +46,7 @@ type TableHealth struct {
 	Error        string                  `json:"error,omitzero" doc:"why the last poll failed"`
 
 	Notices      reason.Notices `json:"notices,omitzero" doc:"with their codes: error, problems and lock_out as failures, then warnings and notes"`
+	Routine      []reason.Code  `json:"routine,omitzero" doc:"the codes of the problems against which work is scheduled"`
 	BlockedWhy   reason.Reason  `json:"blocked_why,omitzero" doc:"blocked, with its code"`
 	HaltedWhy    reason.Reason  `json:"halted_why,omitzero" doc:"halted, with its code"`
 	FreshHandles bool           `json:"fresh_handles,omitzero" doc:"its application is known to see each commit without a restart"`
@@ -61,6 +63,8 @@ type TableHealth struct {
 
 	Verified *job.Verification `json:"verified,omitempty" doc:"the last verification or repair; missing: there was none"`
 	VerifyAt times.Millis      `json:"next_verification_at,omitzero" doc:"of the routine one; missing: there is none"`
+
+	Observed *usage.Table `json:"observed,omitempty" doc:"what lancemaster learn has seen of its application; missing: nothing"`
 
 	ErasedUntil times.Millis `json:"erased_until,omitzero" doc:"under erase_within: what was removed before is gone from its files"`
 }
@@ -195,6 +199,8 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 		Application: o.Application.Name, FreshHandles: o.Application.FreshHandles(), Warnings: o.Warnings.Lines(reason.Warning), Troubles: t.Troubles(now),
 		Condition: t.Condition(now), UnindexedRows: t.UnindexedRows(), Lag: times.Duration(t.lag(now)), Stored: t.stored(), Reclaimable: t.reclaimable(),
 	}
+	v.Observed = t.observed()
+	v.Routine = t.routine()
 	if failed.Code != "" {
 		v.Notices = reason.Notices{failed.As(reason.Failure)}
 	}

@@ -39,6 +39,8 @@ type Summary struct {
 	// Delays has the first task of each table that waits for writers or for space.
 	Delays []Delay `json:"-"`
 
+	Calls Calls `json:"calls,omitzero" doc:"of the applications; missing: none were observed"`
+
 	// For the metrics of the worst tables and indexes.
 	Worst   []Standing    `json:"-"`
 	Recalls []IndexRecall `json:"-"`
@@ -78,6 +80,7 @@ func (s *Summary) Add(t *Table, now time.Time) {
 		return
 	}
 	s.addDelays(t)
+	s.Calls.add(t)
 	if t.Polled.IsZero() && t.Failed.Code != reason.TableDamaged {
 		s.Unread++
 		// A table with an error of its own may have it for good, and must not hide the totals of all others.

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -25,12 +26,16 @@ type Table struct {
 	Unused   int64     // bytes, by the last audit and the jobs since
 	DueSince time.Time // since when tasks wait to be submitted
 
+	// Unsaved are the latest reports of the instances of learn that have nothing new for the journal. The list is replaced, never changed.
+	Unsaved []usage.Report
+
 	// Remembered are the troubles that an earlier leader has found, of a table that this one has not read.
 	Remembered []reason.Code
 }
 
 // Outlook is what is kept of the last plan.
 type Outlook struct {
+	Usage        *usage.Table
 	Report       health.Report
 	Problems     []health.Problem
 	Quality      []planner.IndexQuality
@@ -53,7 +58,7 @@ func OutlookOf(p planner.Plan) Outlook {
 	return Outlook{
 		Report: p.Report, Problems: p.Problems, Quality: p.Quality, Tasks: p.Tasks, Blocked: p.Blocked, OldestReader: p.OldestReader, Revision: p.Status.Rev(),
 		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Warnings: p.Warnings, NewerWriter: p.NewerWriter,
-		StaleSince: StaleSince(p.Status, p.AppManaged), Indexable: p.Indexable, Erasure: p.Erasure,
+		StaleSince: StaleSince(p.Status, p.AppManaged), Indexable: p.Indexable, Erasure: p.Erasure, Usage: p.Usage,
 	}
 }
 
@@ -66,6 +71,9 @@ func StaleSince(status *job.PlannerStatus, appManaged []string) (since time.Time
 	}
 	return since
 }
+
+// RuleInForce is the table's rule, with what its last plan knew to be learned.
+func (t *Table) RuleInForce() *rule.Rule { return t.Outlook.Usage.Into(t.Rule) }
 
 // UnindexedRows counts the unindexed rows of the index that has the most.
 func (t *Table) UnindexedRows() int64 { return t.Outlook.Report.UnindexedRows() }

@@ -244,7 +244,7 @@ func (r *run) remainder(c *catchUp, now time.Time) *report.Remainder {
 		if !t.absent && c.covers(t) {
 			out.Add(&t.Table, t.details(now), c.progress(t), now)
 			for _, column := range t.cache.lacks {
-				if !columns[t.Rule.Origin(r.places.rules)].noneHas(column) { // else the rule needs attention, which says it
+				if !columns[t.cache.origin(t.Rule, r.places.rules)].noneHas(column) { // else the rule needs attention, which says it
 					lacking[column] = append(lacking[column], t.Name)
 				}
 			}
@@ -254,6 +254,7 @@ func (r *run) remainder(c *catchUp, now time.Time) *report.Remainder {
 			}
 		}
 	}
+	out.AddSimilar(r.similar(nil, c.covers))
 	for line, tables := range ignored {
 		out.Warn(report.FirstNames(tables), ignoredFor[line])
 	}

@@ -5,6 +5,7 @@
 //
 //	discovery.go    which tables there are, and which rule each has
 //	notices.go      what a writer or a store says of them
+//	observed.go     what `lancemaster learn` reports of them
 //	polling.go      whether a table has changed, and when to ask again
 //	planning.go     reads it, asks package planner, and journals the transitions of its status
 //	scheduling.go   submits the tasks that are due, as far as the workers have slots

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
@@ -85,6 +86,11 @@ var (
 	catalogDesc  = gauge("catalog_trouble", "1 for a catalog whose tables cannot be listed; at most 20 for each reason code. Only on the leader.", "catalog", "reason")
 	delayedDesc  = gauge("delayed_tasks", "Maintenance tasks that are put off or refused, by reason code. Only on the leader.", "reason")
 
+	observedDesc = gauge("observed_tables", "Tables under a rule of whose application lancemaster learn has seen a log. Only on the leader.")
+	callsDesc    = gauge("observed_calls", "Calls that lancemaster learn has seen, by kind and by whether they used an index. Only on the leader.", "kind", "indexed")
+	worstCalls   = gauge("table_observed_calls", "Observed calls of the 20 tables with the most that used no index. Only on the leader.", "table", "kind", "indexed")
+	lastCallDesc = gauge("table_last_call_timestamp_seconds", "When a kind of call was last seen, of the same 20 tables. Only on the leader.", "table", "kind")
+
 	lowDesc    = gauge("low_recall_indexes", "Indexes whose recall is below their target or clearly below what they had, or that give wrong rows or distances. Only on the leader.")
 	recallDesc = gauge("index_recall", "The last measured recall@10, of the 20 worst indexes. Only on the leader.", "table", "index")
 	filterDesc = gauge("index_filtered_recall", "The last measured recall@10 under the worst filter, of the same indexes as the plain recall. Only on the leader.", "table", "index")
@@ -98,7 +104,7 @@ type collector struct{ *Service }
 func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		tablesDesc, lateDesc, failedDesc, wrongDesc, rowsDesc, overdueDesc, waitingDesc, stalledDesc, worstRows, worstLag, lowDesc, recallDesc, filterDesc, targetDesc,
-		unreadDesc, troubledDesc, troubleDesc, catalogDesc, delayedDesc,
+		unreadDesc, troubledDesc, troubleDesc, catalogDesc, delayedDesc, observedDesc, callsDesc, worstCalls, lastCallDesc,
 	} {
 		ch <- d
 	}
@@ -142,6 +148,8 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	send(stalledDesc, time.Duration(sum.Stalled).Seconds())
 	total(lowDesc, float64(sum.LowRecall))
 	total(unreadDesc, float64(sum.Unread))
+	total(observedDesc, float64(sum.Calls.Tables))
+	collectCalls(sum.Calls, send)
 	for code, n := range sum.Troubled {
 		send(troubledDesc, float64(n), string(code))
 	}
@@ -169,5 +177,19 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	for _, w := range sum.Worst {
 		send(worstRows, float64(w.Rows), w.Name)
 		send(worstLag, w.Late.Seconds(), w.Name)
+	}
+}
+
+func collectCalls(calls report.Calls, send func(*prometheus.Desc, float64, ...string)) {
+	for _, c := range calls.Totals {
+		send(callsDesc, float64(c.Indexed), string(c.Kind), "true")
+		send(callsDesc, float64(c.Count-c.Indexed), string(c.Kind), "false")
+	}
+	for _, t := range calls.Worst {
+		for _, c := range t.Totals {
+			send(worstCalls, float64(c.Indexed), t.Table, string(c.Kind), "true")
+			send(worstCalls, float64(c.Count-c.Indexed), t.Table, string(c.Kind), "false")
+			send(lastCallDesc, float64(c.LastAt.Time().Unix()), t.Table, string(c.Kind))
+		}
 	}
 }

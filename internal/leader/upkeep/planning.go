@@ -140,6 +140,9 @@ func (v *visit) forget() { v.cache = cache{Evidence: planner.Evidence{ChangedAt:
 func (v *visit) open() (err error) {
 	in := &v.input
 	*in = planner.Input{Table: v.target.FullName(v.places.catalogs), Rule: v.rule, Settings: v.places.settings, Level: v.places.level, Hold: v.places.hold}
+	v.cfg.State.Read(func(l *job.Live) { in.Usage = l.Observed().Of(in.Table) })
+	v.rule = in.Usage.Into(v.rule)
+	in.Rule = v.rule
 	if in.Record, err = v.cfg.State.TableRecord(v.target.TableKey()); err != nil {
 		return err
 	}

@@ -24,10 +24,12 @@ type mismatch struct {
 	lacks []string
 	has   []string // only if it lacks any; the nearest names come first
 
+	learned        bool
 	ignoredFilters reason.Reason // see [planner.IgnoredFilters]
 }
 
 func mismatchOf(rule *rule.Rule, d *lance.Dataset) (m mismatch) {
+	m.learned = len(rule.Learned) > 0
 	m.ignoredFilters = planner.IgnoredFilters(d, rule)
 	for _, x := range rule.Indexes {
 		if _, err := d.Column(x.Column); lance.CodeOf(err) == lance.ColumnMissing && !slices.Contains(m.lacks, x.Column) {
@@ -71,9 +73,17 @@ type coverage struct {
 // coverages are those of the rules that have tables.
 type coverages map[*rule.Rule]*coverage
 
-// add counts a table of a rule. The columns of a learned rule are those of the wider one that it has copied, and count there.
+// origin returns the rule that answers for the missing columns. That of an observed table begins as a copy of the wider one.
+func (m mismatch) origin(r *rule.Rule, rules []*rule.Rule) *rule.Rule {
+	if !m.learned || r.Table() == "" {
+		return r
+	}
+	return r.Origin(rules, m.lacks)
+}
+
+// add counts a table of a rule.
 func (all coverages) add(r *rule.Rule, rules []*rule.Rule, m mismatch) {
-	origin := r.Origin(rules)
+	origin := m.origin(r, rules)
 	if origin != r {
 		all[r] = &coverage{tables: 1}
 	}

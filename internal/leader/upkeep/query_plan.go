@@ -67,12 +67,15 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 	var given []*rule.Rule
 	for _, ru := range rules {
 		checked, _ := rule.Check(ru)
+		isChanged := func(c job.RuleChange) bool { return c.Tables == checked.Tables }
 		checked.UpdatedAt = times.MillisOf(s.cfg.Now())
-		if i := slices.IndexFunc(before.rules, func(r *rule.Rule) bool { return rule.Same(r, &checked) }); i >= 0 {
+		if i := slices.IndexFunc(before.rules, func(r *rule.Rule) bool { return r.Tables == checked.Tables }); i >= 0 && !slices.ContainsFunc(out.Rules, isChanged) {
 			checked = *before.rules[i]
 		}
 		given = append(given, &checked)
-		p.rules = slices.DeleteFunc(slices.Clone(p.rules), func(r *rule.Rule) bool { return r.Tables == checked.Tables })
+		p.rules = slices.DeleteFunc(slices.Clone(p.rules), func(r *rule.Rule) bool {
+			return r.Tables == checked.Tables || r.Implied && checked.Fits(r.Table())
+		})
 	}
 	p.rules = append(p.rules, given...)
 	found := s.gather(ctx, p, given, &out)
@@ -196,6 +199,11 @@ func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 		ignored := v.ignoredFilters.As(reason.Warning).About(name)
 		p.Notices = append(p.Notices, ignored)
 		p.IgnoredFilters = append(p.IgnoredFilters, ignored.Line())
+	}
+	for _, unknown := range planner.UnknownColumns(v.input.Manifest, v.rule.Learned) {
+		if unknown.Detail = name + ": " + unknown.Detail; len(p.Warnings) < worstShown {
+			p.Warn(unknown.Reason)
+		}
 	}
 	if plan.Blocked.Code != "" {
 		p.Blocked = append(p.Blocked, report.Unread(name, v.target.Locator, plan.Blocked))

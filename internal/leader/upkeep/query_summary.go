@@ -79,6 +79,9 @@ func (r *run) sum(scope rule.Scope) (s report.Summary) {
 	s.Worst = smallest(s.Worst, worstShown, func(a, b report.Standing) int {
 		return cmp.Or(cmp.Compare(b.Late, a.Late), cmp.Compare(b.Rows, a.Rows), cmp.Compare(a.Name, b.Name))
 	})
+	s.Calls.Worst = smallest(s.Calls.Worst, worstShown, func(a, b report.TableCalls) int {
+		return cmp.Or(cmp.Compare(b.Scans(), a.Scans()), cmp.Compare(a.Table, b.Table))
+	})
 	report.WorstFirst(s.Recalls)
 	s.Recalls = s.Recalls[:min(len(s.Recalls), worstShown)]
 	return s

@@ -100,6 +100,7 @@ func (r *run) applied(c job.Change) {
 	if len(c.Rules) > 0 || c.Catalog != nil || len(c.Settings) > 0 || c.Cluster != nil && r.holdDiffers(c.Cluster.Hold) {
 		r.discoverer.send()
 	}
+	r.observed(c.Observed)
 	for _, t := range c.Tables {
 		r.statusChanged(t)
 	}

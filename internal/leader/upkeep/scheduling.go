@@ -130,7 +130,7 @@ func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
 		return false
 	}
 	for _, c := range t.ready {
-		s := c.Submission(target, t.Rule)
+		s := c.Submission(target, t.RuleInForce())
 		kind := slotFor(c.Mutation)
 		lock := target
 		lock.IndexName = s.IndexName

@@ -191,12 +191,15 @@ func fill(r *store.Reader, cluster job.Cluster, copies ...*job.Live) error {
 	if err != nil {
 		return err
 	}
+	observed, unread := r.Observed()
 	jobs, err := r.LiveJobs()
+	err = errors.Join(unread, err)
 	if err != nil {
 		return err
 	}
 	for _, l := range copies {
 		l.LoadCluster(cluster)
+		l.LoadObserved(observed)
 		for _, s := range values {
 			if err := l.LoadSetting(settings.Value{Name: s.Name, Value: s.New}); err != nil {
 				return fmt.Errorf("setting %s: %w", s.Name, err)

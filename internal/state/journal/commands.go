@@ -41,6 +41,7 @@ var commands = append([]job.Command{
 	job.Permit{},
 	job.HoldDeletions{},
 	job.ConfirmRules{},
+	job.Observe{},
 }, laterCommands...)
 
 // laterFrom is the number of the first of laterCommands. It is far off, so that a new command does not renumber them.

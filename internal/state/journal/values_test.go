@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // source chooses the leaves of a generated value. What higher levels add to a type
@@ -206,7 +207,7 @@ func subjects() []subject {
 	list := []subject{
 		recordSubject[job.Record](), recordSubject[job.Event](), recordSubject[catalog.Catalog](), recordSubject[job.Backend](),
 		recordSubject[job.Cluster](), recordSubject[job.SettingChange](), recordSubject[job.Member](), recordSubject[job.Token](),
-		recordSubject[rule.Rule](), recordSubject[job.RuleChange](), recordSubject[job.TableRecord](),
+		recordSubject[rule.Rule](), recordSubject[job.RuleChange](), recordSubject[job.TableRecord](), recordSubject[usage.Table](),
 	}
 	for _, c := range commands[1:] {
 		list = append(list, commandSubject(c))

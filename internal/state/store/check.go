@@ -318,6 +318,9 @@ func (c *checkup) others() {
 
 // registry decodes the members, the access tokens, and what belongs to upkeep.
 func (c *checkup) registry() {
+	if _, err := c.r.Observed(); err != nil {
+		c.fault("observations: %w", err)
+	}
 	rules, err := c.r.Rules()
 	if err != nil {
 		c.fault("rules: %w", err)

@@ -25,6 +25,7 @@
 //	settings          name                                 -> the change that set it
 //	settings_history  raft index, n                        -> change; the newest 1000
 //	rules             pattern                              -> rule of upkeep
+//	observed          table name                           -> what its application was seen to do
 //	rules_history     raft index, n                        -> change; the newest 1000
 //	care              len, store, locator                  -> what upkeep did for a table
 //

@@ -27,6 +27,7 @@ const (
 	bucketRules
 	bucketRulesHistory
 	bucketTables
+	bucketObserved
 	bucketCount
 )
 
@@ -38,6 +39,7 @@ var bucketNames = [bucketCount][]byte{
 	bucketSettingsHistory: []byte("settings_history"), bucketStates: []byte("states"),
 	bucketMembers: []byte("members"), bucketTokens: []byte("tokens"),
 	bucketRules: []byte("rules"), bucketRulesHistory: []byte("rules_history"), bucketTables: []byte("care"),
+	bucketObserved: []byte("observed"),
 }
 
 // Keys of the meta bucket.

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -203,6 +204,11 @@ func (r *Reader) Members() ([]*job.Member, error) {
 // Tokens returns all access tokens, by name.
 func (r *Reader) Tokens() ([]*job.Token, error) {
 	return readAll[*job.Token](r.bucket(bucketTokens))
+}
+
+// Observed returns what was seen of the tables' applications.
+func (r *Reader) Observed() (usage.Tables, error) {
+	return readAll[*usage.Table](r.bucket(bucketObserved))
 }
 
 // Rules returns all rules of upkeep, by pattern.

@@ -95,6 +95,9 @@ func (t *Tx) Write(pos job.Position, c job.Change) {
 		putEntry(t, bucketRules, []byte(v.Tables), v.Tables, v.New)
 	}
 	putHistory(t, pos, bucketRulesHistory, metaRuleCount, c.Rules)
+	for _, v := range c.Observed {
+		putEntry(t, bucketObserved, []byte(v.Table), v.Table, v.New)
+	}
 	for _, v := range c.Tables {
 		putEntry(t, bucketTables, tableRecordKey(v.Table), v.Table.Locator, v.New)
 	}

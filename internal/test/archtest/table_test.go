@@ -39,8 +39,9 @@ var rooms = map[string][]string{
 	"cli/learn":   {},
 	"cli/repeats": {},
 	"cli/output":  {"cli/exit"},
-	"cli/local":   {"cli/exit"},
-	"cli/flow":    {"cli/exit", "cli/learn", "cli/local"}, // it prints nothing
+	"cli/inbox":   {},
+	"cli/local":   {"cli/exit", "cli/inbox"},
+	"cli/flow":    {"cli/exit", "cli/inbox", "cli/learn", "cli/local"}, // it prints nothing
 	"cli/view":    {"cli/exit", "cli/learn", "cli/local", "cli/output", "cli/flow"},
 }
 

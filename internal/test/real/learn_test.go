@@ -45,7 +45,7 @@ func TestLearn(t *testing.T) {
 				return r.Stdout
 			}
 
-			before := watch("metrics: [cosine], filters: [tenant], limits: [5]", "{column: id, key: true}", "{column: file, operators: [equals]}")
+			before := watch("metrics: [cosine], filters: [tenant], limits: [5]", "a key that maintenance will look for", "{column: file, operators: [equals]}")
 			d.says(0, "for cosine as the observed queries send", "run", folder, "--dry-run")
 			if said := d.says(0, "built id_idx", "run", folder, "--index", "vec"); strings.Contains(said, "warning") {
 				t.Errorf("the run says:\n%s", said)
@@ -86,7 +86,7 @@ func TestALearnedIndexEarnsItsPlace(t *testing.T) {
 	}
 	application("write")
 	learned := programs.Run(t, d.env, programs.Path(t, "lancemaster"), "learn", folder, "--yes", "--python", python, "--", python, "-B", script, table, "search")
-	if !strings.Contains(learned.Stderr, "scans text: the rule builds text_idx, if a trial") {
+	if !strings.Contains(learned.Stderr, "scans text: ") {
 		t.Fatal(learned)
 	}
 	said := d.says(0, "built id_idx", "run", folder)

@@ -39,7 +39,8 @@ def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[Message]:
         yield Message(Reason.REBUILD_NEEDED, what)
     was_doubled = old and scores.doubled(descriptions.type_of(old), space)
     halved = not scores.doubling_tolerated(job.request, recipe.type)  # by the application's LanceDB
-    if scores.doubled(recipe.type, replace(space, metric=metric)) and halved and not was_doubled:
+    by_lancedb = job.request.get("metric_is_sent") and not job.request.get("exact_distances")  # as it was seen
+    if scores.doubled(recipe.type, replace(space, metric=metric)) and halved and not was_doubled and not by_lancedb:
         what = "LanceDB gets cosine distances from this index, but a search through pylance gets twice those"
         yield note(Reason.SCORES_CHANGE, what, "if you search through pylance, halve _distance")
 

@@ -57,7 +57,8 @@ class Features:
             return bool(self.field.to_arrow().nullable)
         if feature == "leading_nulls":
             return bool(self.nullable(before=True)) or any(map(self.any_null, self.nullable(before=False)))
-        return feature == "rewritten_columns"
+        # Few applications send partial upserts, so they count only on a table that shows some.
+        return feature == "rewritten_columns" and any(len(f.metadata.files) > 1 for f in self.ds.get_fragments())
 
     @property
     def field(self) -> Any:  # the stub of LanceField lacks to_arrow

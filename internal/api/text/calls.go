@@ -1,0 +1,71 @@
+package text
+
+import (
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/predicate"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
+)
+
+// NoCalls says what is not known of a table that was never observed.
+const NoCalls = "none observed; lancemaster learn shows whether searches use an index"
+
+var callNames = map[usage.Kind][2]string{
+	usage.Search: {"search", "searches"},
+	usage.Text:   {"text search", "text searches"},
+	usage.Lookup: {"lookup", "lookups"},
+	usage.Count:  {"count", "counts"},
+	usage.Delete: {"delete", "deletes"},
+	usage.Upsert: {"upsert", "upserts"},
+}
+
+var operatorSymbols = map[predicate.Operator]string{
+	predicate.Equals: "= ?", predicate.Range: "in a range", predicate.Prefix: "LIKE ?%", predicate.Contains: "LIKE %?%",
+	predicate.Labels: "has ?", predicate.Other: "(other)",
+}
+
+// CallCount counts calls of a kind.
+func CallCount(kind usage.Kind, n int64, fromHistory bool) string {
+	name := callNames[kind][1]
+	if n == 1 {
+		name = callNames[kind][0]
+	}
+	if fromHistory {
+		name += " in the history"
+	}
+	return Grouped(n) + " " + name
+}
+
+// Where describes a filter without its values, or returns nothing.
+func Where(conditions []predicate.Condition, postfilter bool) string {
+	var parts []string
+	for _, c := range conditions {
+		parts = append(parts, c.Column+" "+operatorSymbols[c.Operator])
+	}
+	switch {
+	case len(parts) == 0:
+		return ""
+	case postfilter:
+		return "then where " + strings.Join(parts, ", ")
+	}
+	return "where " + strings.Join(parts, ", ")
+}
+
+// Calls counts and describes those of one kind.
+func Calls(c usage.Call) string {
+	shape := strings.Trim(strings.TrimSpace(c.Column+" "+c.Metric)+", "+Where(c.Conditions, c.Postfilter), ", ")
+	return strings.TrimSuffix(CallCount(c.Kind, c.Count, c.FromHistory)+": "+shape, ": ")
+}
+
+// IndexUse says how many of some calls of a log used an index.
+func IndexUse(c usage.Call) string {
+	switch {
+	case c.Indexed == 0:
+		return "none used an index"
+	case c.Indexed == c.Count:
+		return "all used an index"
+	case c.IndexedAt == c.LastAt:
+		return Grouped(c.Indexed) + " used an index, also the last"
+	}
+	return Grouped(c.Indexed) + " used an index, but not the last"
+}

@@ -1,0 +1,110 @@
+package inbox
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
+)
+
+// The bounds of one request.
+const (
+	mostTables = 256
+	mostBytes  = api.MaxBody / 2
+)
+
+// Receipt is what masters have made of some entries.
+type Receipt struct {
+	Changed   bool     // a rule, or what was learned
+	Unruled   []string // tables that get no index
+	Forbidden []job.ForbiddenJob
+	OldLevel  bool // the cluster keeps only what was learned, in its rules
+}
+
+// Deliver sends entries to a master, and returns those that are not known to be saved. With ifNew, mere counts are not. After
+// an error, the rest must be sent again just as it is.
+func (r *Receipt) Deliver(ctx context.Context, c *client.Client, list Entries, ifNew bool) (left Entries, _ error) {
+	if len(list) == 0 {
+		return nil, nil
+	}
+	level, err := c.FeatureLevel(ctx)
+	if err != nil {
+		return list, err
+	}
+	r.OldLevel = level < usage.Level
+	for len(list) > 0 {
+		some := firstRequest(list)
+		saved, err := r.send(ctx, c, some, level, ifNew)
+		if err != nil {
+			return append(left, list...), err
+		}
+		if !saved {
+			left = append(left, some...)
+		}
+		list = list[len(some):]
+	}
+	return left, nil
+}
+
+func firstRequest(list Entries) Entries {
+	size := 0
+	for i, e := range list {
+		if size += e.Size(); i == mostTables || i > 0 && size > mostBytes {
+			return list[:i]
+		}
+	}
+	return list
+}
+
+// send changes the rules first, since flags may protect a table from the maintenance that follows.
+func (r *Receipt) send(ctx context.Context, c *client.Client, list Entries, level int32, ifNew bool) (saved bool, _ error) {
+	body := api.Observations{IfNew: ifNew}
+	for _, e := range list {
+		body.Reports = append(body.Reports, e.Report)
+		if len(e.Flags) == 0 && !r.OldLevel {
+			continue
+		}
+		body.IfNew = false
+		if err := r.editRule(ctx, c, e, level); err != nil {
+			return false, err
+		}
+	}
+	if r.OldLevel {
+		return true, nil
+	}
+	answer, err := c.Observe(ctx, body)
+	r.Changed = r.Changed || answer.Learned
+	r.Unruled = append(r.Unruled, answer.Unruled...)
+	return answer.Saved, err
+}
+
+func (r *Receipt) editRule(ctx context.Context, c *client.Client, e Entry, level int32) error {
+	t, err := c.TableHealth(ctx, e.Table)
+	if p, refused := errors.AsType[*api.Problem](err); refused && p.Code == refuse.CodeDatasetMissing {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	all, err := c.Rules(ctx)
+	if err != nil {
+		return err
+	}
+	present := rule.Find(all.Rules, t.Rule)
+	edits := e.Edits(t.Name, present)
+	if r.OldLevel && len(e.Learned) > 0 {
+		edits = append(edits, e.LearnedEdit(t, present, level))
+	}
+	if len(edits) == 0 {
+		return nil
+	}
+	edited, err := c.EditRules(ctx, api.EditRulesBody{Rules: edits, Plan: api.PlanNone}, false)
+	r.Forbidden = append(r.Forbidden, edited.Forbidden...)
+	r.Changed = r.Changed || slices.ContainsFunc(edited.Rules, func(now rule.Rule) bool { return now.Changes(rule.Find(all.Rules, now.Tables)) })
+	return err
+}

@@ -1,0 +1,115 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+// What the application was seen to get from its indexes.
+
+// bypassedIndexes returns a problem for each index beside which searches still scan.
+func (p *planner) bypassedIndexes() (list []health.Problem) {
+	for _, x := range p.report.Indexes {
+		st := p.index(x.Name)
+		since := st.TrainedAt
+		if !p.builtByJob(x.Name) && !x.At.IsZero() { // that is only when it was first seen
+			since = min(since, times.MillisOf(x.At))
+		}
+		empty, _ := health.CoversNothing(p.Manifest, x.Name)
+		if scans, found := st.Bypassing(p.Usage, since, times.MillisOf(p.Now)); found && !empty && !p.differs(x.Name) {
+			list = append(list, health.Problem{Reason: p.whyBypassed(st, scans), Cure: health.Application, Degree: math.MaxFloat64}) // after wrong rows
+		}
+	}
+	return list
+}
+
+func (p *planner) whyBypassed(st job.IndexStatus, scans usage.Searches) reason.Reason {
+	has := metricIn(st.Set)
+	if scans.Metric == has {
+		why := reason.SearchesScan.Withf("searches of %s still scan the table, last at %s; most likely the application has had it open since before %s was built",
+			st.Column, minute(scans.ScannedAt), st.Name)
+		return why.Then(remedy.Do("restart your application, or have it call checkout_latest()"))
+	}
+	why := reason.SearchesScan.Withf("searches scan the table, since %s is for %s, and %s", st.Name, has, p.observedMetrics(st.Column))
+	action := "switch this table with"
+	if scans.Metric == l2 {
+		action = "if they name no metric, restart your application, which then gets " + has + "; else " + action
+	}
+	return why.Then(remedy.Run(action, p.metricCommand(st.Column, scans.Metric)))
+}
+
+func minute(at times.Millis) string { return at.Time().UTC().Format("2006-01-02 15:04 MST") }
+
+func (p *planner) searches(column, metric string) usage.Searches {
+	return p.Usage.Value().SearchesOf(column, metric)
+}
+
+// observedMetrics says which the queries on a column send, and when each was last seen.
+func (p *planner) observedMetrics(column string) string {
+	metrics := slices.Clone(p.Rule.UseOf(column).Metrics)
+	for i, metric := range metrics {
+		if at := p.searches(column, metric).LastAt; at != 0 {
+			metrics[i] += " (last seen " + minute(at) + ")"
+		}
+	}
+	return fmt.Sprintf("the queries on %s send %s", column, strings.Join(metrics, " and "))
+}
+
+// metricCommand changes the metric of this table alone, since others under its rule may be searched with another.
+func (p *planner) metricCommand(column, metric string) remedy.Command {
+	return hint.MetricCommand(rule.OnlyTable(p.Table), p.Rule.Indexes, column, metric)
+}
+
+// sameMetric is the step for a column with several metrics. It takes the one that was seen last.
+func (p *planner) sameMetric(column string) remedy.Step {
+	last := slices.MaxFunc(p.Rule.UseOf(column).Metrics, func(a, b string) int {
+		return cmp.Compare(p.searches(column, a).LastAt, p.searches(column, b).LastAt)
+	})
+	return remedy.Run("once all send "+last+", switch this table with", p.metricCommand(column, last))
+}
+
+// contradicted says that a rule's metric is not what the queries were seen to send, or nothing.
+func (p *planner) contradicted(column string, choice MetricChoice) reason.Reason {
+	chosen := p.searches(column, choice.Metric)
+	goesOn := func(metric string) bool {
+		return metric != choice.Metric && !chosen.Replace(p.searches(column, metric))
+	}
+	if choice.Source != indextype.MetricOfRule || !slices.ContainsFunc(p.Rule.UseOf(column).Metrics, goesOn) {
+		return reason.Reason{}
+	}
+	why := reason.MetricMismatch.Withf("its index will be for %s, but %s; they will scan, or get other scores", choice.Metric, p.observedMetrics(column))
+	return why.Then(remedy.Do("give --metric only to the tables that need it"))
+}
+
+// replacedIndexes returns a problem for each index that the application has built in the place of ours, and that finds too little.
+// Its last measurement still counts when it has been replaced once more.
+func (p *planner) replacedIndexes(tasks []Chore) (list []health.Problem) {
+	for _, q := range p.qualities {
+		quality := p.index(q.Index).Quality
+		last := quality.Newest()
+		if last == nil || last.Built || last.Recall == nil || *last.Recall+last.RecallError >= min(q.Target, PoorRecall) {
+			continue
+		}
+		theirs := slices.Contains(p.managed, q.Index) || !quality.Built() && len(quality.Builds(0)) > 0
+		mended := slices.ContainsFunc(tasks, func(c Chore) bool { return c.Index == q.Index && c.Mutation.Builds() && !c.Stuck })
+		if theirs && !mended {
+			why := reason.RecallLow.Withf("the application replaces index %s with its own, which had recall %s", q.Index, job.FormatRecall(*last.Recall))
+			step := remedy.Do("have it call create_index only if the index is missing")
+			list = append(list, health.Problem{Reason: why.Then(step), Cure: health.Application, Degree: math.Inf(1)})
+		}
+	}
+	return list
+}
