@@ -26,6 +26,7 @@ func (s *Server) registerObservations() {
 // Observations are reports of lancemaster learn.
 type Observations struct {
 	Reports []usage.Report `json:"reports" maxItems:"256" doc:"one for each table"`
+	Adopt   []string       `json:"adopt,omitzero" doc:"tables of these reports that get an implied rule, if they have none and are seen for the first time; it needs the role operate"`
 	IfNew   bool           `json:"if_new,omitzero" doc:"save nothing if only counts and times have changed; the caller then adds to these reports, and sends them again"`
 }
 
@@ -33,7 +34,7 @@ type Observations struct {
 type Observed struct {
 	Saved   bool     `json:"saved"`
 	Learned bool     `json:"learned,omitzero" doc:"the learned uses of a table have changed"`
-	Unruled []string `json:"tables_without_rule,omitzero" doc:"these get no index; with the role operate, one that is seen for the first time gets an implied rule"`
+	Unruled []string `json:"tables_without_rule,omitzero" doc:"these get no index"`
 }
 
 func (s *Server) observe(ctx context.Context, in *struct{ Body Observations }) (out Observed, _ error) {
@@ -47,6 +48,9 @@ func (s *Server) observe(ctx context.Context, in *struct{ Body Observations }) (
 		} else if err != nil {
 			return out, admission.DatasetRefusal(err)
 		}
+		if t.mayAdopt && slices.Contains(in.Body.Adopt, r.Table) {
+			c.Adopt = append(c.Adopt, t.name)
+		}
 		r = t.corrected(r, c.At)
 		if refusal := r.Check(); refusal != nil {
 			return out, refusal
@@ -54,9 +58,6 @@ func (s *Server) observe(ctx context.Context, in *struct{ Body Observations }) (
 		next := t.seen.Add(r, c.At)
 		out.Learned = out.Learned || !rule.SameUses(next.Learned, t.seen.Value().Learned)
 		out.Saved = out.Saved || out.Learned || t.isNews(next, c.At)
-		if t.mayAdopt && may(ctx, authz.RoleOperate) {
-			c.Adopt = append(c.Adopt, r.Table)
-		}
 		c.Reports = append(c.Reports, r)
 		targets = append(targets, t.target)
 	}
@@ -89,7 +90,7 @@ type observedTable struct {
 	seen     *usage.Table
 	rule     *rule.Rule
 	record   *job.TableRecord
-	mayAdopt bool // no rule protects it
+	mayAdopt bool // no rule protects it, and the caller may make one
 }
 
 func (s *Server) observedTable(ctx context.Context, table string) (t observedTable, _ error) {
@@ -103,7 +104,7 @@ func (s *Server) observedTable(ctx context.Context, table string) (t observedTab
 		t.seen = l.Observed().Of(t.name)
 		t.rule = job.ProtectingRule(l.Rules(), l.Catalogs(), found.Locator, found.Alias)
 	})
-	t.mayAdopt = t.rule == nil && scope(ctx) == ""
+	t.mayAdopt = t.rule == nil && may(ctx, authz.RoleOperate)
 	t.record, err = s.cfg.State.TableRecord(t.target.TableKey())
 	return t, err
 }

@@ -46,7 +46,7 @@ what will happen with: lancemaster plan FILE
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		return a.applyFile(ctx, args[0], prune, false)
 	})
-	cmd.Flags().BoolVar(&prune, "prune", false, "once, drop the indexes that a rule with indexes does not name")
+	cmd.Flags().BoolVar(&prune, "prune", false, "once, drop the indexes that a rule with indexes does not name, but for learned ones")
 	return cmd
 }
 

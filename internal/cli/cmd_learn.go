@@ -32,8 +32,8 @@ func (a *cli) learnCmd() *cobra.Command {
 	var ruleFlagNames []string
 	cmd := a.leaf(&cobra.Command{
 		Use:   "learn DIR|URI [-- COMMAND...]",
-		Short: "Watch an application's queries, and make the rule that indexes for them",
-		Long: `Watch an application's queries, and make the rule that indexes for them. The next run builds what it asks for.
+		Short: "Watch an application's queries, and find out which indexes they need",
+		Long: `Watch an application's queries, and find out which indexes they need. The next run, or a master, builds those.
 
 With a COMMAND, this runs the application with LanceDB's plan log, and reports on stderr once it has ended. The
 application keeps its input, output, other log lines, signals and exit status. Without one, a log is read from standard

@@ -84,7 +84,7 @@ func fullRule() rule.Rule {
 
 // The form has every field of a rule: what it shows of one makes the same rule where there is nothing to begin with.
 func TestTheFormHasEveryField(t *testing.T) {
-	notTyped := []string{"UpdatedAt", "UpdatedBy", "Learned"} // TestEditingARule sees that the form keeps them
+	notTyped := []string{"UpdatedAt", "UpdatedBy", "Learned", "Implied"} // TestEditingARule sees that the form keeps them
 	withShare := fullRule()
 	withShare.Rows, withShare.RowsShare = 0, 0.025
 	withShare.Never, withShare.EraseWithin = []string{"CHECK"}, 90*day

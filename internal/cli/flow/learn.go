@@ -26,6 +26,8 @@ import (
 const (
 	// lastWords is how long the end of an application may be delayed for what is not needed to save its calls.
 	lastWords = 700 * time.Millisecond
+	// lastRound bounds the end once the tables are known, should a master or a store hang in the middle of it.
+	lastRound = 20 * time.Second
 
 	mostWarnings = 100
 )
@@ -74,6 +76,7 @@ type Learner struct {
 	owners   map[string]*watchedTable // by the shapes of queries; nil for those of other tables
 	logged   []string                 // the paths of tables in the log
 	surveyed time.Time                // when all tables were last read
+	disowned time.Time                // when the queries without an owner were last forgotten
 	placed   int64                    // queries without a table that were given to one
 
 	saving
@@ -111,6 +114,9 @@ func (l *Learner) Finish(ctx context.Context) (*LearnResult, error) {
 		work = func(ctx context.Context) error { return l.saveAndReport(ctx, deadline) }
 	}
 	if err := l.round(ctx, l.prepareLast, work); err != nil {
+		if l.isBrief() && l.hasNews() {
+			l.Warn("lancemaster: the last calls were not saved")
+		}
 		return nil, err
 	}
 	if len(l.result.Tables) == 0 {
@@ -130,6 +136,9 @@ func (l *Learner) prepareLast(s *local.Session) {
 	if l.isBrief() {
 		s.Beside = l.Wrapped
 		s.Limit = min(s.Limit, roundTime)
+	}
+	if !l.surveyed.IsZero() {
+		s.Limit = min(s.Limit, lastRound)
 	}
 	if l.followed { // at most the last seconds are at stake
 		s.Patience = lastWords

@@ -41,7 +41,9 @@ func (l *Learner) findOwners(queries []planlog.Query) map[string]*watchedTable {
 		path := paths[shape]
 		i := slices.IndexFunc(tables, func(t *watchedTable) bool { return t.name == names[path] })
 		if i < 0 {
-			owners[shape] = nil
+			if !strings.HasPrefix(path+"/", loggedPath(l.Session.Folder)+"/") { // else it may be created again just now
+				owners[shape] = nil
+			}
 			l.noteElsewhere(path)
 			continue
 		}

@@ -3,6 +3,7 @@ package flow
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -45,7 +46,7 @@ func (l *Learner) Follow(ctx context.Context) (stop func()) {
 		for sleep(ctx, saveEvery) == nil {
 			l.followed = true
 			if l.isDue() {
-				l.noteRound(ctx, l.round(ctx, inBackground, l.saveNews))
+				l.noteRound(ctx, l.backgroundRound(ctx))
 			}
 		}
 		l.unused.HasChild = false
@@ -56,12 +57,26 @@ func (l *Learner) Follow(ctx context.Context) (stop func()) {
 	}
 }
 
+// backgroundRound keeps a panic from ending the process, and the application with it.
+func (l *Learner) backgroundRound(ctx context.Context) (err error) {
+	defer func() {
+		if fault := recover(); fault != nil {
+			err = fmt.Errorf("a fault of lancemaster: %v", fault)
+		}
+	}()
+	return l.round(ctx, inBackground, l.saveNews)
+}
+
 func inBackground(s *local.Session) {
 	s.Need = local.NewJournal
 	s.Manner = local.LeavesFree
 	s.Beside = true
 	s.Patience = 2 * saveEvery
 	s.Limit = roundTime
+}
+
+func (l *Learner) hasNews() bool {
+	return len(l.pending)+len(l.unsure)+len(l.Log.Queries()) > 0
 }
 
 // isDue reports whether a round has anything to do. Before its first query, an application may not even have its folder.
@@ -105,16 +120,18 @@ func (l *Learner) noteRound(ctx context.Context, err error) {
 	l.failing = err != nil
 }
 
-// add keeps what was seen of a table. The flags go along once, and again for each further column that is searched.
+// add keeps what was seen of a table. Only its first entry that calls for an index can make it a rule, so one that a person removes
+// stays away. The flags go along with that, and again for each further column that is searched.
 func (l *Learner) add(t *watchedTable, seen usage.Seen) {
-	if len(seen.Calls) == 0 {
+	if len(seen.Calls)+len(seen.Searches) == 0 {
 		return
 	}
 	e := inbox.Entry{Report: usage.Report{Seen: seen, Table: t.content.Locator, ID: client.NewRequestID()}, Root: t.root}
 	searched := len(only(t.uses, rule.Use.IsSearched))
 	t.uses = rule.Union(t.uses, seen.Learned)
-	if l.Flagged && (!t.flagged || len(only(t.uses, rule.Use.IsSearched)) > searched) {
-		t.flagged = true
+	e.Adopt = !t.announced && (&usage.Table{Seen: seen}).Matters()
+	t.announced = t.announced || e.Adopt
+	if l.Flagged && (e.Adopt || len(only(t.uses, rule.Use.IsSearched)) > searched) {
 		e.Flags = []rule.Edit{l.Edit}
 	}
 	l.pending = l.pending.With(e)

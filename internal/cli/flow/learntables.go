@@ -26,6 +26,8 @@ const (
 	fewToRead = 16
 	// mostShapes bounds the queries whose table is remembered.
 	mostShapes = 100_000
+	// strayMemory is after how long a table is looked for again that some queries did not have.
+	strayMemory = time.Minute
 )
 
 // watchedTable is a table in the folder of a learn.
@@ -37,12 +39,12 @@ type watchedTable struct {
 	problem error    // why it could not be read
 	logged  string
 
-	seen    *learn.Table       // nil: nothing was
-	health  report.TableHealth // when it was first seen
-	key     integrity.Key
-	history inspect.Writes // as it was last reported
-	uses    []rule.Use     // of this log
-	flagged bool
+	seen      *learn.Table       // nil: nothing was
+	health    report.TableHealth // when it was first seen
+	key       integrity.Key
+	history   inspect.Writes // as it was last reported
+	uses      []rule.Use     // of this log
+	announced bool
 }
 
 func (t *watchedTable) isSeen() bool {
@@ -57,6 +59,10 @@ func (l *Learner) collect(ctx context.Context, last bool) error {
 		l.owners = map[string]*watchedTable{}
 		l.logged = l.logged[:min(len(l.logged), usage.MaxTables)]
 	}
+	if time.Since(l.disowned) > strayMemory {
+		maps.DeleteFunc(l.owners, func(_ string, t *watchedTable) bool { return t == nil })
+		l.disowned = time.Now()
+	}
 	unknown := only(queries, func(q planlog.Query) bool {
 		_, known := l.owners[q.Shape()]
 		return !known
@@ -70,11 +76,11 @@ func (l *Learner) collect(ctx context.Context, last bool) error {
 	if all {
 		l.surveyed = time.Now()
 	}
-	l.distribute(queries)
+	l.distribute(queries, last)
 	return nil
 }
 
-func (l *Learner) distribute(queries []planlog.Query) {
+func (l *Learner) distribute(queries []planlog.Query, last bool) {
 	byTable := map[*watchedTable][]planlog.Query{}
 	for _, q := range queries {
 		t := l.owners[q.Shape()]
@@ -88,8 +94,11 @@ func (l *Learner) distribute(queries []planlog.Query) {
 			continue
 		}
 		t.seen.Logged = t.logged
-		t.seen.Refresh(t.content)
+		t.seen.Refresh(t.content, len(l.tables) == 1)
 		l.add(t, t.seen.AddQueries(byTable[t]...))
+		if last && l.Wrapped {
+			l.add(t, t.seen.End())
+		}
 		if !reflect.DeepEqual(t.history, t.writes()) {
 			t.history = t.writes()
 			l.add(t, t.seen.SetHistory(t.history, t.key, t.content.At))

@@ -100,7 +100,7 @@ func (r *runner) sendEdits(ctx context.Context, body api.EditRulesBody, dryRun b
 	r.result.Rules = slices.Concat(edited.Rules, untouched)
 	written := rule.Written(r.result.Rules)
 	for i, one := range r.result.Rules {
-		if one.Implied {
+		if one.IsImplied() {
 			r.result.Rules[i] = one.Following(one.WiderIn(written))
 		}
 	}

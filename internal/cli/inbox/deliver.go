@@ -1,6 +1,7 @@
 package inbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -28,7 +29,7 @@ type Receipt struct {
 }
 
 // Deliver sends entries to a master, and returns those that are not known to be saved. With ifNew, mere counts are not. After
-// an error, the rest must be sent again just as it is.
+// an error, the rest must be sent again just as it is. An entry that is refused for good is dropped, and holds up no other.
 func (r *Receipt) Deliver(ctx context.Context, c *client.Client, list Entries, ifNew bool) (left Entries, _ error) {
 	if len(list) == 0 {
 		return nil, nil
@@ -38,24 +39,35 @@ func (r *Receipt) Deliver(ctx context.Context, c *client.Client, list Entries, i
 		return list, err
 	}
 	r.OldLevel = level < usage.Level
-	for len(list) > 0 {
-		some := firstRequest(list)
+	var refusals error
+	for most := mostTables; len(list) > 0; {
+		some := firstRequest(list, most)
 		saved, err := r.send(ctx, c, some, level, ifNew)
-		if err != nil {
+		switch {
+		case isInvalid(err) && len(some) > 1:
+			most = 1
+			continue
+		case isInvalid(err):
+			refusals = cmp.Or(refusals, err)
+		case err != nil:
 			return append(left, list...), err
-		}
-		if !saved {
+		case !saved:
 			left = append(left, some...)
 		}
 		list = list[len(some):]
 	}
-	return left, nil
+	return left, refusals
 }
 
-func firstRequest(list Entries) Entries {
+func isInvalid(err error) bool {
+	p, refused := errors.AsType[*api.Problem](err)
+	return refused && p.Code == refuse.CodeInvalid
+}
+
+func firstRequest(list Entries, most int) Entries {
 	size := 0
 	for i, e := range list {
-		if size += e.Size(); i == mostTables || i > 0 && size > mostBytes {
+		if size += e.Size(); i == most || i > 0 && size > mostBytes {
 			return list[:i]
 		}
 	}
@@ -67,6 +79,9 @@ func (r *Receipt) send(ctx context.Context, c *client.Client, list Entries, leve
 	body := api.Observations{IfNew: ifNew}
 	for _, e := range list {
 		body.Reports = append(body.Reports, e.Report)
+		if e.Adopt {
+			body.Adopt = append(body.Adopt, e.Table)
+		}
 		if len(e.Flags) == 0 && !r.OldLevel {
 			continue
 		}

@@ -18,6 +18,7 @@ type Entry struct {
 	usage.Report
 	Root  string      `json:"root,omitzero"`  // of its catalog, which may move before the entry is taken in
 	Flags []rule.Edit `json:"flags,omitzero"` // for its rule
+	Adopt bool        `json:"adopt,omitzero"` // see api.Observations
 }
 
 // Entries have one for each table.
@@ -32,6 +33,7 @@ func (list Entries) With(more ...Entry) Entries {
 			continue
 		}
 		list[i].Seen = list[i].Plus(e.Seen)
+		list[i].Adopt = list[i].Adopt || e.Adopt
 		for _, flags := range e.Flags {
 			list[i].Flags = append(slices.DeleteFunc(list[i].Flags, func(old rule.Edit) bool { return reflect.DeepEqual(old, flags) }), flags)
 		}

@@ -10,10 +10,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
-	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
@@ -95,7 +93,7 @@ func (f Folder) TakeIn(ctx context.Context, c *client.Client, root string, r *Re
 		if err == nil {
 			_, err = r.Deliver(ctx, c, list, false)
 		}
-		if p, refused := errors.AsType[*api.Problem](err); err == nil || errors.Is(err, errDamaged) || refused && p.Code == refuse.CodeInvalid {
+		if err == nil || errors.Is(err, errDamaged) || isInvalid(err) {
 			err = errors.Join(err, os.Remove(f.path(takenFile)))
 		}
 		if err != nil {

@@ -4,10 +4,15 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 )
+
+// namesTextTables is the oldest Lance that is measured to name the table of an indexed text search. Before, among several tables,
+// nothing might ever show that such scans have ended.
+var namesTextTables = readers.Lance(15, 0)
 
 // counted returns a call as the journal keeps it.
 func (t *Table) counted(c Call, q planlog.Query) usage.Seen {
@@ -28,7 +33,7 @@ func (t *Table) counted(c Call, q planlog.Query) usage.Seen {
 	seen := usage.Seen{Calls: []usage.Call{call}}
 	if call.Column != "" {
 		searches := usage.Searches{Column: call.Column, Metric: call.Metric, FirstAt: q.FirstAt, LastAt: q.LastAt}
-		if !c.searchesIndex {
+		if !c.searchesIndex && (c.Kind == usage.Search || t.alone || !t.reader.Before(namesTextTables)) {
 			searches.ScannedAt = q.LastAt
 		}
 		seen.Searches = []usage.Searches{searches}
@@ -39,6 +44,7 @@ func (t *Table) counted(c Call, q planlog.Query) usage.Seen {
 // handle is whether the searches of one column in this log use an index by now. The log may be that of several processes, of which
 // only some are stale. So with each relapse they must go without a scan for longer, and the table's state does not flap.
 type handle struct {
+	lastAt       times.Millis
 	scannedAt    times.Millis
 	indexedSince times.Millis // 0: not now
 	probation    time.Duration
@@ -55,9 +61,21 @@ func (t *Table) follow(s *usage.Searches) {
 		h.indexedSince = 0
 		h.probation = min(max(8*h.probation, firstProbation), longestProbation)
 	}
+	h.lastAt = max(h.lastAt, s.LastAt)
 	h.scannedAt = max(h.scannedAt, s.ScannedAt)
 	if h.indexedSince == 0 && s.LastAt.Time().Sub(h.scannedAt.Time()) > h.probation {
 		h.indexedSince = s.LastAt
 	}
 	s.IndexedSince = h.indexedSince
+}
+
+// End returns what the end of the application shows: its scans have ceased.
+func (t *Table) End() (seen usage.Seen) {
+	for key, h := range t.handles {
+		if h.indexedSince == 0 {
+			ended := usage.Searches{Column: key[0], Metric: key[1], FirstAt: h.lastAt, LastAt: h.lastAt, EndedAt: h.lastAt}
+			seen = seen.Plus(usage.Seen{Searches: []usage.Searches{ended}})
+		}
+	}
+	return seen
 }

@@ -155,3 +155,19 @@ func TestAMixOfStaleAndFreshHandlesDoesNotFlap(t *testing.T) {
 		t.Errorf("the verdict changed %d times, and ends as %t", changes, before)
 	}
 }
+
+func TestARollingRestartEndsTheScans(t *testing.T) {
+	at := func(q planlog.Query, ms times.Millis) planlog.Query {
+		q.LastAt = ms
+		return q
+	}
+	old, next := newTable(0), newTable(0)
+	all := next.AddQueries(at(indexed("l2"), 10)).Plus(old.AddQueries(at(scan("l2"), 20))).Plus(next.AddQueries(at(indexed("l2"), 30)))
+
+	_, before := all.Bypassing("vector", "l2", 1, 30)
+	_, after := all.Plus(old.End()).Bypassing("vector", "l2", 1, 30)
+
+	if !before || after {
+		t.Errorf("searches scan: %t, and after the old instance's end %t", before, after)
+	}
+}

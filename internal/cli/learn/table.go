@@ -59,6 +59,7 @@ type Table struct {
 	schema  *lance.Dataset
 	indexes []api.Index
 	reader  readers.LanceVersion
+	alone   bool                  // in its folder
 	handles map[[2]string]*handle // by column and metric
 }
 
@@ -68,7 +69,8 @@ func NewTable(name string, t api.Table, reader readers.LanceVersion) *Table {
 }
 
 // Refresh takes the table's present columns and indexes.
-func (t *Table) Refresh(now api.Table) {
+func (t *Table) Refresh(now api.Table, alone bool) {
+	t.alone = alone
 	t.schema = now.Columns()
 	t.indexes = now.Indexes
 }
@@ -127,11 +129,11 @@ func (t *Table) callOf(q planlog.Query) Call {
 // readTexts tells the columns that a text search scans from those whose index it uses. It scans unindexed rows there, too.
 func (t *Table) readTexts(c *Call, q planlog.Query) {
 	var columns []string
-	for _, column := range q.Texts {
+	for _, column := range slices.Concat(q.Texts, q.IndexedTexts) {
 		columns = with(columns, t.path(column))
 	}
 	for _, x := range t.indexes {
-		if x.Type == string(indextype.Inverted) && len(q.Texts) == 0 {
+		if x.Type == string(indextype.Inverted) && len(q.Texts)+len(q.IndexedTexts) == 0 {
 			columns = with(columns, t.path(x.Path))
 		}
 	}

@@ -102,7 +102,6 @@ func keepCommand(s *local.Session, table string) remedy.Command {
 func rulesYAML(rules []rule.Rule) string {
 	rules = slices.Clone(rules)
 	for i := range rules {
-		rules[i].Implied = false
 		rules[i].UpdatedAt = 0
 		rules[i].UpdatedBy = ""
 	}

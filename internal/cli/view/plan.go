@@ -136,7 +136,7 @@ func Rules(out *output.Page, list api.Rules) {
 	t := out.Table("TABLES", "LAG", "VERSIONS", "CHANGED", "SAYS").Wide("BY")
 	for _, r := range list.Rules {
 		says := text.RuleExtras(r)
-		if r.Implied {
+		if r.IsImplied() {
 			says = strings.TrimSuffix("implied: "+says, ": ")
 		}
 		t.Row(r.Tables, times.Duration(r.MaxLag()), text.Retention(r), out.Age(r.UpdatedAt), says, r.UpdatedBy)

@@ -76,7 +76,7 @@ func forbiddenText(out *output.Page, jobs []job.ForbiddenJob, dryRun bool) {
 func RemovedRules(out *output.Page, before, after api.Rules) {
 	forbiddenText(out, after.Forbidden, false)
 	for _, old := range before.Rules {
-		if now := rule.Find(after.Rules, old.Tables); old.Implied || now != nil && !now.Implied {
+		if now := rule.Find(after.Rules, old.Tables); old.IsImplied() || now != nil && !now.IsImplied() {
 			continue
 		}
 		heir, lost := rule.Heir(after.Rules, &old)

@@ -48,11 +48,17 @@ func (e *Edit) Set(f Field, text string) error {
 
 func (e *Edit) gives(f Field) bool { return !f.IsDefault(&e.Rule) || slices.Contains(e.Reset, f.Name) }
 
-func (e *Edit) givesLearned() bool { return e.Learned != nil || slices.Contains(e.Reset, "learned") }
+// settle says whether the edit's result is implied, and what becomes of the learned uses. earlier is that of an earlier edit, or nil.
+func (e *Edit) settle(r, earlier *Rule) {
+	r.written(e.Learned != nil || slices.Contains(e.Reset, "learned") || earlier != nil && earlier.Learned != nil)
+	if e.Replace && e.IsIntactCopy() {
+		r.Implied = e.Implied
+	}
+}
 
 // isStale reports whether the edit was made for another state of the rule. Nobody has written an implied one, so nothing is lost there.
 func (e *Edit) isStale(next, old *Rule) bool {
-	return e.IfUpdatedAt != nil && *e.IfUpdatedAt != next.UpdatedAt && next.Changes(old) && (old == nil || !old.Implied)
+	return e.IfUpdatedAt != nil && *e.IfUpdatedAt != next.UpdatedAt && next.Changes(old) && !old.IsImplied()
 }
 
 // StoredPattern is the pattern of the rule that the edit makes or changes.

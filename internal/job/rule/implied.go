@@ -2,6 +2,9 @@ package rule
 
 import (
 	"cmp"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -10,15 +13,35 @@ import (
 // What was learned of a table is kept apart from the rules. Lists and files have it in a rule all the same: in the table's own,
 // or else in an implied copy of the wider one. An implied rule is stored only for a table that no other one fits.
 
+// IsImplied reports whether nobody has written the rule.
+func (r *Rule) IsImplied() bool { return r != nil && r.Implied != "" }
+
+// IsIntactCopy reports whether a given rule is an implied one in which at most the learned uses were edited.
+func (r *Rule) IsIntactCopy() bool { return r.Table() != "" && r.Implied == r.checksum() }
+
+func (r *Rule) checksum() string {
+	settings := *r
+	settings.Tables = ""
+	settings.Learned = nil
+	settings.Implied = ""
+	settings.UpdatedAt = 0
+	settings.UpdatedBy = ""
+	if Same(&settings, &defaults) { // only this one is stored, so it depends on no encoding
+		return "defaults"
+	}
+	text, _ := json.Marshal(settings) // a checked rule has no NaN
+	return fmt.Sprintf("copy-%08x", crc32.ChecksumIEEE(text))
+}
+
 // Written returns the rules that are not implied.
 func Written(rules []Rule) []Rule {
-	return slices.DeleteFunc(slices.Clone(rules), func(r Rule) bool { return r.Implied })
+	return slices.DeleteFunc(slices.Clone(rules), func(r Rule) bool { return r.IsImplied() })
 }
 
 // Stored returns the rules without the implied copies of wider ones.
 func Stored(rules []Rule) []Rule {
 	written := Written(rules)
-	return slices.DeleteFunc(slices.Clone(rules), func(r Rule) bool { return r.Implied && r.WiderIn(written) != nil })
+	return slices.DeleteFunc(slices.Clone(rules), func(r Rule) bool { return r.IsImplied() && r.WiderIn(written) != nil })
 }
 
 // OnlyAddsTo reports whether the rule says what a wider one does, but for what it has learned. Nil stands for the defaults.
@@ -31,7 +54,7 @@ func (r *Rule) Following(wider *Rule) Rule {
 	copied := *cmp.Or(wider, &defaults)
 	copied.Tables = r.Tables
 	copied.Learned = r.Learned
-	copied.Implied = true
+	copied.Implied = copied.checksum()
 	copied.UpdatedAt = r.UpdatedAt
 	copied.UpdatedBy = r.UpdatedBy
 	return copied
@@ -49,17 +72,22 @@ func (r *Rule) WiderIn(rules []Rule) (wider *Rule) {
 
 // Changes reports whether it makes a difference to store the rule. shown is the one that a list has in its place, or nil.
 func (r *Rule) Changes(shown *Rule) bool {
-	if shown == nil || r.Learned != nil || r.Table() == "" {
-		return !Same(r, shown)
+	if shown == nil {
+		return true
 	}
 	whole := *r
-	whole.Learned = shown.Learned
-	return shown.Implied && !r.Implied || !Same(&whole, shown)
+	if r.Learned == nil && r.Table() != "" {
+		whole.Learned = shown.Learned
+	}
+	return shown.IsImplied() && !r.IsImplied() || !Same(&whole, shown)
 }
 
-// written makes the rule one that a person has asked for. That of one table leaves what was learned alone, unless it is given.
+// written makes the rule one that a person has asked for, unless it is a copy that only brings learned uses. Where those are not
+// given, a rule for one table leaves them alone.
 func (r *Rule) written(givesLearned bool) {
-	r.Implied = false
+	if !givesLearned || !r.IsIntactCopy() {
+		r.Implied = ""
+	}
 	switch {
 	case r.Table() == "":
 	case !givesLearned:

@@ -83,14 +83,14 @@ func (m *Merged) reachNarrower(passedOn []request, aimed []Edit) *refuse.Refusal
 	isEdited := func(r Rule) bool { return Find(edited, r.Tables) != nil }
 	rules := slices.Concat(edited, slices.DeleteFunc(Written(m.stored), isEdited))
 	for _, old := range slices.DeleteFunc(slices.Clone(m.stored), isEdited) {
-		if old.Implied {
+		if old.IsImplied() {
 			old = old.Following(old.WiderIn(rules))
 		}
 		r := old
 		for _, asked := range passedOn {
 			asked.passTo(&r)
 		}
-		if old.Implied {
+		if old.IsImplied() {
 			old = r
 		}
 		for _, e := range aimed {
@@ -131,7 +131,7 @@ func (m *Merged) apply(e Edit, lookups Lookups) (request, *refuse.Refusal) {
 		return request{}, refusal
 	}
 	old := Find(m.stored, e.Tables)
-	r.written(e.givesLearned() || earlier != nil && earlier.Learned != nil)
+	e.settle(&r, earlier)
 	if e.isStale(&r, old) {
 		return request{}, ChangedMeanwhile(e.Tables)
 	}
@@ -154,8 +154,11 @@ func (m *Merged) startOf(e *Edit, lookups Lookups) (r Rule, inherited bool) {
 		r = *old
 	case e.CopyOf != "":
 		r = *Find(m.stored, e.CopyOf)
+		r.Implied = r.checksum()
 	default:
-		return New(e.Tables, Written(m.stored), lookups.Overridden[e.Tables]), true
+		r = New(e.Tables, Written(m.stored), lookups.Overridden[e.Tables])
+		r.Implied = r.Following(r.WiderIn(m.stored)).Implied
+		return r, true
 	}
 	if old == nil {
 		old = &defaults

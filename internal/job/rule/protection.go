@@ -34,7 +34,7 @@ func (r *Rule) Lacks(old *Rule) (lost []string) {
 func Heir(rules []Rule, removed *Rule) (tables string, lost []string) {
 	var others []*Rule
 	for i := range rules {
-		if rules[i].Tables != removed.Tables && !rules[i].Implied {
+		if rules[i].Tables != removed.Tables && !rules[i].IsImplied() {
 			others = append(others, &rules[i])
 		}
 	}

@@ -44,7 +44,7 @@ type Rule struct {
 
 	EraseWithin times.Duration `cbor:"17,keyasint,omitzero" json:"erase_within,omitzero" level:"5" doc:"how soon deleted and overwritten values are gone from all files of a table; it needs fresh_handles; default: no deadline"`
 
-	Implied bool `cbor:"18,keyasint,omitzero" json:"implied,omitzero" level:"6" doc:"nobody has written it: it has what was learned of one table, and else follows the wider rule or the defaults; ignored in input"`
+	Implied string `cbor:"18,keyasint,omitzero" json:"implied,omitzero" level:"6" doc:"nobody has written it: it has what was learned of one table, and else follows the wider rule or the defaults. The value is a checksum, so one that you edit becomes the table's own"`
 
 	UpdatedAt times.Millis `cbor:"8,keyasint,omitzero" json:"updated_at,omitzero"`
 	UpdatedBy string       `cbor:"9,keyasint,omitzero" json:"updated_by,omitzero"`

@@ -28,7 +28,7 @@ func observe(v job.View, p job.Position, c job.Observe) (job.Change, *refuse.Ref
 		next := was.Add(r, c.At)
 		d.see(r.Table, next)
 		if !was.Matters() && next.Matters() && slices.Contains(c.Adopt, r.Table) && rule.For(rules, r.Table) == nil && len(d.rules) < rule.MaxRules {
-			d.put(rule.Rule{Tables: rule.OnlyTable(r.Table), Implied: true})
+			d.put((&rule.Rule{Tables: rule.OnlyTable(r.Table)}).Following(nil))
 		}
 	}
 	change, refusal := d.finish()
@@ -58,7 +58,9 @@ func spellLearned(v ruleView, c job.ChangeRules) job.ChangeRules {
 	for i := range c.Put {
 		r := &c.Put[i]
 		old := stored[r.Tables]
-		r.Implied = r.Implied && old != nil && old.Implied && rule.Same(r, old)
+		if !r.IsIntactCopy() || v.Cluster().Level < usage.Level {
+			r.Implied = ""
+		}
 		switch {
 		case r.Table() == "" || len(r.Learned) > 0:
 		case r.Learned != nil:
@@ -74,20 +76,20 @@ func spellLearned(v ruleView, c job.ChangeRules) job.ChangeRules {
 	return c
 }
 
-// takeLearned moves the uses out of the rules for single tables, and returns what is left to store. A rule that only repeats
-// the wider one is implied, unless a person has written it before.
+// takeLearned moves the uses out of the rules for single tables, and returns what is left to store. An implied rule is left only
+// if no other fits its table, and stays implied only if it has the defaults.
 func (d *draft) takeLearned(put []rule.Rule) (left []rule.Rule) {
 	all := slices.Concat(put, slices.DeleteFunc(d.sorted(), func(old rule.Rule) bool { return rule.Find(put, old.Tables) != nil }))
 	for _, r := range put {
 		if table := r.Table(); table != "" && len(r.Learned) > 0 {
-			old := d.rules[r.Tables]
-			wider := r.WiderIn(all)
 			d.see(table, d.observed.Of(table).Corrected(table, r.Learned, d.by.At))
-			r.Implied = r.OnlyAddsTo(wider) && (old == nil || old.Implied || len(old.Learned) > 0)
 			r.Learned = nil
-			if r.Implied && wider != nil {
-				continue
-			}
+		}
+		if r.IsImplied() && (r.WiderIn(all) != nil || d.rules[r.Tables] != nil) {
+			continue
+		}
+		if r.Implied != r.Following(nil).Implied {
+			r.Implied = ""
 		}
 		left = append(left, r)
 	}
@@ -97,14 +99,14 @@ func (d *draft) takeLearned(put []rule.Rule) (left []rule.Rule) {
 // implies reports whether a list has an implied rule in the place of one, with a time that no stored rule has.
 func (d *draft) implies(r *rule.Rule) bool {
 	old := d.rules[r.Tables]
-	return d.observed.Of(r.Table()) != nil && (old == nil || old.Implied)
+	return d.observed.Of(r.Table()) != nil && (old == nil || old.IsImplied())
 }
 
 // dropImplied removes the implied rules of tables that another one fits now.
 func (d *draft) dropImplied() {
 	all := d.sorted()
 	for _, r := range all {
-		if r.Implied && r.WiderIn(all) != nil {
+		if r.IsImplied() && r.WiderIn(all) != nil {
 			d.set(r.Tables, nil)
 		}
 	}
@@ -115,11 +117,21 @@ func (d *draft) dropImplied() {
 func separateLearned(v job.View, by job.Header) job.Change {
 	d := newDraft(v, by)
 	all := d.sorted()
-	left := d.takeLearned(all)
-	for _, old := range all {
-		if i := slices.IndexFunc(d.Observed, func(c usage.Change) bool { return c.Table == old.Table() }); i >= 0 {
-			d.Observed[i].New.LearnedAt = old.UpdatedAt
-			d.set(old.Tables, rule.Find(left, old.Tables))
+	for _, r := range all {
+		if r.Table() == "" || len(r.Learned) == 0 {
+			continue
+		}
+		d.see(r.Table(), &usage.Table{Name: r.Table(), Seen: usage.Seen{Learned: r.Learned}, LearnedAt: r.UpdatedAt})
+		wider := r.WiderIn(all)
+		isCopy := r.OnlyAddsTo(wider)
+		r.Learned = nil
+		switch {
+		case !isCopy:
+			d.set(r.Tables, &r)
+		case wider == nil:
+			d.set(r.Tables, new(r.Following(nil)))
+		default:
+			d.set(r.Tables, nil)
 		}
 	}
 	return d.Change
@@ -136,7 +148,7 @@ func forgetGone(v job.View, by job.Header, table job.TableKey) job.Change {
 	}
 	d := newDraft(v, by)
 	d.see(seen.Name, nil)
-	if own := d.rules[rule.OnlyTable(seen.Name)]; own != nil && own.Implied {
+	if own := d.rules[rule.OnlyTable(seen.Name)]; own.IsImplied() {
 		d.set(own.Tables, nil)
 	}
 	return d.Change

@@ -67,7 +67,7 @@ func (s observedState) lists(want string) {
 	var got []string
 	shown := s.Observed().Shown(s.Rules())
 	for _, r := range shown {
-		got = append(got, r.Tables+" "+strings.Replace(r.Keeps().InDays(), " days", "d", 1)+strings.Repeat("+", len(r.Learned))+map[bool]string{true: "?"}[r.Implied])
+		got = append(got, r.Tables+" "+strings.Replace(r.Keeps().InDays(), " days", "d", 1)+strings.Repeat("+", len(r.Learned))+map[bool]string{true: "?"}[r.IsImplied()])
 	}
 	if strings.Join(got, ", ") != want {
 		s.t.Fatalf("the rules are %q, want %s", got, want)
@@ -99,11 +99,28 @@ func TestObservationsStandBesideTheRules(t *testing.T) {
 	s.put(rule.Rule{Tables: "k/a", Learned: []rule.Use{}})
 	s.lists("k/a 7d")
 
+	s.put(rule.Rule{Tables: "other/**"})
 	s.observe("other/a", "1")
-	s.change(job.ChangeRules{Remove: []string{"other/a"}})
+	s.change(job.ChangeRules{Remove: []string{"other/**"}})
 	s.must(job.RemoveCatalog{Header: byLearn, Catalog: "other"})
 	if len(s.Observed()) > 0 {
 		t.Error("observations outlast their catalog")
+	}
+}
+
+func TestOnlyAnEditedCopyBecomesARule(t *testing.T) {
+	s := newObservedState(t, usage.Level)
+	s.put(wide)
+	for _, table := range []string{"k/a", "k/b", "k/c"} {
+		s.observe(table, "1")
+	}
+	file := s.Observed().Shown(s.Rules())
+	file[0].KeepVersions *= 10
+	file[2].KeepVersions *= 2
+	file[3].Implied = ""
+	for range 2 {
+		s.put(file...)
+		s.lists("k/** 20d, k/a 20d+?, k/b 4d+, k/c 2d+")
 	}
 }
 

@@ -36,7 +36,7 @@ func TryRules(v ruleView, put []rule.Rule) ([]job.RuleChange, *refuse.Refusal) {
 	for _, given := range put {
 		r, _ := rule.Check(given)
 		c := job.RuleChange{Tables: r.Tables, Old: rule.Find(before, r.Tables), New: rule.Find(after, r.Tables)}
-		if c.New != nil && (!rule.Same(c.Old, c.New) || c.Old.Implied != c.New.Implied) {
+		if c.New != nil && (!rule.Same(c.Old, c.New) || c.Old.IsImplied() != c.New.IsImplied()) {
 			changes = append(changes, c)
 		}
 	}
@@ -96,16 +96,17 @@ func (d *draft) sorted() (list []rule.Rule) {
 	return list
 }
 
-// remove takes a rule away. Where a list has only an implied copy, what was learned goes.
+// remove takes a rule away. An implied one stands for what was learned, so that goes with it.
 func (d *draft) remove(tables string) *refuse.Refusal {
 	old := d.rules[tables]
 	table := (&rule.Rule{Tables: tables}).Table()
 	if old == nil && d.observed.Of(table) == nil {
 		return refuse.New(refuse.CodeNotFound, fmt.Sprintf("there is no rule for %+q", safetext.Clipped(tables)), remedy.Run("see", remedy.Lancemaster("rule", "list")))
 	}
-	if old == nil {
+	if old == nil || old.IsImplied() {
 		d.see(table, nil)
-	} else {
+	}
+	if old != nil {
 		d.set(tables, nil)
 	}
 	return nil
@@ -139,7 +140,7 @@ func changeRules(v ruleView, c job.ChangeRules) (job.Change, *refuse.Refusal) {
 		d.put(r)
 	}
 	d.dropImplied()
-	if len(d.rules) > rule.MaxRules {
+	if len(rule.Written(d.sorted())) > rule.MaxRules || len(d.rules) > 2*rule.MaxRules {
 		return job.Change{}, refuse.Invalid("a cluster has at most %d rules", rule.MaxRules).
 			Then(remedy.Do("let one with ** stand for many"))
 	}

@@ -90,7 +90,7 @@ func (r Report) Until(now times.Millis) Report {
 	}
 	for i := range r.Searches {
 		s := &r.Searches[i]
-		all = append(all, &s.FirstAt, &s.LastAt, &s.ScannedAt, &s.IndexedSince)
+		all = append(all, &s.FirstAt, &s.LastAt, &s.ScannedAt, &s.IndexedSince, &s.EndedAt)
 	}
 	var ahead times.Millis
 	for _, at := range all {

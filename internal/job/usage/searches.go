@@ -25,6 +25,7 @@ type Searches struct {
 	ScannedAt times.Millis `cbor:"5,keyasint,omitzero" json:"last_scanned_at,omitzero"`
 	// IndexedSince does not move while an instance keeps using the index, so one that is healthy hides no other.
 	IndexedSince times.Millis `cbor:"6,keyasint,omitzero" json:"indexed_since,omitzero" doc:"when an instance of the application last began to use the index"`
+	EndedAt      times.Millis `cbor:"7,keyasint,omitzero" json:"ended_at,omitzero" doc:"the last search of an instance that scanned, and has ended since"`
 }
 
 func addSearches(list, more []Searches) []Searches {
@@ -39,6 +40,7 @@ func addSearches(list, more []Searches) []Searches {
 		sum.FirstAt = min(sum.FirstAt, s.FirstAt)
 		sum.LastAt = max(sum.LastAt, s.LastAt)
 		sum.ScannedAt = max(sum.ScannedAt, s.ScannedAt)
+		sum.EndedAt = max(sum.EndedAt, s.EndedAt)
 		sum.IndexedSince = max(sum.IndexedSince, s.IndexedSince)
 	}
 	return newest(list, maxSearches, func(s Searches) times.Millis { return s.LastAt })
@@ -59,14 +61,19 @@ func (s Searches) Replace(old Searches) bool {
 	return s.LastAt != 0 && (old.LastAt <= s.FirstAt || old.LastAt+silence < s.LastAt)
 }
 
+// stillScan reports whether nothing shows that the last scan's instance has been refreshed or replaced.
+func (s Searches) stillScan() bool {
+	outlived := s.ScannedAt <= s.EndedAt && s.EndedAt < s.LastAt // as in a rolling restart
+	return s.ScannedAt > s.IndexedSince && !outlived && s.ScannedAt+silence > s.LastAt
+}
+
 // Bypassing returns the searches that still scan beside an index, which has been there since a time. Those with another metric
 // count only if the index serves none any more, since no index serves two.
 func (s Seen) Bypassing(column, metric string, since, now times.Millis) (_ Searches, found bool) {
 	served := s.SearchesOf(column, metric)
 	for _, some := range s.Searches {
 		recent := some.ScannedAt > since && now.Time().Sub(some.ScannedAt.Time()) < ScanMemory
-		goesOn := some.ScannedAt > some.IndexedSince && some.ScannedAt+silence > some.LastAt
-		if recent && goesOn && (rule.Use{Column: column}).IsOf(some.Column) && (some == served || some.Replace(served)) {
+		if recent && some.stillScan() && (rule.Use{Column: column}).IsOf(some.Column) && (some == served || some.Replace(served)) {
 			return some, true
 		}
 	}

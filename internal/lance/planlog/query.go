@@ -43,7 +43,8 @@ type Query struct {
 
 	Texts []string `json:"texts,omitempty"` // the columns that a text search scans, wholly or for unindexed rows
 
-	TextIndexed bool `json:"text_indexed,omitempty"`
+	TextIndexed  bool     `json:"text_indexed,omitempty"`
+	IndexedTexts []string `json:"indexed_texts,omitempty"` // the columns of those indexes; older releases name none
 
 	Conditions    []predicate.Condition `json:"conditions,omitempty"`
 	Verbatim      []predicate.Condition `json:"verbatim,omitempty"` // see [predicate.Verbatim]

@@ -162,8 +162,14 @@ func (q *Query) readSearch(nodes []*node) {
 // readText notes the columns of flat searches. Where older releases name none, the scan below reads it beside those of the filter.
 func (q *Query) readText(nodes []*node) {
 	for _, n := range nodes {
-		if !n.isTextSearch() || !strings.HasPrefix(n.name, "Flat") {
-			q.TextIndexed = q.TextIndexed || n.isTextSearch() && !n.is("BooleanQuery", "BoostQuery") // those only combine others
+		if !n.isTextSearch() || n.is("BooleanQuery", "BoostQuery") { // those only combine others
+			continue
+		}
+		if !strings.HasPrefix(n.name, "Flat") {
+			q.TextIndexed = true
+			if named := n.find(columnField); named != "" {
+				q.IndexedTexts = sorted(append(q.IndexedTexts, named))
+			}
 			continue
 		}
 		read := columnsRead(n.all(nil))

@@ -41,7 +41,7 @@ func (s *splitter) Write(data []byte) (int, error) {
 
 func (s *splitter) endLine() {
 	record := string(s.line)
-	lines, isEnvelope := s.envelopes.open(strings.TrimRight(record, blanks+"\r\n"))
+	lines, isEnvelope := s.envelopes.open(strings.TrimRight(record, "\r\n"))
 	switch {
 	case !isEnvelope:
 		if !s.assembler.line(record, s.sent) {

@@ -75,9 +75,13 @@ func (p *planner) metricCommand(column, metric string) remedy.Command {
 
 // sameMetric is the step for a column with several metrics. It takes the one that was seen last.
 func (p *planner) sameMetric(column string) remedy.Step {
-	last := slices.MaxFunc(p.Rule.UseOf(column).Metrics, func(a, b string) int {
-		return cmp.Compare(p.searches(column, a).LastAt, p.searches(column, b).LastAt)
-	})
+	seenAt := func(metric string) times.Millis {
+		if !slices.Contains(rule.UseIn(p.Usage.Value().Learned, column).Metrics, metric) { // a preview of learn has just seen it
+			return times.MillisOf(p.Now)
+		}
+		return p.searches(column, metric).LastAt
+	}
+	last := slices.MaxFunc(p.Rule.UseOf(column).Metrics, func(a, b string) int { return cmp.Compare(seenAt(a), seenAt(b)) })
 	return remedy.Run("once all send "+last+", switch this table with", p.metricCommand(column, last))
 }
 

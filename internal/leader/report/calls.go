@@ -6,8 +6,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
-// Calls sum up what the applications of some tables were seen to do.
-type Calls struct {
+// CallSummary sums up what the applications of some tables were seen to do.
+type CallSummary struct {
 	Tables int          `json:"tables" doc:"of which lancemaster learn has seen a log"`
 	Totals []usage.Call `json:"totals,omitzero" doc:"for each kind"`
 	Worst  []TableCalls `json:"worst,omitzero" doc:"the 20 tables with the most calls that used no index"`
@@ -27,7 +27,7 @@ func (t TableCalls) Scans() (n int64) {
 	return n
 }
 
-func (c *Calls) add(t *Table) {
+func (c *CallSummary) add(t *Table) {
 	if totals := usage.Totals(t.observed().Value().Calls...); len(totals) > 0 {
 		c.Tables++
 		c.Totals = usage.Totals(append(c.Totals, totals...)...)

@@ -39,7 +39,7 @@ type Summary struct {
 	// Delays has the first task of each table that waits for writers or for space.
 	Delays []Delay `json:"-"`
 
-	Calls Calls `json:"calls,omitzero" doc:"of the applications; missing: none were observed"`
+	Calls CallSummary `json:"calls,omitzero" doc:"of the applications; missing: none were observed"`
 
 	// For the metrics of the worst tables and indexes.
 	Worst   []Standing    `json:"-"`

@@ -180,7 +180,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-func collectCalls(calls report.Calls, send func(*prometheus.Desc, float64, ...string)) {
+func collectCalls(calls report.CallSummary, send func(*prometheus.Desc, float64, ...string)) {
 	for _, c := range calls.Totals {
 		send(callsDesc, float64(c.Indexed), string(c.Kind), "true")
 		send(callsDesc, float64(c.Count-c.Indexed), string(c.Kind), "false")

@@ -53,7 +53,7 @@ func (s *Service) Similar(ctx context.Context, scope rule.Scope) []report.Simila
 		return nil
 	}
 	var unruled []report.Profile
-	if slices.ContainsFunc(s.placesNow().rules, func(one *rule.Rule) bool { return one.Implied }) {
+	if slices.ContainsFunc(s.placesNow().rules, func(one *rule.Rule) bool { return one.IsImplied() }) {
 		for _, t := range s.ListUnruled(ctx, report.Query{Scope: scope, Limit: fewTables}).Tables {
 			unruled = append(unruled, report.ProfileOf(t.Name, t.Health, nil))
 		}

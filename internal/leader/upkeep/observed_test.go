@@ -31,6 +31,7 @@ func (w *world) scanned(table, metric string) { w.searched(table, metric, time.T
 func (w *world) withLearnedIndex(metric string) {
 	measuring(w)
 	w.fill(20)
+	w.withColumns()
 	w.keep(rule.Rule{Tables: "lake/**"})
 	w.scanned("t", metric)
 	w.wait(day)
@@ -65,7 +66,7 @@ func TestAnotherMetricWaitsForAPerson(t *testing.T) {
 
 		for metric, warns := range map[string]bool{"dot": false, "l2": true} {
 			asked := rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "vector", Set: []string{"metric=" + metric}}}}
-			plan, err := w.service.Plan(t.Context(), []rule.Rule{asked}, false)
+			plan, err := w.service.Plan(w.t.Context(), []rule.Rule{asked}, false)
 			if err != nil || len(plan.Work) != 1 || (plan.Work[0].Notices[0].Code == reason.MetricMismatch) != warns {
 				t.Errorf("for %s, the plan is %+v, %v", metric, plan.Work, err)
 			}
@@ -84,7 +85,7 @@ func TestAFileThatNamesAnObservedTablePrunesNothing(t *testing.T) {
 		w.keep(own)
 		w.wait(day)
 
-		plan, err := w.service.Plan(t.Context(), []rule.Rule{own}, true)
+		plan, err := w.service.Plan(w.t.Context(), []rule.Rule{own}, true)
 
 		if err != nil || len(plan.Work)+len(plan.Rules) > 0 {
 			t.Errorf("the plan is %+v, %v", plan, err)
@@ -117,13 +118,13 @@ func TestSimilarTablesAreNamedAndMetricsAreBounded(t *testing.T) {
 		w.write("tenant_1x", 10)
 		w.wait(time.Hour)
 
-		similar := w.service.Similar(t.Context(), "")
+		similar := w.service.Similar(w.t.Context(), "")
 
 		if len(similar) != 1 || similar[0].Notice().Subject != "lake/tenant_1x" ||
 			similar[0].Command.String() != "lancemaster keep 'lake/tenant_*' --index vector --metric cosine" {
 			t.Errorf("got %+v", similar)
 		}
-		if got := w.series("lancemaster_upkeep_table_observed_calls"); got != 2*worstShown {
+		if got := w.series("table_observed_calls"); got != 2*worstShown {
 			t.Errorf("there are %d series", got)
 		}
 	})

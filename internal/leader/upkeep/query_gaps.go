@@ -59,7 +59,7 @@ func (r *run) gaps() (warnings []gap, skipped []report.Skipped) {
 	}
 	for _, rule := range r.places.rules {
 		folder := r.places.folder(rule).Locator
-		if columns[rule] == nil && !rule.Implied && !pending[r.places.folder(rule).Catalog] {
+		if columns[rule] == nil && !rule.IsImplied() && !pending[r.places.folder(rule).Catalog] {
 			why := reason.RuleUnused.Withf("the rule for %s applies to no table", rule.Tables)
 			see := remedy.Run("see", remedy.Lancemaster("keep", rule.Tables, "--dry-run"))
 			warnings = append(warnings, gap{rule.Tables, folder, why.Then(see), nil})

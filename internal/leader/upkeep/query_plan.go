@@ -72,9 +72,12 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 		if i := slices.IndexFunc(before.rules, func(r *rule.Rule) bool { return r.Tables == checked.Tables }); i >= 0 && !slices.ContainsFunc(out.Rules, isChanged) {
 			checked = *before.rules[i]
 		}
+		if checked.IsIntactCopy() {
+			checked = following(checked, rules, before.rules)
+		}
 		given = append(given, &checked)
 		p.rules = slices.DeleteFunc(slices.Clone(p.rules), func(r *rule.Rule) bool {
-			return r.Tables == checked.Tables || r.Implied && checked.Fits(r.Table())
+			return r.Tables == checked.Tables || r.IsImplied() && checked.Fits(r.Table())
 		})
 	}
 	p.rules = append(p.rules, given...)
@@ -101,6 +104,18 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 		out.More = n - mostWork
 	}
 	return out, ctx.Err()
+}
+
+// following returns an implied rule as it will count once some others are stored.
+func following(implied rule.Rule, given []rule.Rule, stored []*rule.Rule) rule.Rule {
+	all := rule.Written(given)
+	for _, r := range stored {
+		if rule.Find(all, r.Tables) == nil && !r.IsImplied() {
+			all = append(all, *r)
+		}
+	}
+	wider, _ := rule.Check(*cmp.Or(rule.Find(all, implied.Tables), implied.WiderIn(all), &implied))
+	return implied.Following(&wider)
 }
 
 // gather lists the tables under some rules, and says what else it finds, or fails to.

@@ -80,6 +80,7 @@ func TestAnIndexThatLaterRowsMakeUnsafeNeedsAttention(t *testing.T) {
 
 func TestTheApplicationsUnsafeIndexIsAWarningUntilItUpgrades(t *testing.T) {
 	play(t, func(w *world) {
+		measuring(w)
 		w.write("t", 1000)
 		w.index(lance.Index{Name: "id_idx", Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
 		w.keep(rule.Rule{Tables: "lake/*", OldestReader: readers.Lance(9, 0)})
