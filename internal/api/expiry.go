@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -73,15 +72,15 @@ func (s *Server) warnOfCertificates(warn warner) {
 		if len(list) > 1 {
 			subject += fmt.Sprintf(" and %d more", len(list)-1)
 		}
-		c, next := CertificateVerdict(life, now)
+		c, next := CertificateVerdict(life, life.Until.Sub(now) < expiry.UrgentWithin)
 		warn(c, WarnCertificate, next, "the certificate of %s %s", subject, life.Ends())
 	}
 }
 
 // CertificateVerdict says how serious it is that a certificate expires soon, and what to do.
-func CertificateVerdict(life expiry.Life, now time.Time) (alert.Condition, remedy.Step) {
+func CertificateVerdict(life expiry.Life, urgent bool) (alert.Condition, remedy.Step) {
 	c := alert.CertificateExpiring
-	if life.Urgent(now) {
+	if urgent {
 		c = alert.CertificateExpired
 	}
 	if life.CA != "" {

@@ -119,7 +119,7 @@ func TestWorkersThatShareACertificateGetOneWarning(t *testing.T) {
 	w := newWatched(t)
 	for i, left := range []time.Duration{time.Hour, time.Hour, 100 * day} {
 		w.Must(t, job.AddBackend{Header: head(w.Master, "w"), Worker: true, Address: job.Address{Host: "w", BePort: int32(10 + i), HeartbeatPort: int32(20 + i)}})
-		w.Beats[job.BackendID(i+1)] = backends.Status{Alive: true, Certificate: expiry.Life{From: apitest.Start.Add(-90 * day), Until: apitest.Start.Add(left)}}
+		w.Beats[job.BackendID(i+1)] = backends.Status{Alive: true, Certificate: expiry.Life{From: apitest.Start.Add(-time.Hour), Until: apitest.Start.Add(left)}}
 	}
 
 	got := w.warnings(w.admin, api.WarnCertificate)

@@ -6,6 +6,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // registerWorker answers a known worker with its entry. It gets a new one if it has moved one of its ports, or if the old
@@ -17,7 +18,9 @@ func (s *Server) registerWorker(ctx context.Context, in *struct{ Body job.Addres
 		return Backend{}, err
 	}
 	var old *job.Backend
+	var restoredAt times.Millis // 0 once a person has confirmed the restored state
 	s.cfg.State.Read(func(l *job.Live) {
+		restoredAt = l.Cluster().Hold.Since
 		if l.Cluster().Level >= job.CredentialLevel {
 			add.Credential = who.Credential()
 		}
@@ -36,8 +39,8 @@ func (s *Server) registerWorker(ctx context.Context, in *struct{ Body job.Addres
 			s.cfg.AskBackend(old.ID) // a worker is ready only after a heartbeat
 			return out, err
 		}
-	case !old.Stopped || old.State == job.BackendDraining:
-		// Otherwise the owner has given the address up, as in a rollout with a new token.
+	case !old.Stopped && old.UpdatedAt >= restoredAt, old.State == job.BackendDraining:
+		// Otherwise the owner has given the address up, as in a rollout with a new token, or may have since the snapshot.
 		return Backend{}, foreign
 	}
 	if err := s.removeWorker(ctx, old.ID); err != nil {

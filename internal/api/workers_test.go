@@ -115,6 +115,34 @@ func TestANewTokenTakesTheAddressOfAStoppedWorkerUnlessItIsDrained(t *testing.T)
 	}
 }
 
+func TestANewTokenTakesTheAddressOfARestoredWorker(t *testing.T) {
+	m := apitest.New(t)
+	ctx := t.Context()
+	addresses := []string{m.Serve(t)}
+	old := apitest.Client(t, client.Config{Addresses: addresses, Token: tokenOf(t, m, authz.RoleAdmin)})
+	next := apitest.Client(t, client.Config{Addresses: addresses, Token: tokenOf(t, m, authz.RoleWorker)})
+	at := job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}
+	if _, err := old.RegisterWorker(ctx, at); err != nil {
+		t.Fatal(err)
+	}
+
+	_, refused := next.RegisterWorker(ctx, at)
+	cluster, err := old.Cluster(ctx)
+	advised := slices.ContainsFunc(cluster.Warnings, func(w members.Warning) bool {
+		return w.Code == api.WarnWorkerRefused && w.Command.String() == "lancemaster worker remove 1"
+	})
+	if refused == nil || err != nil || !advised {
+		t.Errorf("before the restore: %v, with the warnings %+v, %v", refused, cluster.Warnings, err)
+	}
+
+	restore := job.HoldDeletions{Header: head(m, job.ActorSystem), Cause: "restored"}
+	restore.At++
+	m.Must(t, restore)
+	if b, err := next.RegisterWorker(ctx, at); err != nil || b.ID != 2 {
+		t.Errorf("after it: %+v, %v", b, err)
+	}
+}
+
 func TestRefusedWorkersAreReportedAndWriteNothing(t *testing.T) {
 	m := apitest.New(t)
 	addresses := []string{m.Serve(t)}

@@ -41,7 +41,7 @@ func (a *App) lookAtSelf() {
 	}
 	if source := a.certs.source; source != nil {
 		if life := source.Life(); life.Soon(a.clock()) {
-			c, next := api.CertificateVerdict(life, a.clock())
+			c, next := api.CertificateVerdict(life, life.Urgent(a.clock()))
 			warn(c, api.WarnCertificate, next, "its certificate %s", life.Ends())
 		}
 	}

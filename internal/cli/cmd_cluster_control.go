@@ -63,7 +63,7 @@ to repeat. After a restore this master is the only member, as after: lancemaster
 		}
 		done, err := master.Init(ctx, control.Init{Snapshot: source.Path, Incarnation: incarnation, After: source.Incarnation})
 		if err != nil {
-			return err
+			return source.Named(err)
 		}
 		return a.Print(done, func(out *output.Page) { view.Initialized(out, done, source.Name, cfg.Members) })
 	})

@@ -101,7 +101,7 @@ rules, workers and changed settings are listed. FILE may also be a URI, or a fol
 		defer source.Close()
 		v, err := backup.Inspect(ctx, source.Path)
 		if err != nil {
-			return err
+			return source.Named(err)
 		}
 		v.File = source.Name
 		return a.Print(v, func(out *output.Page) { view.Snapshot(out, v) })
@@ -151,7 +151,8 @@ and newer snapshots tell them.`,
 				}
 				return confirm(p, lines...)
 			}
-			return backup.Restore(ctx, o, source.Path, replace)
+			plan, err := backup.Restore(ctx, o, source.Path, replace)
+			return plan, source.Named(err)
 		})
 	})
 	v = a.addOfflineFlags(cmd)

@@ -2,11 +2,13 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
@@ -25,6 +27,14 @@ func (s Source) Close() {
 	if s.copied != nil {
 		discard(s.copied)
 	}
+}
+
+// Named returns an error about the snapshot with its origin in the place of a copy's path.
+func (s Source) Named(err error) error {
+	if err == nil || s.copied == nil || !strings.Contains(err.Error(), s.Path) {
+		return err
+	}
+	return errors.New(strings.ReplaceAll(err.Error(), s.Path, s.Name))
 }
 
 // Fetch finds a snapshot: a file or an object, the newest in a folder, or "-" for stdin. What is not a local file is

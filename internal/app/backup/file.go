@@ -165,6 +165,13 @@ func (f *file) describe() (err error) {
 
 // unpack holds all of the file to its checksums, and puts the state in it into a directory.
 func (f *file) unpack(ctx context.Context, dir string) error {
+	if err := f.receive(ctx, dir); err != nil {
+		return fmt.Errorf("cannot unpack %s to %s: %w", f.Name(), dir, err)
+	}
+	return nil
+}
+
+func (f *file) receive(ctx context.Context, dir string) error {
 	if _, err := f.Seek(f.start, io.SeekStart); err != nil {
 		return err
 	}

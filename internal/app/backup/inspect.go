@@ -58,7 +58,7 @@ func Inspect(ctx context.Context, path string) (c *Content, err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	if err := f.unpack(ctx, dir); err != nil {
-		return nil, fmt.Errorf("cannot unpack %s to %s: %w", path, dir, err)
+		return nil, err
 	}
 	c = &Content{
 		File: path, SHA256: hex.EncodeToString(f.sum[:]), CreatedAt: f.CreatedAt, CreatedBy: f.NodeID, Version: f.Version,

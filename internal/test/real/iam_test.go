@@ -80,6 +80,31 @@ assert lance.dataset(uri).versions()[0]["version"] > 1, "no version was cleaned 
 assert max(store.get_file_info(path).size for path in files("items", "data")) > 10 << 20, "nothing was compacted"`)
 }
 
+func TestTheIAMPoliciesOfSnapshots(t *testing.T) {
+	t.Parallel()
+	c := newConfined(t)
+	as := func(user string) *table {
+		key := c.iam.NewUser(user)
+		c.iam.SetPolicy(user, strings.ReplaceAll(shippedPolicy(t, user), ":::backups", ":::lake"))
+		return &table{t: t, env: slices.Concat(c.env, c.keys["master"], key)}
+	}
+	backup, restore := as("backup"), as("restore")
+	const folder = "s3://lake/lancemaster/"
+
+	backup.succeeds("snapshot", "save", folder)
+	c.succeeds("keep", "lake/**")
+	backup.succeeds("snapshot", "save", folder, "--keep", "1")
+	restore.succeeds("snapshot", "inspect", folder)
+	backup.expect(1, "AccessDenied", "snapshot", "inspect", folder)
+	restore.expect(1, "AccessDenied", "snapshot", "save", folder)
+
+	c.script(withFiles + `
+from pyarrow.fs import FileSelector
+(kept,) = store.get_file_info(FileSelector("lake/lancemaster"))
+cut(kept.path, kept.size - 100)`)
+	restore.expect(1, folder+"2", "snapshot", "restore", folder, "--data-dir", t.TempDir(), "--expect-cluster-id", "1")
+}
+
 func TestTheIAMPoliciesAllowNoMore(t *testing.T) {
 	t.Parallel()
 	c := newConfined(t)
