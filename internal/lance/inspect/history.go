@@ -17,6 +17,7 @@ import (
 // History is what the versions of a table say of the applications that write it.
 type History struct {
 	Writers     []job.Writer
+	Newer       job.Writer    // of the last commit of any kind by a newer Lance than the workers'
 	Created     times.Millis  // 0: version 1 was not seen
 	Overwritten times.Millis  // when its content was last replaced, which drops all indexes
 	Rewrite     ColumnRewrite // the newest large one
@@ -135,6 +136,9 @@ func addCommit(o *lance.Outline, h *History) {
 		for _, s := range o.Segments {
 			h.Rewrite.Indexes = append(h.Rewrite.Indexes, s.Name)
 		}
+	}
+	if o.Writer.IsNewer() && at >= h.Newer.At {
+		h.Newer = job.Writer{Version: o.Writer, At: at}
 	}
 	if o.Writer != 0 && !o.MayBeOurs() {
 		h.Writers = append(h.Writers, job.Writer{Version: o.Writer, At: at})

@@ -11,7 +11,11 @@ import (
 
 // newerWriter returns the table's application if its Lance is newer than the workers', and that is all. Else it returns 0.
 func (p *planner) newerWriter() readers.LanceVersion {
-	writer := max(p.Manifest.Writer, p.History.LastWriter(p.Record.SafetyFacts().Writers).Version)
+	last := p.History.LastWriter(p.Record.SafetyFacts().Writers)
+	if p.History.Newer.At >= last.At { // it has built an index or compacted
+		last = p.History.Newer
+	}
+	writer := max(p.Manifest.Writer, last.Version)
 	refused := slices.ContainsFunc(p.status.Backoffs, func(b job.Backoff) bool { return b.Code == reason.LanceTooNew })
 	if p.novelty.Code != "" || refused || !writer.IsNewer() {
 		return 0

@@ -73,8 +73,18 @@ func TestReclaimLeavesATableWhoseOldVersionNeedsANewerLance(t *testing.T) {
 
 func TestATableOfAMerelyNewerWriterIsMaintained(t *testing.T) {
 	t.Parallel()
-	tb := newerTable(t, "writer")
-	p := tb.launchRun(nil)
+	newerTable(t, "writer").expectNewerWriterNoted()
+
+	tb := newTable(t, 2000, nil)
+	tb.script(`lance.dataset(uri).create_scalar_index("kind", "BTREE")`) // which a worker might have committed, too
+	runModule(t, nil, "newer", "writer", tb.address)
+	tb.expectNewerWriterNoted()
+}
+
+func (tb *table) expectNewerWriterNoted() {
+	t := tb.t
+	t.Helper()
+	p := tb.launchRun(nil, "--index", "id")
 	resultOf(t, p, 0)
 	if l := tb.look("id_idx"); l.Covered != l.Rows || strings.Count(p.Out(), "NEWER_WRITER") != 1 || !strings.Contains(p.Out(), "Lance 99.1") {
 		t.Errorf("the table is %+v after %s", l, p.Out())
