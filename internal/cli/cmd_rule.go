@@ -88,6 +88,11 @@ no maintenance, unless another rule matches. That one applies at once, without t
 			return c.ChangeRules(ctx, api.RulesBody{Remove: args})
 		}, func(out *output.Page, after api.Rules) {
 			out.Printf("removed the rule for %s\n", strings.Join(args, ", "))
+			for _, pattern := range args {
+				if old := rule.Find(before.Rules, pattern); old != nil && old.IsImplied() && rule.Find(after.Rules, pattern) == nil {
+					out.Printf("forgot what was learned of %s\n", pattern)
+				}
+			}
 			view.RemovedRules(out, before, after)
 		})
 	})

@@ -65,7 +65,7 @@ func IndexUse(c usage.Call) string {
 	case c.Indexed == c.Count:
 		return "all used an index"
 	case c.IndexedAt == c.LastAt:
-		return Grouped(c.Indexed) + " used an index, also the last"
+		return Grouped(c.Indexed) + " used an index"
 	}
-	return Grouped(c.Indexed) + " used an index, but not the last"
+	return Grouped(c.Indexed) + " used an index, but the latest did not"
 }

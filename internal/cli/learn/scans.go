@@ -122,6 +122,9 @@ func (t *Table) unusedBySearch(c *Call) string {
 	case x.Metric != "" && x.Metric != c.Metric:
 		return fmt.Sprintf("%s is for %s, and stays so until the rule has --metric %s", x.Name, x.Metric, c.Metric)
 	}
+	if h := t.handles[[2]string{c.Column, c.Metric}]; h != nil && h.indexedSince != 0 {
+		return "later ones use " + x.Name
+	}
 	return bypassed(x)
 }
 

@@ -68,7 +68,7 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 		t.Wraps = true
 		for _, w := range shown {
 			text := w.Text
-			if w.Metric != "" {
+			if w.Metric != "" && !strings.Contains(text, "metric="+w.Metric) {
 				text += ", for " + w.Metric + " " + w.MetricSource.Words()
 			}
 			if w.Refused && w.Why.Code != "" {

@@ -20,7 +20,7 @@ const (
 type Searches struct {
 	Column    string       `cbor:"1,keyasint" json:"column"`
 	Metric    string       `cbor:"2,keyasint,omitzero" json:"metric,omitzero" doc:"missing for text searches"`
-	FirstAt   times.Millis `cbor:"3,keyasint,omitzero" json:"first_seen_at,omitzero"`
+	FirstAt   times.Millis `cbor:"3,keyasint,omitzero" json:"first_seen_at,omitzero" doc:"or when they last lost their index"`
 	LastAt    times.Millis `cbor:"4,keyasint,omitzero" json:"last_seen_at,omitzero"`
 	ScannedAt times.Millis `cbor:"5,keyasint,omitzero" json:"last_scanned_at,omitzero"`
 	// IndexedSince does not move while an instance keeps using the index, so one that is healthy hides no other.
@@ -38,6 +38,9 @@ func addSearches(list, more []Searches) []Searches {
 		}
 		sum := &list[i]
 		sum.FirstAt = min(sum.FirstAt, s.FirstAt)
+		if sum.ScannedAt < sum.IndexedSince && s.ScannedAt != 0 && s.FirstAt > sum.LastAt { // as after a rollback to an earlier metric
+			sum.FirstAt = s.FirstAt
+		}
 		sum.LastAt = max(sum.LastAt, s.LastAt)
 		sum.ScannedAt = max(sum.ScannedAt, s.ScannedAt)
 		sum.EndedAt = max(sum.EndedAt, s.EndedAt)

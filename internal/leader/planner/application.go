@@ -78,7 +78,8 @@ func (p *planner) ignoresMetric() string {
 // metricWarnings names the indexes that are, or may be, for another metric than the application sends, and that stay.
 func (p *planner) metricWarnings() (list reason.Notices) {
 	for _, x := range p.report.Indexes {
-		if why := p.otherMetric(p.index(x.Name)); why.Code != "" {
+		_, said := p.bypassing(x)
+		if why := p.otherMetric(p.index(x.Name)); why.Code != "" && !said {
 			list = append(list, why.As(reason.Warning))
 		}
 	}

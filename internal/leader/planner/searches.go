@@ -23,17 +23,23 @@ import (
 // bypassedIndexes returns a problem for each index beside which searches still scan.
 func (p *planner) bypassedIndexes() (list []health.Problem) {
 	for _, x := range p.report.Indexes {
-		st := p.index(x.Name)
-		since := st.TrainedAt
-		if !p.builtByJob(x.Name) && !x.At.IsZero() { // that is only when it was first seen
-			since = min(since, times.MillisOf(x.At))
-		}
-		empty, _ := health.CoversNothing(p.Manifest, x.Name)
-		if scans, found := st.Bypassing(p.Usage, since, times.MillisOf(p.Now)); found && !empty && !p.differs(x.Name) {
-			list = append(list, health.Problem{Reason: p.whyBypassed(st, scans), Cure: health.Application, Degree: math.MaxFloat64}) // after wrong rows
+		if scans, found := p.bypassing(x); found {
+			why := p.whyBypassed(p.index(x.Name), scans)
+			list = append(list, health.Problem{Reason: why, Cure: health.Application, Degree: math.MaxFloat64}) // after wrong rows
 		}
 	}
 	return list
+}
+
+func (p *planner) bypassing(x health.IndexHealth) (_ usage.Searches, found bool) {
+	st := p.index(x.Name)
+	since := st.TrainedAt
+	if !p.builtByJob(x.Name) && !x.At.IsZero() { // that is only when it was first seen
+		since = min(since, times.MillisOf(x.At))
+	}
+	empty, _ := health.CoversNothing(p.Manifest, x.Name)
+	scans, found := st.Bypassing(p.Usage, since, times.MillisOf(p.Now))
+	return scans, found && !empty && !p.differs(x.Name)
 }
 
 func (p *planner) whyBypassed(st job.IndexStatus, scans usage.Searches) reason.Reason {
@@ -43,7 +49,7 @@ func (p *planner) whyBypassed(st job.IndexStatus, scans usage.Searches) reason.R
 			st.Column, minute(scans.ScannedAt), st.Name)
 		return why.Then(remedy.Do("restart your application, or have it call checkout_latest()"))
 	}
-	why := reason.SearchesScan.Withf("searches scan the table, since %s is for %s, and %s", st.Name, has, p.observedMetrics(st.Column))
+	why := reason.SearchesScan.Withf("searches with %s scan the table, since %s is for %s; %s", scans.Metric, st.Name, has, p.observedMetrics(st.Column))
 	action := "switch this table with"
 	if scans.Metric == l2 {
 		action = "if they name no metric, restart your application, which then gets " + has + "; else " + action
@@ -111,7 +117,8 @@ func (p *planner) replacedIndexes(tasks []Chore) (list []health.Problem) {
 		mended := slices.ContainsFunc(tasks, func(c Chore) bool { return c.Index == q.Index && c.Mutation.Builds() && !c.Stuck })
 		if theirs && !mended {
 			why := reason.RecallLow.Withf("the application replaces index %s with its own, which had recall %s", q.Index, job.FormatRecall(*last.Recall))
-			step := remedy.Do("have it call create_index only if the index is missing")
+			step := remedy.Run("have it call create_index only if the index is missing; then rebuild once with",
+				hint.RebuildCommand(p.Table, p.index(q.Index).Column, q.Index, q.Target))
 			list = append(list, health.Problem{Reason: why.Then(step), Cure: health.Application, Degree: math.Inf(1)})
 		}
 	}

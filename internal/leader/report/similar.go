@@ -30,12 +30,12 @@ func ProfileOf(name string, h health.Report, inForce *rule.Rule) Profile {
 	return p
 }
 
-// Similar are tables with the same columns, of which some were seen to be searched with one metric. That is only a hint of how
+// Similar are tables with the same columns, of which some were seen to be searched. That is only a hint of how
 // the others are searched, so a person decides.
 type Similar struct {
 	Searched  []string
 	Unindexed []string       // they have no index for such searches, and no rule asks for one
-	Command   remedy.Command // gives all of them one rule; nil if that would reach other tables, too
+	Command   remedy.Command // gives all of them one rule; nil if their metrics differ, or that would reach other tables
 	use       rule.Use
 }
 
@@ -61,7 +61,7 @@ func similarIn(group, all []Profile) (list []Similar) {
 		uses = rule.Union(uses, cmp.Or(p.Rule, &rule.Rule{}).Learned)
 	}
 	for _, use := range uses {
-		if len(use.Metrics) != 1 {
+		if len(use.Metrics) == 0 {
 			continue
 		}
 		s := Similar{use: use}
@@ -74,8 +74,12 @@ func similarIn(group, all []Profile) (list []Similar) {
 				s.Unindexed = append(s.Unindexed, p.Name)
 			}
 		}
-		if len(s.Searched) > 0 && len(s.Searched)+len(s.Unindexed) > 1 {
+		switch {
+		case len(s.Searched) == 0:
+		case len(use.Metrics) == 1 && len(s.Searched)+len(s.Unindexed) > 1:
 			s.Command = s.command(all)
+			list = append(list, s)
+		case len(s.Unindexed) > 0:
 			list = append(list, s)
 		}
 	}
@@ -133,12 +137,13 @@ func (s Similar) Notice() reason.Notice {
 	why := reason.SimilarTables.Withf("these have the same columns, and their searches of %s send %s", s.use.Column, s.use.Metrics[0])
 	subject := s.Searched
 	if len(s.Unindexed) > 0 {
-		why = reason.SimilarTables.Withf("no index on %s, and the same columns as %s, whose searches send %s", s.use.Column, s.Searched[0], s.use.Metrics[0])
+		why = reason.SimilarTables.Withf("no index on %s, and the same columns as %s, whose searches send %s",
+			s.use.Column, FirstNames(s.Searched), strings.Join(s.use.Metrics, " and "))
 		subject = s.Unindexed
 	}
 	step := remedy.Run("if all such tables are searched alike, give them and later ones one rule", s.Command)
 	if s.Command == nil {
-		step = remedy.Do("no pattern fits only these, so keep lancemaster learn --yes around the application")
+		step = remedy.Do("no rule fits all of these and no others, so keep lancemaster learn --yes around the application")
 	}
 	return why.Then(step).As(reason.Note).About(FirstNames(subject))
 }

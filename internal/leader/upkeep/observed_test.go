@@ -61,6 +61,7 @@ func TestAStaleInstanceNeedsAttentionUntilItRestarts(t *testing.T) {
 func TestAnotherMetricWaitsForAPerson(t *testing.T) {
 	play(t, func(w *world) {
 		w.withLearnedIndex("cosine")
+		w.searched("t", "cosine", time.Now())
 		w.scanned("t", "dot")
 		w.expectTrouble("cosine (last seen ", "dot (last seen ", "keep lake/t --index vector --metric dot")
 
@@ -75,6 +76,10 @@ func TestAnotherMetricWaitsForAPerson(t *testing.T) {
 		w.wait(time.Hour)
 		w.expectMetrics("cosine", "dot")
 		w.expectHealthy()
+
+		w.searched("t", "dot", time.Now())
+		w.scanned("t", "cosine") // the application is rolled back
+		w.expectTrouble("--metric cosine")
 	})
 }
 
