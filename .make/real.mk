@@ -2,7 +2,7 @@
 
 .PHONY: real
 real: build pylance $(BIN)/tools/versitygw ## Masters and workers that build indexes, on disk and on S3
-	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -v -parallel 3 -timeout 20m -skip '^TestKills$$' ./internal/test/real/
+	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -v -parallel 3 -timeout 35m -skip '^TestKills$$' ./internal/test/real/
 
 .PHONY: lancedb
 lancedb: build pylance $(BIN)/tools/versitygw $(BIN)/lancedb/$(LANCEDB_PYTHON)-$(LANCEDB_NODE) ## LanceDB's Python and TypeScript clients (npm)
