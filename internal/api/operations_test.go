@@ -104,7 +104,7 @@ func operations(t *testing.T) []operation {
 		{"show-table", authz.RoleRead, "GET", "/tables/health?table=rooted/indexed", nil, `"table":"rooted/indexed"`, rooted},
 		{"tables-changed", authz.RoleNotify, "POST", "/tables/changed", `{"tables":["rooted/indexed"],"EventName":"s3:ObjectCreated:Put","Records":[{"s3":{"bucket":{"name":"b"},"object":{"key":"db%2Fa.lance/_versions/1.manifest","size":7}}}]}`, `"tables":0`, rooted},
 		{"observe-tables", authz.RoleMaintain, "POST", api.ObservePath, `{"reports":[{"table":"rooted/indexed","id":"1","learned":[{"column":"id","key":true}]}],"adopt":["rooted/indexed"]}`,
- `"tables_without_rule":["rooted/indexed"]`, rooted},
+			`"tables_without_rule":["rooted/indexed"]`, rooted},
 		{"list-backends", authz.RoleRead, "GET", "/backends", nil, `"slots_held":2`, nil},
 		{"add-backend", authz.RoleOperate, "POST", "/backends", api.NewBackend{Address: job.Address{Host: "c", BePort: 9060, HeartbeatPort: 9050}}, `"host":"c"`, nil},
 		{"register-worker", authz.RoleWorker, "POST", "/workers", job.Address{Host: "w", BePort: 9060, HeartbeatPort: 9050}, `"worker":true`, nil},
