@@ -73,16 +73,15 @@ func TestReclaimLeavesATableWhoseOldVersionNeedsANewerLance(t *testing.T) {
 
 func TestATableOfAMerelyNewerWriterIsMaintained(t *testing.T) {
 	t.Parallel()
-	newerTable(t, "writer").expectNewerWriterNoted()
+	newerTable(t, "writer").expectNewerWriterNoted(t)
 
 	tb := newTable(t, 2000, nil)
 	tb.script(`lance.dataset(uri).create_scalar_index("kind", "BTREE")`) // which a worker might have committed, too
 	runModule(t, nil, "newer", "writer", tb.address)
-	tb.expectNewerWriterNoted()
+	tb.expectNewerWriterNoted(t)
 }
 
-func (tb *table) expectNewerWriterNoted() {
-	t := tb.t
+func (tb *table) expectNewerWriterNoted(t *testing.T) {
 	t.Helper()
 	p := tb.launchRun(nil, "--index", "id")
 	resultOf(t, p, 0)
