@@ -50,6 +50,7 @@ func TestFixtures(t *testing.T) {
 			t.Errorf("%s has %d live bytes", name, got.LiveBytes)
 		}
 		want.LiveBytes = got.LiveBytes
+		want.Schema = SchemaOf(d)
 		for i := range got.Indexes {
 			if got.Indexes[i].At.Before(d.Timestamp.Add(-24*time.Hour)) || got.Indexes[i].At.After(d.Timestamp.Add(time.Second)) {
 				t.Errorf("%s: %s is of %s, the table of %s", name, got.Indexes[i].Name, got.Indexes[i].At, d.Timestamp)

@@ -66,7 +66,9 @@ func (w *world) roll(days int) (lowest float64) {
 func (w *world) foreign(kind indextype.Type) {
 	w.edit(func(d *lance.Dataset) {
 		covers := roaring.New()
-		covers.AddRange(0, uint64(len(d.Fragments)))
+		for _, f := range d.Fragments {
+			covers.Add(f.ID)
+		}
 		d.Indexes = []lance.Index{{Name: "vec_idx", Type: kind, Metric: lance.L2, FieldIDs: []int32{1}, Covers: covers, DatasetVersion: d.Version}}
 	})
 }
