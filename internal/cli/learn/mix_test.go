@@ -23,6 +23,7 @@ func TestTheShareOfFilteredSearches(t *testing.T) {
 		"all":                    {filtered: 3, want: 100},
 		"hardly any":             {plain: 1000, filtered: 1, want: 10},
 		"a similar log":          {before: learned(30), plain: 62, filtered: 38, want: 30},
+		"half a round more":      {before: learned(50), plain: 80, filtered: 40, want: 50},
 		"a short log":            {before: learned(30), filtered: 5, want: 30},
 		"another mix":            {before: learned(30), plain: 10, filtered: 90, want: 90},
 		"a rule without a share": {before: learned(0), plain: 95, filtered: 5, want: 10},

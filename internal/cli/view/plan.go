@@ -67,16 +67,7 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 		t := out.Table("TABLE", "WORK")
 		t.Wraps = true
 		for _, w := range shown {
-			text := w.Text
-			if w.Metric != "" && !strings.Contains(text, "metric="+w.Metric) {
-				text += ", for " + w.Metric + " " + w.MetricSource.Words()
-			}
-			if w.Refused && w.Why.Code != "" {
-				text += "; it waits: " + inOneLine(w.Why)
-			} else if w.Waits != "" {
-				text += "; it waits: " + w.Waits
-			}
-			t.Row(w.Table, text)
+			t.Row(w.Table, plannedWork(w))
 		}
 		t.End()
 	}
@@ -191,4 +182,17 @@ func RulesHistory(out *output.Page, list api.RulesHistory) {
 		t.Row(out.Age(c.At), c.Tables, ruleText(c.Old), ruleText(c.New), c.Actor, output.Moment(c.At))
 	}
 	t.End()
+}
+
+func plannedWork(w report.PlannedJob) string {
+	text := w.Text
+	if w.Metric != "" && !strings.Contains(text, "metric="+w.Metric) {
+		text += ", for " + w.Metric + " " + w.MetricSource.Words()
+	}
+	if w.Refused && w.Why.Code != "" {
+		text += "; it waits: " + inOneLine(w.Why)
+	} else if w.Waits != "" {
+		text += "; it waits: " + w.Waits
+	}
+	return text
 }

@@ -32,6 +32,8 @@ const (
 
 	// percentStep is the precision of a learned share, so that similar counts change no index.
 	percentStep = 10
+	// percentSwing is how far a share may stray, as it does in the middle of an application's round of calls.
+	percentSwing = 20
 	// fairSample is how many searches it takes to overrule a share.
 	fairSample = 20
 )
@@ -133,7 +135,7 @@ func (s Seen) filteredPercent(u rule.Use) int32 {
 		return u.FilteredPercent
 	}
 	seen := int32(100 * filtered / all) //nolint:gosec // at most 100
-	if u.FilteredPercent != 0 && (all < fairSample || max(seen-u.FilteredPercent, u.FilteredPercent-seen) <= percentStep) {
+	if u.FilteredPercent != 0 && (all < fairSample || max(seen-u.FilteredPercent, u.FilteredPercent-seen) <= percentSwing) {
 		return u.FilteredPercent
 	}
 	return percentStep * max(1, (seen+percentStep/2)/percentStep)

@@ -25,6 +25,7 @@ from robustness.processes import PATIENCE, PROGRAM, PYTHON, learn_command, run
 PLAN_LOG = "warn,lance_datafusion_exec::exec=debug,lance_datafusion::exec=debug"
 PRIVATE = "zebrafish"  # every value of a filter has it
 KINDS = 10
+KEYWORDS = 811
 QUERIES = 40  # with a filter, and without
 LIMIT = 10
 RECALL = 0.95
@@ -76,12 +77,13 @@ class Learning:
         for kind in [""] * QUERIES + [kind_of(n) for n in range(QUERIES)] * self.lesson.filters:
             text = "".join(dice.choices("jqxy", k=16))  # no document has these letters, so no keyword changes a rank
             if self.lesson.keywords:
-                text += f" {dice.randrange(self.lesson.rows)}"
+                text += f" {keyword_of(dice.randrange(self.lesson.rows))}"
             queries.append({"limit": LIMIT, "kind": kind, "text": text})
         return queries
 
     def document(self, number: int) -> dict[str, Any]:
-        text = f"Note {number} is one of a great number of short notes on this and that."
+        topic = keyword_of(number) if self.lesson.keywords else "this"
+        text = f"Note {number} is one of a great number of short notes on {topic} and that."
         return {"id": f"{PRIVATE}-{number}", "kind": kind_of(number), "text": text}
 
     def create(self) -> None:
@@ -183,6 +185,14 @@ class Learning:
 
     def check_private(self, what: str, text: str) -> None:
         require(PRIVATE not in text, f"{what} has the value of a filter")
+
+
+def keyword_of(number: int) -> str:
+    """Return a word that shares no n-gram with others, and has fewer hits than a text search's limit.
+
+    Lance cuts tied hits off at random, also on an untouched table.
+    """
+    return chr(0x4E00 + number % KEYWORDS) * 3
 
 
 def kind_of(number: int) -> str:
