@@ -22,6 +22,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
@@ -138,6 +139,7 @@ func TestALimitedTokenCannotNameOtherTables(t *testing.T) {
 	} {
 		expect(want, http.MethodGet, "/tables/inspect?table="+table, nil)
 		expect(want, http.MethodGet, "/tables/health?table="+table, nil)
+		expect(want, http.MethodPost, api.ObservePath, api.Observations{Reports: []usage.Report{{Table: table, ID: "1"}}})
 		expect(want, http.MethodPost, "/jobs", intake.Submission{Table: table, Mutation: mutation.Compact, DryRun: true})
 	}
 	for from, want := range map[string]int{
