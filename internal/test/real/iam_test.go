@@ -102,7 +102,8 @@ func TestTheIAMPoliciesOfSnapshots(t *testing.T) {
 from pyarrow.fs import FileSelector
 (kept,) = store.get_file_info(FileSelector("lake/lancemaster"))
 cut(kept.path, kept.size - 100)`)
-	restore.expect(1, folder+"2", "snapshot", "restore", folder, "--data-dir", t.TempDir(), "--expect-cluster-id", "1")
+	restore.expect(1, folder+"2", "snapshot", "restore", folder, "--data-dir", t.TempDir(), "--node-id", "master-1",
+		"--raft-advertise", "127.0.0.1:1", "--expect-cluster-id", "1")
 }
 
 func TestTheIAMPoliciesAllowNoMore(t *testing.T) {

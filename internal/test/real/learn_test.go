@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -98,9 +99,9 @@ func TestALearnedIndexEarnsItsPlace(t *testing.T) {
 	d.says(3, "INDEX_SLOWS_WRITES", "run", folder)
 	application("drop")
 	const note = "id_idx is not built, since some upserts send only id, vec"
-	d.says(0, note, "run", folder)
+	d.says(0, "nothing to do: "+note, "run", folder)
 	application("embed")
-	if said := d.says(0, note, "run", folder); strings.Contains(said, "NOTHING_TO_DO") {
+	if said := d.says(0, note, "run", folder, "-o", "json"); strings.Contains(said, string(job.OutcomeNothingToDo)) {
 		t.Errorf("it is tried again:\n%s", said)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/api/client"
@@ -81,6 +80,13 @@ func (s *service) awaitIndexes(name string, indexes int, condition report.Condit
 	return s.awaitTable(name, func(t report.TableHealth) bool { return len(t.Health.Indexes) == indexes && t.Condition == condition })
 }
 
+// awaitSearches waits until so many more have used the table's index.
+func (s *service) awaitSearches(name string, more int64) {
+	s.t.Helper()
+	before := s.awaitIndexes(name, 1, report.Healthy).Observed.Calls[0].Indexed
+	s.awaitTable(name, func(t report.TableHealth) bool { return t.Observed.Calls[0].Indexed > before+more })
+}
+
 func TestLearningGoesOnBesideUp(t *testing.T) {
 	t.Parallel()
 	s := newService(t, "tenant_a")
@@ -95,17 +101,16 @@ func TestLearningGoesOnBesideUp(t *testing.T) {
 	s.awaitIndexes("tenant_a", 2, report.Attention)
 	s.awaitIndexes("tenant_b", 1, report.Attention)
 
-	running.Signal(syscall.SIGTERM)
-	running.Wait(patience)
+	running.Terminate()
 	s.start()
 	s.awaitIndexes("tenant_a", 2, report.Healthy)
-	settled := s.awaitIndexes("tenant_b", 1, report.Healthy)
+	s.awaitIndexes("tenant_b", 1, report.Healthy)
 	s.awaitStatus("Nothing needs attention")
 
+	s.order("tenant_b") // the share of tenant_a's filtered searches still rises, and that is saved
+	s.awaitSearches("tenant_b", 40)
 	before := s.journaled()
-	s.awaitTable("tenant_b", func(t report.TableHealth) bool {
-		return t.Observed.Calls[0].Indexed > settled.Observed.Calls[0].Indexed+40
-	})
+	s.awaitSearches("tenant_b", 40)
 	if after := s.journaled(); after != before || before == "" {
 		t.Errorf("mere counts went into the journal: %s, and then %s", before, after)
 	}

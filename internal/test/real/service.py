@@ -1,6 +1,7 @@
 """A service that keeps its tables open, and searches them as a file of orders says: TABLE[:FILTER] on each line."""
 
 import itertools
+import signal
 import sys
 import time
 from pathlib import Path
@@ -12,6 +13,7 @@ import pyarrow as pa
 ROWS = 26_000
 folder, orders = map(Path, sys.argv[1:3])
 handles = {}
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())
 
 
 def opened(name):
