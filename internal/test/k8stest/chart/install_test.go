@@ -4,6 +4,7 @@ package chart
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -82,6 +83,7 @@ func TestReleasedManifestsUpgradeAndMoveToHelm(t *testing.T) {
 func TestReleasedChartsUpgradeWithTheirValues(t *testing.T) {
 	s := controlPlane(t)
 	git := shell{t: t, dir: repository}
+	reportTLS := regexp.MustCompile(`9020\\n  tls: \w+`)
 	upgraded := 0
 	for _, commit := range strings.Fields(os.Getenv("LANCEMASTER_RELEASES")) {
 		if git.run("git", "ls-tree", commit, "deploy/helm/lancemaster") == "" {
@@ -93,10 +95,14 @@ func TestReleasedChartsUpgradeWithTheirValues(t *testing.T) {
 		for _, replicas := range []string{"1", "3"} {
 			namespace := "-n=of-" + replicas + "-from-" + commit
 			s.run("helm", "install", "test", dir+"/deploy/helm/lancemaster", namespace, "--create-namespace", "--set=master.replicas="+replicas)
+			reports := func() string {
+				return reportTLS.FindString(s.run("kubectl", namespace, "get", "configmap/lancemaster", "-o=jsonpath={.data}"))
+			}
+			before := reports()
 			s.run("helm", "upgrade", "test", chartDir, namespace, "--reuse-values") // without the new defaults
 			s.run("helm", "upgrade", "test", chartDir, namespace, "--reset-then-reuse-values", "--set=backup.enabled=true,backup.to=s3://backups")
-			if config := s.run("kubectl", namespace, "get", "configmap/lancemaster", "-o=jsonpath={.data}"); !strings.Contains(config, `9020\n  tls: server`) {
-				t.Errorf("the upgrade from %s locks out backends that report without a certificate: %s", commit, config)
+			if after := reports(); after != before || before == "" {
+				t.Errorf("the upgrade from %s changes whether backends need a certificate to report: from %q to %q", commit, before, after)
 			}
 			upgraded++
 		}
