@@ -51,6 +51,8 @@ type event struct {
 
 	Question job.Retired // of "clones"
 
+	Drafts []string // of "drafts"
+
 	Figures map[string]int64 // of "figures" and "result"
 
 	Measurements []job.Measurement // of "result"

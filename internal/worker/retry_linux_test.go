@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -82,6 +83,32 @@ esac`)
 		said := <-message
 		if _, err := os.Stat(w.python + ".checkpoint"); (err == nil) != kept || strings.Contains(said, "checkpoint") != kept {
 			t.Errorf("%v: %v, and it says %q", why, err, said)
+		}
+	}
+}
+
+func TestOnlyTheLastDraftsOfAKilledProcessAreDeleted(t *testing.T) {
+	for end, deleted := range map[string]bool{
+		`exit 1`: true,
+		`echo '{"event": "progress", "stage": "stop me"}'; read never`: true,
+		`echo '{"event": "drafts", "drafts": []}'; read noted; exit 1`: false,
+		`echo '{"event": "result", "outcome": "failed"}'`:              false,
+	} {
+		w, tk := scriptedEngine(t, shared.TLanceIndexMutationType_COMPACT, `
+case $request in *'"drafts"'*) echo "$request" >"$0.deleted"; exit ;; esac
+echo '{"event": "drafts", "drafts": ["data/a.lance"]}'; read noted
+echo '{"event": "drafts", "drafts": ["data/b.lance"]}'; read noted
+`+end)
+		var job sync.WaitGroup
+		job.Go(func() { w.perform(tk) })
+		if strings.Contains(end, "stop me") {
+			await.Until(t, workertest.Bound, "the drafts", func() bool { return tk.progress().Stage == "stop me" })
+			tk.cancel(errStopped)
+		}
+		job.Wait()
+		request, err := os.ReadFile(w.python + ".deleted")
+		if (err == nil) != deleted || strings.Contains(string(request), `"drafts":["data/b.lance"]`) != deleted {
+			t.Errorf("after %s: %s, %v", end, request, err)
 		}
 	}
 }

@@ -44,8 +44,9 @@ type task struct {
 
 	objects objectstore.Client // downloads object versions
 
-	checkpointed bool // its build keeps a checkpoint in the table
-	abandons     bool // it only removes that
+	checkpointed bool      // its build keeps a checkpoint in the table
+	drafts       []string  // files of its process that no commit can name
+	removes      leftovers // in place of the job
 
 	mu         sync.Mutex
 	at         backend.TLanceIndexJobProgress
@@ -114,6 +115,9 @@ func (w *Worker) perform(t *task) *report.TLanceIndexJobReport {
 		} else {
 			c.end()
 		}
+		if end.Event == "" {
+			w.discardDrafts(t)
+		}
 		if end.Event != "" || !c.starved.Load() || how.retries == memoryRetries || !t.mayRetry() {
 			return w.conclude(t, c, end)
 		}
@@ -148,19 +152,6 @@ func (w *Worker) conclude(t *task, c *child, end event) *report.TLanceIndexJobRe
 	return r
 }
 
-// abandon removes the checkpoint of a cancelled build. What stays goes with a later cleanup.
-func (w *Worker) abandon(t *task) {
-	const timeout = time.Minute
-	c, err := w.start(launch{hidden: t.access.hidden})
-	if err != nil {
-		return
-	}
-	defer c.end()
-	life, cancel := context.WithTimeout(w.stopping, timeout)
-	defer cancel()
-	(&task{dispatch: t.dispatch, access: t.access, life: life, abandons: true}).follow(c)
-}
-
 // plus adds what earlier processes of the job have committed to the figures of the present one.
 func (t *task) plus(figures map[string]int64) map[string]int64 {
 	if len(t.earlier) == 0 {
@@ -185,10 +176,10 @@ func (t *task) follow(c *child) event {
 	t.show(c.pid, event{Stage: "starting"})
 	request := struct {
 		backend.TLanceIndexJobDispatch
-		Probed  bool     `json:"probed"`
-		Hidden  []string `json:"hidden_variables,omitempty"`
-		Abandon bool     `json:"abandon,omitempty"`
-	}{*t.dispatch, t.probed, t.access.hidden, t.abandons}
+		leftovers
+		Probed bool     `json:"probed"`
+		Hidden []string `json:"hidden_variables,omitempty"`
+	}{*t.dispatch, t.removes, t.probed, t.access.hidden}
 	request.DatasetURI, request.StorageOptions = t.access.uri, t.access.options
 	request.InvocationSecret = nil // it is for the report alone
 	t.checkMemory(c)
@@ -204,6 +195,9 @@ func (t *task) follow(c *child) event {
 			t.figures = t.plus(e.Figures)
 		case "checkpoint":
 			t.checkpointed = true
+		case "drafts":
+			t.drafts = e.Drafts
+			c.send(nil)
 		case "ready":
 			if !c.starved.Load() && t.mayCommit() {
 				c.send("commit")

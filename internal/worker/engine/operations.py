@@ -19,6 +19,7 @@ from engine.job import Cluster, Job
 from engine.lancelib import disk, manifest
 from engine.maintenance.cleanup import cleanup
 from engine.maintenance.erase import compact
+from engine.maintenance.landing import discard_drafts
 from engine.maintenance.optimize import optimize
 from engine.maintenance.overwritten import caught_up
 from engine.message import Message, Reason, Severity
@@ -100,6 +101,8 @@ def perform(job: Job, operation: Operation) -> Result:
             return settle(job)
         if job.request.get("abandon"):
             return abandon(job)
+        if job.request.get("drafts"):
+            return discard_drafts(job)
         if operation.on_damage:
             with caught_up(job):
                 return operation.run(job)

@@ -6,7 +6,7 @@ When it closes, the worker is gone, and this process ends at once. Each line of 
 committed so far), "ready" (asks to commit), "again" (nothing was committed, the job restarts), "object_version" (asks
 for a download, and gets a line in answer), "create_object" (the same for an upload), "noncurrent" (the same for a
 listing of object versions), "permit" (the same for the leader's permit), "clones" (the same for the versions that
-clones need), and at last "result".
+clones need), "drafts" (the same, once the worker has noted them), and at last "result".
 """
 
 from __future__ import annotations
@@ -82,6 +82,7 @@ class Request(TypedDict, total=False):
     hidden_variables: list[str]  # conflict with the storage options; in upper case
     probed: bool  # the store has passed the probe lately
     abandon: bool  # the build was cancelled, so only remove its checkpoint
+    drafts: list[str]  # the job's process was killed, so only delete these; see Supervisor.drafts
     selftest: bool  # in place of a job
     read_only: bool  # with selftest: the worker will change no table
     only_cleanup: bool  # with selftest: the worker will only delete files
@@ -250,6 +251,12 @@ class Supervisor:
     def permit(self) -> None: ...
     def again(self) -> None: ...
 
+    def drafts(self, paths: list[str]) -> None:
+        """Name all that is to be deleted if this process is killed. A folder ends with a slash.
+
+        No commit may name one of them before a later call without it has returned.
+        """
+
     def lent_versions(self, question: Retired) -> Lent:
         return {"error": "no leader can search for clones"}
 
@@ -320,6 +327,10 @@ class Pipes(Supervisor):
 
     def again(self) -> None:
         self._tell("again")
+
+    def drafts(self, paths: list[str]) -> None:
+        self._tell("drafts", drafts=paths)
+        self._lines.get()
 
     def object_version(self, uri: str, skip: int, to: str) -> Download:
         self._tell("object_version", uri=uri, skip=skip, to=to)

@@ -349,7 +349,7 @@ class Run:
             result = self.finish(result)
         if ds.has_stable_row_ids:
             result = rowids.for_reader(result, compatibility.reader(job.request))
-        landing.results.append(result)
+        landing.add(result)
         self.writers.own.update(figures.data(result.new_fragments))
         if job.request.get("reclaim") and job.erasure is None and self.grows(landing, result):
             self.bloating += len(ids)

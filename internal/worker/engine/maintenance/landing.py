@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
 from lance import LanceDataset
@@ -24,6 +25,7 @@ from engine.lancelib.sources import Sources
 from engine.lancelib.successors import Successor
 from engine.maintenance.blobs import Blobs, folder_of
 from engine.outcome import Failure, Outcome
+from engine.protocol import Result
 from engine.safety import compatibility, readers
 
 
@@ -61,6 +63,16 @@ class Landing:
         self.sources = Sources(job.table, ds, rows_of)
         self.results: list[RewriteResult] = []  # that no version can name yet
         self._first_id = 0  # of those that are reserved
+
+    def add(self, result: RewriteResult) -> None:
+        self.results.append(result)
+        self._name_drafts()
+
+    def _name_drafts(self, segments: Iterable[str] = ()) -> None:
+        data = [path for result in self.results for path in own_files(result)]
+        folders = [folder_of(path.removeprefix("data/")) for path in data if self.blobs.possible]
+        folders += [f"_indices/{segment}" for segment in segments]
+        self.job.supervisor.drafts(data + [f"{folder}/" for folder in folders])
 
     def sift(self) -> LanceDataset:
         """Give up the results whose fragments others have changed, or put into an unsafe index."""
@@ -108,6 +120,7 @@ class Landing:
         budget.release()
         made = rehearsal.rehearse(job.table, self.ds, self.sources, results, self._first_id)
         unused = {segment.id for segment in made.remapped.values()}
+        self._name_drafts(unused)
         race = Race(job, lambda ds: self._guard(ds, made), needs=self._new_files(made))
         try:
             landed = self._won(race.run(lambda head: self._successor(made, head)))
@@ -155,6 +168,7 @@ class Landing:
     def _successor(self, made: Rehearsal, head: ManifestFile) -> Successor:
         successor = made.on(head, carrying=not self.tally.caution)
         self.job.supervisor.progress("committing")
+        self.job.supervisor.drafts([])
         return successor
 
     def _won(self, landed: ManifestFile | None) -> ManifestFile:
@@ -211,6 +225,7 @@ class Landing:
     def _forget(self, results: list[RewriteResult]) -> None:
         ids = ids_of(results)
         self.results = [result for result in self.results if not ids_of([result]) & ids]
+        self._name_drafts()
 
     def _abandon(self, results: list[RewriteResult]) -> None:
         """Leave the files of a commit that may have landed."""
@@ -228,6 +243,16 @@ class Landing:
                     self.job.table.files.remove(path)
                 except (OSError, ValueError):
                     self.job.count(bytes_wasted=size or 0)
+
+
+def discard_drafts(job: Job) -> Result:
+    """Delete what a killed process has written, and has not offered to the table."""
+    for path in job.request["drafts"]:
+        if path.endswith("/"):
+            job.table.files.discard(path.removesuffix("/"))
+        else:
+            job.table.files.remove_all([path])
+    return {"outcome": Outcome.DONE, "message": "deleted the drafts"}
 
 
 def ids_of(results: list[RewriteResult]) -> set[int]:
