@@ -55,6 +55,9 @@ OPERATIONS = {
     "UNDO": Operation(undo, idempotent=True, reads_data=False, on_damage=True),
 }
 
+# What a request with one of these fields asks for in place of its job.
+ERRANDS = {"settle": settle, "abandon": abandon, "drafts": discard_drafts}
+
 
 def offered() -> list[str]:
     """Return the kinds of jobs that this pylance may do. What any other than the measured one writes is not known."""
@@ -97,12 +100,8 @@ def perform(job: Job, operation: Operation) -> Result:
     if operation.read_only and not job.request.get("settle"):  # another pylance could take a whole file for damaged
         return operation.run(job)
     with owner.adopted(job.table.uri, creates=operation.creates_files), job.table.durable():
-        if job.request.get("settle"):
-            return settle(job)
-        if job.request.get("abandon"):
-            return abandon(job)
-        if job.request.get("drafts"):
-            return discard_drafts(job)
+        if errand := next(filter(job.request.get, ERRANDS), None):
+            return ERRANDS[errand](job)
         if operation.on_damage:
             with caught_up(job):
                 return operation.run(job)

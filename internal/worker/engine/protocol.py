@@ -25,6 +25,7 @@ from engine.outcome import Failure, Outcome
 from engine.report import Report
 
 PROGRESS_PAUSE = 0.2  # seconds between two reports on the same stage
+MOST_DRAFTS = 5000  # paths that fit into a line; see maxEvent in internal/worker/child.go
 
 
 class Request(TypedDict, total=False):
@@ -329,7 +330,7 @@ class Pipes(Supervisor):
         self._tell("again")
 
     def drafts(self, paths: list[str]) -> None:
-        self._tell("drafts", drafts=paths)
+        self._tell("drafts", drafts=paths[:MOST_DRAFTS])
         self._lines.get()
 
     def object_version(self, uri: str, skip: int, to: str) -> Download:
