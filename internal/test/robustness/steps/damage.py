@@ -14,7 +14,7 @@ from random import Random
 import lance
 
 from robustness import reading
-from robustness.model import AWAY, BRANCH, CRASH, Incident
+from robustness.model import AWAY, BRANCH, CRASH, ORIGINAL, Incident
 from robustness.steps import Trait, only_if, step
 from robustness.steps.files import copy
 from robustness.table import BRANCHES, DAY, FOLDERS, Table, of_kind, tag_file
@@ -165,6 +165,8 @@ def files_back(table: Table) -> None:
 @step(Trait.WHILE_DAMAGED | Trait.LOCAL)
 def age(table: Table, days: int) -> None:
     """Let time pass. Files of later damage stay ahead, since the birth time of a manifest cannot be moved."""
+    cleans_itself = ("config", "lance.auto_cleanup.interval") in table.model.schema
+    only_if(not (cleans_itself and table.model.forks_of(ORIGINAL)))  # a write would delete the original's files
     for path in [*table.path.parent.rglob("*"), *table.aside.rglob("*")]:
         modified = path.stat().st_mtime
         if modified < time.time() + DAY / 2:
