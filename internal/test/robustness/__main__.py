@@ -5,8 +5,6 @@ import os
 import random
 import re
 import sys
-from collections import Counter
-from concurrent.futures import ThreadPoolExecutor
 
 import hermetic.hermetic  # noqa: F401
 
@@ -14,8 +12,9 @@ os.environ |= {"LANCE_LOG": "error", "LANCEDB_LOG": "error", "LANCE_INCLUDE_VECT
 os.environ |= {"RUST_BACKTRACE": "0", "OPENBLAS_NUM_THREADS": "1"}  # its idle threads spin
 
 from robustness.mixes import MIXES
+from robustness.playing import play_in_shares
 from robustness.processes import BIN
-from robustness.runner import DRIVERS, Runner, header
+from robustness.runner import DRIVERS
 from robustness.steps import STEPS
 
 EXCUSABLE = 0.12  # the share of histories that may end at a fault of LanceDB's own, and three more
@@ -57,38 +56,8 @@ def main() -> None:
     histories = {name: parse(text) for name, text in texts.items() if args.only.search(f"{name} {text * mix.random}")}
     if not histories:
         sys.exit(f"no history has such a name; there are {', '.join(texts)}")
-    drivers = {header(lines[0])[2] for lines in histories.values()}
-    if "stock" not in drivers:  # the tables are tiny, so more threads would only spin
-        os.environ.update(RAYON_NUM_THREADS="1", TOKIO_WORKER_THREADS="1")
     print(f"{args.mix}: SEED={args.seed}", flush=True)
-    outcomes: Counter[str] = Counter()
-    excused: Counter[str] = Counter()
-    failures: Counter[str] = Counter()
-
-    def judge(name: str) -> None:
-        if failures and not args.keep_going:
-            return
-        history = runner.play(*histories[name], keep=True)
-        outcomes.update(history.table.outcomes, histories=1, steps=len(history.lines))
-        if args.verbose:
-            print(f"\n=== {name}", *history.table.log, history.failure or "passed", sep="\n", flush=True)
-        if history.skipped and args.replay:
-            print("SKIPPED, as they did not apply or their stage never came:", "; ".join(history.skipped))
-        if not history.failure:
-            return
-        own = mix.random and runner.twin_fails(history)
-        short = runner.shrunk(history) if mix.random and not own else history
-        if own or (short is not history and runner.twin_fails(short)):
-            excused[f"{history.lines[0]}: {history.signature()}"] += 1
-        else:
-            failures[history.signature()] += 1
-            runner.keeps_folders = True
-            print(f"\n=== {name}, in {history.table.path}", *short.table.log[-60:], sep="\n")
-            print(f"FAILED: {short.failure}")
-            print(f"make histories ENGINE={args.engine} REPLAY='{'; '.join(short.lines)}'".replace("ENGINE= ", ""))
-
-    with Runner(drivers, args.engine) as runner, ThreadPoolExecutor(mix.at_once) as pool:
-        list(pool.map(judge, histories))
+    outcomes, excused, failures = play_in_shares(args, histories)
     print("\nplayed:", ", ".join(f"{name} {count}" for name, count in sorted(outcomes.items())))
     for name, count in sorted(excused.items()):
         print(f"{count} ended at a fault that the untouched twin has too: {name}")
