@@ -20,7 +20,7 @@ from engine import failures
 from engine.job import Job
 from engine.lancelib import disk, errors, manifest
 from engine.lancelib.errors import brief
-from engine.lancelib.transactions import derive, read, removed, stub
+from engine.lancelib.transactions import derive, parse_name, read, removed, stub
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
 
@@ -46,11 +46,21 @@ class Attempts:
         there = {ref["version"] for ref in ds.version_refs()}
         if not there.issuperset({self.admitted, *range(self.admitted, ds.version)}):
             return f"the versions since {self.admitted} are not all there: they were cleaned up, or it is another table"
-        first = read(ds, self.admitted)
-        self.admitted_id = self.admitted_id or (first.uuid if first else None)
-        if first and first.uuid != self.admitted_id:
+        first = self.id_of(ds, self.admitted)
+        self.admitted_id = self.admitted_id or first
+        if first and first != self.admitted_id:
             return f"version {self.admitted} is not the one that the job was submitted for"
         return ""
+
+    def id_of(self, ds: LanceDataset, version: int) -> str | None:
+        """Return the id of a version's transaction. If its file is damaged or lost, the manifest still has the name."""
+        try:
+            tx = read(ds, version)
+        except (OSError, ValueError):
+            if name := parse_name(manifest.stored(self.table, version)[1].transaction_file):
+                return name[1]
+            raise
+        return tx.uuid if tx else None
 
     def check_history(self, ds: LanceDataset) -> None:
         if gap := self.gap(ds):
