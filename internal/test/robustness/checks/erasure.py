@@ -7,7 +7,7 @@ import lance
 from robustness import require
 from robustness.checks import compactions, decoding, queries
 from robustness.model import Result
-from robustness.table import Table, tag_file
+from robustness.table import Table, of_kind, tag_file
 from robustness.values import MARKED, Row, marker, rows_of, vector
 
 # Their files cannot be decoded to values, so the model follows whether each was built after the last removal.
@@ -15,6 +15,7 @@ HASHED = ("BLOOMFILTER", "MINHASHLSH", "FM")
 SHARED_BLOBS = "has managed blobs of removed rows"
 OLDER_CLIENT = "clients before Lance 15 after a change of columns"
 NOTHING_REMOVED = "the newest version has no removed values"
+RETURNED = "has dropped, which are back in"
 LOST_TAG = "a tag that a repair has set aside"
 
 
@@ -59,7 +60,7 @@ def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
 
 def holders(table: Table) -> list[str]:
     model = table.model
-    possible = [*model.tags, *model.strays, *(fork.name for fork in model.forks)]
+    possible = [*model.tags, *model.strays, *returned(table), *(fork.name for fork in model.forks)]
     if table.missing(map(tag_file, model.tags)):
         possible.append(LOST_TAG)
     if table.lance != lance.__version__:
@@ -67,6 +68,13 @@ def holders(table: Table) -> list[str]:
     if any(("schema", "lance.blob.managed") in version.schema for version in model.versions.values()):
         possible.append(SHARED_BLOBS)
     return possible
+
+
+def returned(table: Table) -> list[str]:
+    """Return the files of rows that are whole again after their damage, and that the newest version lacks."""
+    current = table.files_of(table.newest())
+    files = of_kind(table.model.originals, "data", "deletion")
+    return [file for file in files if file not in current and not table.is_damaged(file)]
 
 
 def nothing_left(table: Table, named: str = "") -> None:

@@ -96,6 +96,8 @@ def erase(table: Table, release: str = "") -> None:
     for file in [file for file in model.strays if file in named]:
         (table.path / file).unlink()
         model.strays.remove(file)
+    for file in erasure.returned(table) if erasure.RETURNED in named else []:  # the message lists only a few
+        (table.path / file).unlink()
     if erasure.OLDER_CLIENT in named:
         table.driver.erase(table, rewrite=False)
         shutil.rmtree(table.path / "_lancemaster/columns-replaced")

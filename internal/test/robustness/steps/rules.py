@@ -30,10 +30,10 @@ def rule(table: Table, **flags: object) -> None:
 
 
 def note_protected(table: Table) -> None:
-    """A history takes less than a day."""
+    """Each half-done copy backdates the commits by a day, so none is 30 days old."""
     model = table.model
     model.protected = set()
-    if "cleanup" in model.rule.get("never", "") or model.rule.get("keep-versions") == "1d":
+    if "cleanup" in model.rule.get("never", "") or model.rule.get("keep-versions") == "30d":
         for number, manifest in table.manifests().items():
             model.protected |= {manifest, *table.files_of(number)}
         model.protected.difference_update(table.missing(model.protected))
