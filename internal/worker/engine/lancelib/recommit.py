@@ -11,7 +11,7 @@ import pyarrow as pa
 from lance import LanceDataset
 from lance.fragment import DataFile, FragmentMetadata
 
-from engine.lancelib import forks, manifest, protobuf, transactions
+from engine.lancelib import forks, manifest, protobuf, reuse, transactions
 from engine.lancelib.manifest import ManifestFile, StoredSegment
 from engine.lancelib.staging import last_fragment, relabelled, reserving, stage
 from engine.lancelib.table import Table
@@ -191,15 +191,21 @@ def without_sizes(stored: ManifestFile, names: set[str]) -> ManifestFile:
 
 
 def with_replaced_segments(tx: lance.Transaction, previous: ManifestFile) -> lance.Transaction:
-    """Name the segments that a new index replaces. An older Lance leaves them out, and goes by the name."""
+    """Name the segments that a new index replaces. An older Lance leaves them out, and goes by the name.
+
+    That includes those without rows: it would go on searching one, and find the values from before a partial upsert.
+    """
     if not isinstance(tx.operation, lance.LanceOperation.CreateIndex):
         return tx
     new = tx.operation.new_indices
     removed = list(tx.operation.removed_indices)
     named = {index.uuid for index in (*new, *removed)}
+    live = previous.fragment_ids()
+    deferred = any(old.name == reuse.NAME for old in previous.segments())  # so a segment may have rows in any fragment
     for old in previous.segments():
-        overlaps = any(index.name == old.name and old.fragments & set(index.fragment_ids) for index in new)
-        if overlaps and old.id not in named:
+        covered = {number for index in new if index.name == old.name for number in index.fragment_ids}
+        needless = not (live if deferred else old.fragments & live) - covered
+        if covered and old.id not in named and (old.fragments & covered or needless):
             removed.append(transactions.stub(old.id, old.name))
     return replace(tx, operation=lance.LanceOperation.CreateIndex(new, removed))
 
