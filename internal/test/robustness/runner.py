@@ -28,6 +28,8 @@ EQUIVALENTS = (
     ("^(maintain optimize|run)", "optimize"),
     ("^(maintain compact|reclaim|repair).*", "optimize"),
 )
+TWINS = [EQUIVALENTS[:count] for count in range(len(EQUIVALENTS) + 1)]
+TWINS.append((*EQUIVALENTS[:2], ("^erase.*", "index text")))  # an erasure rebuilds it
 
 
 class Runner(contextlib.ExitStack):
@@ -72,9 +74,9 @@ class Runner(contextlib.ExitStack):
         if not traits_of(history.failed_step.line) & APPLICATION:
             return False
         twins = []
-        for count, steps in itertools.product(range(len(EQUIVALENTS) + 1), (history.taken, history.lineage)):
+        for equivalents, steps in itertools.product(TWINS, (history.taken, history.lineage)):
             own = list(steps)
-            for ours, theirs in EQUIVALENTS[:count]:
+            for ours, theirs in equivalents:
                 own = [step._replace(line=re.sub(ours, theirs, step.line)) for step in own]
             twins.append((*(step for step in own if traits_of(step.line) & APPLICATION), history.failed_step))
         release, row_ids, _ = header(history.lines[0])

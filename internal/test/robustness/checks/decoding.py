@@ -8,6 +8,8 @@ import lance
 import pyarrow as pa
 from lance.file import LanceFileReader
 
+from robustness.values import UNSPACED
+
 
 def decoded(file: Path) -> pa.Table | None:
     if file.suffix not in (".lance", ".idx") or not file.read_bytes().endswith(b"LANC"):  # or a step has damaged it
@@ -51,6 +53,8 @@ def in_indexes(ds: lance.LanceDataset, folder: Path) -> Iterator[str]:
         column = index.field_names[0]
         rows = ds.to_table([column], with_row_id=True)
         live = dict(zip(rows["_rowid"].to_pylist(), rows[column].to_pylist(), strict=True))
+        if (index.details or {}).get("base_tokenizer") == "icu":
+            live = {row: text.replace("".join(UNSPACED), " ".join(UNSPACED)) for row, text in live.items()}
         seen: list[int | None] = []
         for segment in index.segments:
             root = folder if segment.base_id is None else Path(ds.base_paths()[segment.base_id].path)
