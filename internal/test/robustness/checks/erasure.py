@@ -1,6 +1,7 @@
 """After an erasure no file has a removed value, unless its holder is named."""
 
 from collections.abc import Callable
+from pathlib import Path
 
 import lance
 
@@ -61,6 +62,7 @@ def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
 def holders(table: Table) -> list[str]:
     model = table.model
     possible = [*model.tags, *model.strays, *returned(table), *(fork.name for fork in model.forks)]
+    possible += [folder.name for folder in set_aside(table)]
     if table.missing(map(tag_file, model.tags)):
         possible.append(LOST_TAG)
     if table.lance != lance.__version__:
@@ -68,6 +70,11 @@ def holders(table: Table) -> list[str]:
     if any(("schema", "lance.blob.managed") in version.schema for version in model.versions.values()):
         possible.append(SHARED_BLOBS)
     return possible
+
+
+def set_aside(table: Table) -> list[Path]:
+    """Return the earlier tables of this name that a repair has given up."""
+    return list(table.path.parent.glob(f".{table.path.name}.*.aside"))
 
 
 def returned(table: Table) -> list[str]:

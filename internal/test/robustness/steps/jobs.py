@@ -98,6 +98,8 @@ def erase(table: Table, release: str = "") -> None:
         model.strays.remove(file)
     for file in erasure.returned(table) if erasure.RETURNED in named else []:  # the message lists only a few
         (table.path / file).unlink()
+    for folder in erasure.set_aside(table) if ".aside" in named else []:
+        shutil.rmtree(folder)
     if erasure.OLDER_CLIENT in named:
         table.driver.erase(table, rewrite=False)
         shutil.rmtree(table.path / "_lancemaster/columns-replaced")
