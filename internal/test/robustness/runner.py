@@ -21,6 +21,7 @@ from robustness.table import CURRENT_RELEASE, Table
 DRIVERS = ("engine", "master", "s3", "stock")
 MEMORY = "/dev/shm"  # where the engine's syncs take no time
 SHRINKING = 120  # the most seconds for one failure
+PENDING_REMAPS = "has pending remaps"  # after a deferred compaction, even the current release may refuse to optimize
 # What an application does without us: nothing, or more and more of the same work by itself.
 EQUIVALENTS = (
     ("^build text", "index text"),  # no text search works without it
@@ -81,7 +82,10 @@ class Runner(contextlib.ExitStack):
             twins.append((*(step for step in own if traits_of(step.line) & APPLICATION), history.failed_step))
         release, row_ids, _ = header(history.lines[0])
         for twin in dict.fromkeys(twins):
-            if self.play(f"{release} {row_ids}", *twin).signature() == history.signature():
+            played = self.play(f"{release} {row_ids}", *twin)
+            if played.signature() == history.signature():
+                if all(PENDING_REMAPS in str(one.failure) for one in (history, played)):
+                    return True
                 history.table.log.append(
                     "    the untouched twin fails alike, so suspect the step, the model or LanceDB"
                 )
