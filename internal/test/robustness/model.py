@@ -164,6 +164,7 @@ class Model(Root):
     held: Root | None = None  # what the long-lived handle sees
     sync: Sync | None = None
     unfilled: set[int] = field(default_factory=set)  # the keys that a writer has written without knowing all columns
+    patched: set[int] = field(default_factory=set)  # the keys of partial upserts
     written: set[Row] = field(default_factory=set)  # ever, to main
     written_to_forks: set[Row] = field(default_factory=set)
     named: set[int] = field(default_factory=set)  # the keys in the filters of deletes, which transactions store

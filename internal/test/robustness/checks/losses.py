@@ -19,10 +19,12 @@ def check_announced(model: Model, changes: list[Change], plan: Result, counted: 
     lost = sum(len(change.lost) for change in changes)
     returned = sum(len(change.returned) for change in changes)
     loss = plan["loss"]
-    reverted = 0  # rows that stay, with the values from before a partial upsert
-    if "columns that were added or rewritten" in text_of(plan):
-        replaced = sum(len({row.id for row in c.lost} & {row.id for row in c.returned}) for c in changes)
-        reverted = min(replaced, max(lost - loss["rows_lost"], 0))
+    replaced = [key for c in changes for key in {row.id for row in c.lost} & {row.id for row in c.returned}]
+    if "columns that were added or rewritten" not in text_of(plan):
+        partial = model.patched | model.unfilled if "get their values of version" in text_of(plan) else ()
+        replaced = [key for key in replaced if key in partial]
+    # Rows that stay, with the values from before a partial upsert.
+    reverted = min(len(replaced), max(lost - loss["rows_lost"], 0))
     detail = f"{lost} rows lost and {returned} returned, but the plan has {loss}"
     for change in changes:
         invented = change.returned - model.written - model.written_to_forks

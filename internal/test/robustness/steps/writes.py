@@ -70,6 +70,7 @@ def partial_upsert(table: Table, place: int, count: int, column: str = "") -> No
     rows = [row.patched(column, write) if column else Row(row.id, write, row.note) for row in sorted(old)]
     columns = [name for name in model.columns() if name in (model.key(), "patches", column or name) and name != "note"]
     table.write("upsert", rows=table.arrow(rows).select(columns), key=model.key(), inserts=False)
+    model.patched.update(row.id for row in rows)
     model.rewrite("upsert", (model.rows - old).union(rows), columns)
 
 
