@@ -15,13 +15,17 @@ from engine.lancelib import transactions
 SHARED, NEW = b"\1", b"\0"
 
 
-def shared_rows(old: Version, new: Version) -> dict[int, int]:
-    """Count for each fragment of the new version its rows that the old one has. In doubt, a row counts as new."""
+def shared_rows(old: Version, new: Version) -> tuple[dict[int, int], bool]:
+    """Count for each fragment of the new version its rows that the old one has. In doubt, a row counts as new.
+
+    Also say whether columns of such rows were written in between.
+    """
     marks = Marks(old)
     for version in filter(None, map(old.history.at, (n for n in old.history.whole if old.number < n <= new.number))):
         for group in transactions.compacted(version.transaction()):
             marks.rewrite(version, list(group.old_fragments), list(group.new_fragments))
-    return {number: marks.count(new, fragment) for number, fragment in new.fragments.items()}
+    counts = {number: marks.count(new, fragment) for number, fragment in new.fragments.items()}
+    return counts, any(counts[number] and marks.is_patched(fragment) for number, fragment in new.fragments.items())
 
 
 @dataclass(frozen=True)
@@ -30,6 +34,7 @@ class Moved:
 
     fragment: FragmentMetadata
     marks: bytes
+    patched: bool  # columns of its sources were written in place
 
 
 class Marks:
@@ -42,8 +47,9 @@ class Marks:
 
     def rewrite(self, version: Version, old: list[FragmentMetadata], new: list[FragmentMetadata]) -> None:
         rows, at = b"".join(self._live(version, f) for f in old), 0
+        patched = any(map(self.is_patched, old))
         for fragment in new:
-            moved = Moved(fragment, rows[at : at + fragment.num_rows].ljust(fragment.num_rows, NEW))
+            moved = Moved(fragment, rows[at : at + fragment.num_rows].ljust(fragment.num_rows, NEW), patched)
             self._moved |= {file.path: moved for file in fragment.files}
             at += fragment.num_rows
 
@@ -51,6 +57,11 @@ class Marks:
         if same := next((self._old[f.path] for f in fragment.files if f.path in self._old), None):
             return min(same.num_rows, fragment.num_rows - len(self._undeleted(same, version, fragment)))
         return self._live(version, fragment).count(SHARED) if self._origin(fragment) else 0
+
+    def is_patched(self, fragment: FragmentMetadata) -> bool:
+        if moved := self._origin(fragment):
+            return moved.patched or bool(paths(fragment) - paths(moved.fragment))
+        return any(paths(fragment) - paths(self._old[f.path]) for f in fragment.files if f.path in self._old)
 
     def _undeleted(self, same: FragmentMetadata, version: Version, fragment: FragmentMetadata) -> set[int]:
         """Return the rows that the old version has deleted, and that a restore has brought back."""
@@ -82,6 +93,10 @@ class Marks:
             return bytes(mark for offset, mark in zip(offsets, marks, strict=False) if offset not in deleted)
         sure = max(marks.count(SHARED) - since, 0)
         return SHARED * sure + NEW * (fragment.num_rows - sure)
+
+
+def paths(fragment: FragmentMetadata) -> set[str]:
+    return {file.path for file in (*fragment.files, *(overlay.data_file for overlay in fragment.overlays))}
 
 
 def deletions(version: Version, fragment: FragmentMetadata) -> Collection[int]:

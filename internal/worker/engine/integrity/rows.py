@@ -252,7 +252,8 @@ class Rows:
         return swap.operation(self.head)
 
     def _rollback(self, base: Version) -> Way:
-        head, shared = self.head, shared_rows(base, self.head)
+        head = self.head
+        shared, patched = shared_rows(base, head)
         kept = sum(shared.values())
         readable = sum(f.num_rows - shared[f.id] for f in head.fragments.values() if self._readable(f))
         loss = Loss(head.rows - kept, readable, base.rows - kept)
@@ -268,7 +269,7 @@ class Rows:
         text = f"go back to version {base.number}{of(head.history)}, which {loss}"
         if loss.rows_lost and loss.rows_returned and self._has_gap(base):
             text += "; these may be the same rows, since a commit in between is unknown"
-        if written or not same_schema:
+        if written or patched or not same_schema:
             text += "; columns that were added or rewritten since are as they were then"
         way = Way(ROLLBACK, lambda: LanceOperation.Restore(base.number), [], loss, base=base)
         way.needs_consent = any(file not in self.survey.damages for file in written) or not self._all_destroyed(base)
