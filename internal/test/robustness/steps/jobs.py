@@ -6,12 +6,13 @@ import time
 
 from robustness import require
 from robustness.checks import cleanups, compactions, erasure, roots
-from robustness.model import Result, Undoable
+from robustness.model import CLONE, Result, Undoable
 from robustness.steps import Trait, only_if, step
 from robustness.table import Table, tag_file
 from robustness.values import INDEX_TYPES
 
 ORDERLY = ("done", "nothing_to_do", "refused")
+WITHOUT_ORIGIN = "which no version of this table holds any more"  # the master stops a cleanup for a clone
 LISTS_INDEX_FILES = 4  # the first Lance whose manifests do
 ANY_TIME = Trait.OURS | Trait.WHILE_DAMAGED | Trait.WHILE_SYNCING
 
@@ -19,7 +20,8 @@ ANY_TIME = Trait.OURS | Trait.WHILE_DAMAGED | Trait.WHILE_SYNCING
 def orderly(table: Table, result: Result) -> Result:
     postponed = compactions.POSTPONED in result["message"]  # a dropped file can look like that
     outraced = table.raced and result["outcome"] in ("conflict", "stale", "killed")
-    allowed = result["outcome"] in ORDERLY or postponed or outraced or table.model.incident
+    stranded = WITHOUT_ORIGIN in result["message"] and set(table.model.origins(CLONE)) - table.manifests().keys()
+    allowed = result["outcome"] in ORDERLY or postponed or outraced or stranded or table.model.incident
     require(allowed, f"{result['mutation']} fails on a whole table", result["message"])
     if result["mutation"] == "COMPACT":
         compactions.landed(table, result)
