@@ -1,6 +1,7 @@
 package liveness
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -85,10 +86,11 @@ func Borrowers(ctx context.Context, files *tablefs.FS, locator string, options m
 
 // Untagged returns the versions of a dataset that would need a tag, so that Lance itself keeps what clones use.
 // newestStays says that the files of the newest version will be in the next one, too.
+// A damaged tag counts as none, or it would hold up its own repair.
 func Untagged(ctx context.Context, files *tablefs.FS, locator string, options map[string]string, clones []discover.Clone, newestStays bool) ([]int64, error) {
 	return tablefs.InDataset(ctx, files, locator, options, func(ctx context.Context, in tablefs.Folder) ([]int64, error) {
 		tagged, err := referenced(ctx, in, "tags/")
-		if err != nil {
+		if _, damaged := errors.AsType[*json.SyntaxError](err); err != nil && !damaged {
 			return nil, err
 		}
 		s, err := takeInventory(ctx, in)
@@ -145,6 +147,7 @@ func (r reference) onMain() int64 {
 }
 
 // referenced returns the versions that the tags or the branches of a dataset point to.
+// With an error, they are those of the files that it has read.
 func referenced(ctx context.Context, in tablefs.Folder, kind string) (versions []int64, err error) {
 	files, err := tablefs.ListFiles(ctx, in, lance.RefsDir+kind)
 	for _, f := range files {
@@ -152,8 +155,11 @@ func referenced(ctx context.Context, in tablefs.Folder, kind string) (versions [
 			continue
 		}
 		var r reference
-		if err := readJSON(ctx, in, f, &r); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("cannot read %s: %w", safetext.ShortQuote(f.Path), err)
+		if unread := readJSON(ctx, in, f, &r); unread != nil && !errors.Is(unread, fs.ErrNotExist) {
+			err = cmp.Or(err, fmt.Errorf("cannot read %s: %w", safetext.ShortQuote(f.Path), unread))
+			if _, damaged := errors.AsType[*json.SyntaxError](unread); !damaged {
+				break
+			}
 		}
 		if version := r.onMain(); version > 0 {
 			versions = append(versions, version)

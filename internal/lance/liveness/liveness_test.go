@@ -136,3 +136,22 @@ os.remove(f"{clone.uri}/_versions/{2**64 - 2}.manifest")`, folder)
 		t.Errorf("the source keeps the versions %v: %v", pinned, err)
 	}
 }
+
+func TestADamagedTagKeepsNothingForAClone(t *testing.T) {
+	folder := t.TempDir()
+	pylance.Run(t, "-c", `
+import lance, pyarrow as pa, sys
+for version in 1, 2:
+    source = lance.write_dataset(pa.table({"id": [1]}), sys.argv[1] + "/source.lance", mode="overwrite")
+    source.shallow_clone(f"{sys.argv[1]}/clone{version}.lance", version)
+    source.tags.create(f"v{version}", version)
+open(source.uri + "/_refs/tags/v1.json", "w").close()`, folder)
+	r := new(inspect.Reader)
+	clones := discover.NewFinder(r).Clones(t.Context(), "file://"+folder, nil).Clones
+
+	untagged, err := Untagged(t.Context(), &r.FS, "file://"+folder+"/source.lance", nil, clones, false)
+
+	if err != nil || len(untagged) != 1 || untagged[0] != 1 {
+		t.Errorf("the versions %v need a tag: %v", untagged, err)
+	}
+}
