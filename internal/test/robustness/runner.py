@@ -63,6 +63,7 @@ class Runner(contextlib.ExitStack):
         if kind in ("master", "s3"):
             driver.suspend(table)
         history.play(lines)
+        driver.stages.settle()  # a master that was killed may still be starting
         if table.model.rule:
             driver.master("rule", "remove", table.name)
         if not (keep and history.failure):

@@ -5,7 +5,7 @@ import os
 import time
 from pathlib import Path
 
-from robustness import require
+from robustness import Failed, require
 from robustness.drivers.stages import Stages
 from robustness.model import Result
 from robustness.processes import PYTHON, ROOT, Master, lancemaster, s3, wait
@@ -128,7 +128,15 @@ class Program:
 
     def run(self, table: Table) -> list[Result]:
         tables = table.name.removeprefix("local/")
-        lancemaster("run", f"{self.root}tables", self.data, "--tables", tables, "--hours=", statuses=(0, 3))
+        command = ("run", f"{self.root}tables", self.data, "--tables", tables, "--hours=")
+        master = self.master.process
+        try:
+            lancemaster(*command, statuses=(0, 3))
+        except Failed:
+            self.stages.settle()
+            if self.master.process is master:
+                raise
+            lancemaster(*command, statuses=(0, 3))  # a run fails with its master, and the next one goes on
         self.suspend(table)
         return self.results(table)
 
