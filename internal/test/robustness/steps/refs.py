@@ -12,7 +12,9 @@ from robustness.values import arrow
 @step(Trait.WRITE)
 def tag(table: Table, back: int = 1, name: str = "") -> None:
     name = name or f"tag{table.model.next_write()}"
-    number = table.whole_versions()[-back:][0]
+    whole = table.whole_versions()
+    only_if(whole)  # a manifest that a repair has made again has other bytes
+    number = whole[-back:][0]
     table.call("tag", name=name, version=number)
     table.model.tags[name] = number
 
