@@ -290,6 +290,9 @@ func (w *Worker) selftest(ctx context.Context) (_ event, err error) {
 		}
 	}
 	<-c.gone
+	if ctx.Err() != nil {
+		return event{}, fmt.Errorf("the worker's self-test was stopped: %w", context.Cause(ctx))
+	}
 	if c.state.ExitCode() == noPylance {
 		return event{}, fmt.Errorf("%w: %s", ErrNoPylance, &c.stderr)
 	}

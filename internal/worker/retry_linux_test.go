@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -66,6 +67,14 @@ echo '{"event": "result", "outcome": "'$(cat $cache/exam.pyc)'"}'; read never`)
 	}
 	if r := w.perform(tk); r.GetOutcome() != "done" {
 		t.Errorf("got %v", r)
+	}
+}
+
+func TestAStoppedSelfTestSaysWhy(t *testing.T) {
+	w, tk := scriptedEngine(t, shared.TLanceIndexMutationType_CREATE, "read never")
+	tk.stop(errStopped)
+	if _, err := w.selftest(tk.life); !errors.Is(err, errStopped) {
+		t.Errorf("got %v", err)
 	}
 }
 
