@@ -128,6 +128,9 @@ class History:
             target = max(self.lineages.keys() & alike - {model.version}, default=0)
             if lost := sorted(before.rows - model.rows):
                 taken = taken._replace(line=" ".join(["delete-keys", *(str(row.id) for row in lost)]))
+        elif name == "repair" and (now := model.versions.get(model.version)):  # it may have given up builds alone
+            alike = {n for n, then in model.versions.items() if (then.files, then.schema) == (now.files, now.schema)}
+            target = max(self.lineages.keys() & alike - {model.version}, default=0)
         self.taken.append(taken)
         self.lineage = self.lineages.get(target, (*self.lineage, taken))
         self.lineages[model.version] = self.lineage
