@@ -4,19 +4,22 @@ A fragment's ids are a list of segments. Rows that were deleted or updated leave
 
 - Lance before 11 finds the id of each row by counting from the start of such a segment, so a scan takes quadratic time.
 - For a search, Lance before 9 removes the gaps from the ids of all earlier segments too. Updated rows keep their ids,
-  so those can lie in the gaps.
+  so those can lie in the gaps. Its own compaction puts the segments of several fragments behind each other, and turns
+  an ascending array into a range with gaps.
 - With a scalar index, Lance before 4 panics or reads wrong rows if any segment but the first has its gaps in a bitmap.
 """
 
 from __future__ import annotations
 
+import bisect
 import itertools
 import json
 import struct
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 import pyarrow as pa
 import pyarrow.compute as pc
+from lance import LanceDataset
 from lance.fragment import RowIdMeta, RowIdSequence
 from lance.optimize import RewriteResult
 
@@ -35,30 +38,52 @@ U16, U32, U64 = 1, 2, 3  # of EncodedU64Array
 BASE, OFFSETS = 1, 2  # of each of those
 
 
-def for_reader(result: RewriteResult, reader: tuple[int, ...]) -> RewriteResult:
+def for_reader(ds: LanceDataset, result: RewriteResult, reader: tuple[int, ...]) -> RewriteResult:
     if reader >= READS_LONG_SEGMENTS:
         return result
     content = json.loads(result.json())
+    sources = {f.id for f in result.original_fragments}
+    written: list[pa.Array] = []
     for fragment in content["new_fragments"]:
         if stored := (fragment.get("row_id_meta") or {}).get("Inline"):
-            sequence = b"".join(segments(decoded(bytes(stored)), reader))
-            fragment["row_id_meta"] = {"Inline": list(sequence)}
+            ids = decoded(bytes(stored))
+            others = itertools.chain(written, live_ids(ds, but=sources))
+            earlier = between(ids, others) if reader < READS_OVERLAPS else []
+            fragment["row_id_meta"] = {"Inline": list(b"".join(segments(ids, reader, earlier)))}
+            written.append(ids)
     return RewriteResult.from_json(json.dumps(content))
 
 
-def segments(ids: pa.Array, reader: tuple[int, ...]) -> Iterator[bytes]:
-    """Encode the long runs as ranges, and the ids between them as arrays."""
+def live_ids(ds: LanceDataset, but: set[int]) -> Iterator[pa.Array]:
+    if fragments := [f for f in ds.get_fragments() if f.fragment_id not in but]:
+        for batch in ds.scanner(columns=[], with_row_id=True, fragments=fragments, batch_size=1 << 20).to_batches():
+            yield batch["_rowid"]
+
+
+def between(ids: pa.Array, others: Iterable[pa.Array]) -> list[pa.Array]:
+    """Return those of the other ids that lie in gaps."""
+    least, most = pc.min(ids), pc.max(ids)
+    if not ids or most.as_py() - least.as_py() < len(ids):
+        return []
+    return [some.filter(pc.and_(pc.greater(some, least), pc.less(some, most))) for some in others]
+
+
+def segments(ids: pa.Array, reader: tuple[int, ...], earlier: Sequence[pa.Array] = ()) -> Iterator[bytes]:
+    """Encode the long runs as ranges, and the ids between them as arrays. `earlier` are ids of other fragments."""
+    skipped = sum(map(len, earlier))
+    found = runs(pa.concat_arrays([*earlier, ids]), may_overlap=reader >= READS_OVERLAPS)
+    bounds = [0, *(end - skipped for _, end in found if end > skipped)]
     done = 0
-    for start, end in runs(ids, may_overlap=reader >= READS_OVERLAPS):
+    for start, end in itertools.pairwise(bounds):
         if end - start >= min(SHORTEST, len(ids)):
-            yield from arrays(ids[done:start])
+            yield from arrays(ids[:start], done, bounds)
             run = ids[start:end]
             if reader < READS_LATER_BITMAPS and has_gaps(run):
                 yield array(run)  # in one piece, since the application's own compaction makes a bitmap of each
             else:
                 yield from ranges(run)
             done = end
-    yield from arrays(ids[done:])
+    yield from arrays(ids, done, bounds)
 
 
 def runs(ids: pa.Array, may_overlap: bool) -> Iterator[tuple[int, int]]:
@@ -86,9 +111,17 @@ def ranges(ids: pa.Array) -> Iterator[bytes]:
     yield from ranges(ids[middle:])
 
 
-def arrays(ids: pa.Array) -> Iterator[bytes]:
-    for start in range(0, len(ids), LONGEST_ARRAY):
-        yield array(ids[start : start + LONGEST_ARRAY])
+def arrays(ids: pa.Array, first: int, bounds: list[int]) -> Iterator[bytes]:
+    """Encode the ids from a position on. Where they ascend, each run stays by itself."""
+    for start in range(first, len(ids), LONGEST_ARRAY):
+        part = ids[start : start + LONGEST_ARRAY]
+        end = start + len(part)
+        cuts = bounds[bisect.bisect_right(bounds, start) : bisect.bisect_left(bounds, end)]
+        if not cuts or part != part.sort():
+            yield array(part)
+            continue
+        for run in (ids[a:b] for a, b in itertools.pairwise([start, *cuts, end])):
+            yield array(run) if has_gaps(run) else encoded(run)
 
 
 def array(ids: pa.Array) -> bytes:

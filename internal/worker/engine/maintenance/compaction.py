@@ -348,7 +348,7 @@ class Run:
         if self.finish:
             result = self.finish(result)
         if ds.has_stable_row_ids:
-            result = rowids.for_reader(result, compatibility.reader(job.request))
+            result = rowids.for_reader(ds, result, compatibility.reader(job.request))
         landing.add(result)
         self.writers.own.update(figures.data(result.new_fragments))
         if job.request.get("reclaim") and job.erasure is None and self.grows(landing, result):

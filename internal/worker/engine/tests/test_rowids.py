@@ -50,6 +50,15 @@ def test_the_ids_stay_and_no_gap_hides_one(seed):
     assert (rowids.decoded(stored(ids)).to_pylist(), hidden(stored(ids))) == (ids, set())
 
 
+@pytest.mark.parametrize("step", [2, 7, 100])
+def test_no_gap_hides_an_id_after_the_applications_own_compaction(step):
+    updated = pa.array(range(0, 3000, step), pa.uint64())
+    rest = [n for n in range(3000) if n % step and n % 11]
+    ours = b"".join(rowids.segments(pa.array(rest, pa.uint64()), (7, 0), [updated]))
+    theirs = b"".join(rowids.encoded(pa.array(ids, pa.uint64())) for ids, _ in segments(ours))
+    assert (rowids.decoded(theirs).to_pylist(), hidden(rowids.encoded(updated) + theirs)) == (rest, set())
+
+
 def test_the_oldest_readers_get_one_array():
     ids = [n for n in range(5000) if n % 7]
     assert list(segments(stored(ids, (3, 0)))) == [(ids, False)]
@@ -68,7 +77,7 @@ def test_ids_that_are_far_apart(distance):
         (range(70_000), 10),
         ([n for n in range(70_000) if n != 12_345], 200),
         ([n for n in range(70_000) if n % 7], 20_000),
-        (sorted(range(70_000), key=lambda n: n % 7 == 0), 40_000),
+        (sorted(range(70_000), key=lambda n: n % 7 == 0), 2 * 70_000),  # each updated row needs a segment
     ],
 )
 def test_the_manifest_stays_small(ids, most_bytes):
