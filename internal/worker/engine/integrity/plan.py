@@ -291,8 +291,9 @@ class Plan:
         if system := [s.name for s in damaged if s.is_system]:  # the others cannot be read without it
             self.obstacles.append(obstacle(f"only Lance can write {system[0]}", "restore its files with --from COPY"))
             return
+        lost = sum(way.loss.rows_lost - way.loss.rows_returned for mended, way in self.ways if mended is head)
         for name in sorted({s.name for s in damaged}):
-            index, what = rebuild.assess(survey.job, head, name), f"the index {name}{of(head.history)}"
+            index, what = rebuild.assess(survey.job, head, name, lost), f"the index {name}{of(head.history)}"
             index = replace(index, obstacle=index.obstacle or self._past.unbuildable.get(index.segments[0], ""))
             self.indexes.append(index)
             if not index.obstacle:

@@ -64,11 +64,13 @@ class Damaged:
         return [segment.id for segment in self.head.segments if segment.name == self.name]
 
 
-def assess(job: Job, head: Version, name: str) -> Damaged:
-    """Find out how an index was built, and whether that can be repeated."""
+def assess(job: Job, head: Version, name: str, lost: int = 0) -> Damaged:
+    """Find out how an index was built, and whether that can be repeated once so many rows are lost."""
     index = describe(job, Damaged(head, name))
     if index.type not in KINDS:
         return replace(index, obstacle="only its damaged files knew how it was built")
+    if lost > 0 and head.rows - lost < KINDS[index.type].rows:
+        return replace(index, obstacle=f"too few rows remain for {index.type}")
     build = builder(job, index)
     try:
         with contextlib.suppress(CorruptError), decoding():  # some checks read rows, which are repaired first
