@@ -5,6 +5,7 @@ import re
 
 from lance import LanceOperation
 
+from engine.lancelib.manifest import HINT
 from engine.tests.opinion import disputed
 from robustness import require
 from robustness.checks.retention import WITNESSES
@@ -19,6 +20,8 @@ def checked(table: Table, **fields: object) -> Result:
     before = set(table.manifests())
     expired = before.difference([table.newest()], keep or [], model.tags.values())
     doomed = files_of(table, expired)
+    hint = table.path / HINT
+    hint_bytes = hint.stat().st_size if hint.exists() else 0
     with contextlib.nullcontext([]) if model.originals or table.races else disputed(table.path) as files:
         result = table.driver.clean_up(table, **fields)
     require(not files, "a cleanup deletes what Lance would keep", files)
@@ -31,6 +34,8 @@ def checked(table: Table, **fields: object) -> Result:
     check_versions_gone(table, expired)
     if "forecast" in result:
         done = {"versions": len(before - table.manifests().keys()), "bytes": result["figures"].get("bytes_freed", 0)}
+        if not hint.exists():  # an outdated one is no part of a forecast
+            done["bytes"] -= hint_bytes
         require(
             done.items() <= result["forecast"].items(), "the master's forecast is wrong", (result["forecast"], done)
         )
