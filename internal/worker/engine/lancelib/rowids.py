@@ -17,6 +17,7 @@ import json
 import struct
 from collections.abc import Iterable, Iterator, Sequence
 
+import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 from lance import LanceDataset
@@ -61,11 +62,16 @@ def live_ids(ds: LanceDataset, but: set[int]) -> Iterator[pa.Array]:
 
 
 def between(ids: pa.Array, others: Iterable[pa.Array]) -> list[pa.Array]:
-    """Return those of the other ids that lie in gaps."""
+    """Return one of the other ids for each gap that holds any, so that the memory does not grow with the table."""
     least, most = pc.min(ids), pc.max(ids)
     if not ids or most.as_py() - least.as_py() < len(ids):
         return []
-    return [some.filter(pc.and_(pc.greater(some, least), pc.less(some, most))) for some in others]
+    ordered = ids.sort().to_numpy()
+    in_gap_before = ordered.copy()
+    for some in others:
+        inside = some.filter(pc.and_(pc.greater(some, least), pc.less(some, most))).to_numpy()
+        np.minimum.at(in_gap_before, np.searchsorted(ordered, inside), inside)
+    return [pa.array(in_gap_before[in_gap_before != ordered])]
 
 
 def segments(ids: pa.Array, reader: tuple[int, ...], earlier: Sequence[pa.Array] = ()) -> Iterator[bytes]:

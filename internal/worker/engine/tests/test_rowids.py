@@ -59,6 +59,17 @@ def test_no_gap_hides_an_id_after_the_applications_own_compaction(step):
     assert (rowids.decoded(theirs).to_pylist(), hidden(rowids.encoded(updated) + theirs)) == (rest, set())
 
 
+@pytest.mark.parametrize("seed", range(10))
+def test_one_id_for_each_gap_gives_the_same_segments(seed):
+    rng = random.Random(seed)
+    live = rng.sample(range(5000), rng.choice([520, 5000]))
+    ids = pa.array(sorted(live[:300]) + sorted(live[300:500]), pa.uint64())
+    others = [pa.array(live[first::3], pa.uint64()) for first in (500, 501, 502)]
+    few = rowids.between(ids, others)
+    assert sum(map(len, few)) < len(ids)
+    assert list(rowids.segments(ids, (7, 0), few)) == list(rowids.segments(ids, (7, 0), others))
+
+
 def test_the_oldest_readers_get_one_array():
     ids = [n for n in range(5000) if n % 7]
     assert list(segments(stored(ids, (3, 0)))) == [(ids, False)]
