@@ -44,8 +44,8 @@ func (a *cli) workerCmd() *cobra.Command {
 		Long: `Run a worker. It registers itself with the masters and runs the jobs that they send. Start as many as you like, each
 on a machine of its own. "worker list" shows them. One that is offline for an hour leaves the list.
 
-The worker needs Python 3.10 or newer with pylance ` + readers.Major(readers.Pylance) + `. With another pylance it only checks indexes. Its token has the
-role worker, which may do nothing else: lancemaster token create NAME --role worker.
+The worker needs Python 3.10 or newer with NumPy and pylance ` + readers.Major(readers.Pylance) + `. With another pylance it only checks indexes. Its token
+has the role worker, which may do nothing else: lancemaster token create NAME --role worker.
 
 Masters must reach the two ports of the worker. It listens on this machine only if the master is on it too,
 else on all addresses. Then it wants TLS (--tls-cert, --tls-key and --tls-ca, with a certificate of role

@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
@@ -313,7 +312,7 @@ func findPython(named string) (string, error) {
 	}
 	path, err := exec.LookPath(named)
 	if err != nil {
-		return "", fmt.Errorf("%w: %w; install Python 3.10 or newer, then pylance==%s with its pip", ErrNoPylance, err, readers.Pylance)
+		return "", fmt.Errorf("%w: %w; install Python 3.10 or newer, then %s with its pip", ErrNoPylance, err, requirement)
 	}
 	return filepath.Abs(path)
 }

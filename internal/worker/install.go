@@ -15,6 +15,9 @@ import (
 // installTime bounds an installation.
 const installTime = 20 * time.Minute
 
+// requirement tells pip all that the engine imports.
+var requirement = "pylance[numpy]==" + readers.Pylance
+
 // OtherPylanceError says that a Python has a pylance that workers do not write with. It may be just right for an application.
 type OtherPylanceError struct{ Python, Version string }
 
@@ -68,15 +71,15 @@ func Install(ctx context.Context, folder, named string) (string, error) {
 	python := filepath.Join(folder, "bin", "python3")
 	for _, command := range [][]string{
 		{base, "-I", "-m", "venv", "--clear", folder},
-		{python, "-I", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "pylance[numpy]==" + readers.Pylance},
+		{python, "-I", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", requirement},
 	} {
 		cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // what is run stands above
 		cmd.WaitDelay = time.Second
 		if out, err := cmd.CombinedOutput(); err != nil {
 			text := &tail{}
 			_, _ = text.Write(out)
-			return "", fmt.Errorf("%w, and %v failed: %w: %s; make a separate environment with pylance %s, and name its Python with --python",
-				ErrNoPylance, command[1:], err, text, readers.Pylance)
+			return "", fmt.Errorf("%w, and %v failed: %w: %s; make a separate environment with %s, and name its Python with --python",
+				ErrNoPylance, command[1:], err, text, requirement)
 		}
 	}
 	return python, os.WriteFile(filepath.Join(folder, installedFile), nil, 0o600)

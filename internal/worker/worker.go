@@ -14,7 +14,6 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 )
 
@@ -103,7 +102,7 @@ func (w *Worker) Start(ctx context.Context) (err error) {
 	}
 	if other := checkVersion(w.python, w.found.Pylance); other != nil {
 		w.log.Warn("this worker only checks indexes, and takes no job that changes a table", "reason", other.Error(),
-			"next", "make a separate environment with pylance=="+readers.Pylance+", and name its Python with --python")
+			"next", "make a separate environment with "+requirement+", and name its Python with --python")
 	}
 	about := w.Status()
 	w.log.Info("the worker takes jobs", "python", w.python, "engine", about.GetEngine(), "slots", about.GetSlots(),

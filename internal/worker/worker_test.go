@@ -423,6 +423,10 @@ func TestUpkeepCanBeStopped(t *testing.T) {
 	}
 }
 
+const withoutNumPy = `#!/bin/sh
+exec '%s' -c 'import runpy, sys; sys.modules["numpy"] = None; runpy.run_module("engine", run_name="__main__")'
+`
+
 // Not parallel: a script cannot be run if another test has forked while it was open for writing.
 func TestWhatIsMissingIsSaid(t *testing.T) {
 	bare := filepath.Join(t.TempDir(), "python")
@@ -430,7 +434,13 @@ func TestWhatIsMissingIsSaid(t *testing.T) {
 	if err := os.WriteFile(bare, []byte(script), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	for path, want := range map[string]string{bare: "-m pip install pylance==" + readers.Pylance, "/no/python": "install Python 3.10 or newer"} {
+	noNumPy := filepath.Join(t.TempDir(), "python")
+	script = fmt.Sprintf(withoutNumPy, python(t, "lance"))
+	if err := os.WriteFile(noNumPy, []byte(script), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	advice := map[string]string{bare: "-m pip install '" + requirement + "'", noNumPy: "-m pip install numpy", "/no/python": "install Python 3.10 or newer"}
+	for path, want := range advice {
 		w, err := New(config(t.TempDir(), path, io.Discard))
 		if err != nil {
 			t.Fatal(err)

@@ -12,7 +12,7 @@ from engine.message import Message, Reason
 from engine.protocol import Pipes
 
 OLDEST = min(13, pin.major(pin.PYLANCE))  # of pylance, even to check indexes; what is older was never tried
-REQUIREMENT = f"pylance=={pin.PYLANCE}"
+REQUIREMENT = f"pylance[numpy]=={pin.PYLANCE}"
 MISSING_PACKAGE = 3  # exit code
 
 if "--compile" in sys.argv:  # for the worker's later processes, whose copies of the source have other timestamps
@@ -37,7 +37,7 @@ try:
 
         cluster = Ray()
 except ImportError as error:
-    package = "ray" if error.name == "ray" else REQUIREMENT
+    package = error.name if error.name in {"ray", "numpy"} else REQUIREMENT
     install = (sys.executable, "-m", "pip", "install", package)
     print(Message(Reason.WORKER_OUTDATED, str(error), "run", install), file=sys.stderr)
     sys.exit(MISSING_PACKAGE)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib.util
 import math
 import threading
 from collections.abc import Callable, Iterator, Sequence
@@ -10,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
+import numpy as np
 import pyarrow as pa
 
 from engine import budget
@@ -37,8 +37,7 @@ class Shortlist:
 
 
 def possible(space: Space) -> bool:
-    """NumPy is optional, since pylance does not bring it along."""
-    if space.multivector or not importlib.util.find_spec("numpy"):
+    if space.multivector:
         return False
     return space.metric == "hamming" or pa.types.is_floating(space.type.value_type)
 
@@ -80,9 +79,6 @@ class Pass:
     """One read of the column. Queries that differ only in their filter share a vector, and so its distances."""
 
     def __init__(self, space: Space, queries: Sequence[Query], progress: Progress) -> None:
-        import numpy as np  # noqa: PLC0415
-
-        self.np: Any = np
         self.space = space
         self.queries = queries
         vectors = {id(query.vector): query.vector for query in queries}
@@ -103,16 +99,16 @@ class Pass:
     def group(self, numbers: list[int]) -> Best:
         queries = [self.queries[number] for number in numbers]
         places = [self.place(query.vector) for query in queries]
-        return Best(self.np, numbers, places, max(query.k for query in queries), self.precision)
+        return Best(numbers, places, max(query.k for query in queries), self.precision)
 
     def as_points(self, values: Any) -> Any:
         """The Hamming distance is the squared Euclidean distance of the bits."""
         if self.space.metric == "hamming":
-            values = self.np.unpackbits(values.astype("uint8"), axis=1)
+            values = np.unpackbits(values.astype("uint8"), axis=1)
         return values.astype(self.precision, copy=False)
 
     def aim(self, points: Any) -> None:
-        np, metric = self.np, self.space.metric
+        metric = self.space.metric
         self.euclidean = metric not in ("cosine", "dot")
         # Far from the origin, the product would lose the small differences.
         self.center = np.median(points, axis=0) if self.euclidean else 0
@@ -146,7 +142,7 @@ class Pass:
                 self.read += len(batch)
                 self.progress(self.read)
             present = batch.filter(batch["vector"].is_valid()) if batch["vector"].null_count else batch
-            with self.np.errstate(all="ignore"):  # a row with NaN is near nothing
+            with np.errstate(all="ignore"):  # a row with NaN is near nothing
                 self.take(self.vectors(present["vector"]), present["_rowid"])
 
     def vectors(self, column: pa.Array) -> Any:
@@ -155,7 +151,6 @@ class Pass:
         return vectors - self.center if self.euclidean else vectors
 
     def distances(self, vectors: Any) -> Any:
-        np = self.np
         distances = self.factors @ vectors.T
         if self.euclidean:
             distances += np.einsum("ij,ij->i", vectors, vectors)
@@ -170,14 +165,14 @@ class Pass:
         for among, group in self.groups.items():
             if among:
                 known = among.ids.to_numpy()
-                passing = self.np.flatnonzero(known.searchsorted(ids, "right") > known.searchsorted(ids))
-                group.merge(distances[self.np.ix_(group.places, passing)], ids[passing])
+                passing = np.flatnonzero(known.searchsorted(ids, "right") > known.searchsorted(ids))
+                group.merge(distances[np.ix_(np.array(group.places), passing)], ids[passing])
             else:
                 group.merge(distances[group.places], ids)
 
     def set_copies_aside(self, vectors: Any, distances: Any, ids: Any) -> None:
         """Measure close rows by their difference. However many are copies, they take no place in a query's list."""
-        np, metric = self.np, self.space.metric
+        metric = self.space.metric
         for place in np.flatnonzero(np.fmin.reduce(distances, axis=1, initial=np.inf) <= self.close):
             close = np.flatnonzero(np.abs(distances[place]) <= self.close[place])
             rows = vectors[close]
@@ -195,8 +190,7 @@ class Pass:
 class Best:
     """The nearest rows so far, for queries with the same filter."""
 
-    def __init__(self, np: Any, numbers: list[int], places: list[int], k: int, precision: str) -> None:
-        self.np = np
+    def __init__(self, numbers: list[int], places: list[int], k: int, precision: str) -> None:
         self.numbers = numbers  # of the queries
         self.places = places  # of their vectors
         self.k = k
@@ -207,7 +201,6 @@ class Best:
         self.merging = threading.Lock()
 
     def merge(self, distances: Any, ids: Any) -> None:
-        np = self.np
         nearer = np.flatnonzero((distances < self.radius).any(axis=0))
         if not len(nearer):
             return
@@ -217,7 +210,6 @@ class Best:
                 self.rank()
 
     def rank(self) -> None:
-        np = self.np
         distances = np.hstack([self.distances, *(some for some, _ in self.waiting)])
         ids = np.hstack([self.ids, *(np.broadcast_to(rows, some.shape) for some, rows in self.waiting)])
         kept = np.argpartition(distances, self.k - 1, axis=1)[:, : self.k]
@@ -229,5 +221,5 @@ class Best:
     def hits(self) -> Iterator[Hits]:
         self.rank()
         for ids, distances in zip(self.ids, self.distances, strict=True):
-            order = [i for i in self.np.lexsort((ids, distances)) if math.isfinite(distances[i])]
+            order = [i for i in np.lexsort((ids, distances)) if math.isfinite(distances[i])]
             yield list(zip(ids[order].tolist(), distances[order].tolist(), strict=True))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib.util
 import itertools
 import math
 import uuid
@@ -12,6 +11,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 import lance
+import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 from lance import LanceDataset, LanceScanner
@@ -119,7 +119,7 @@ class Space:
         """Return the exact distances from each vector to its rows, the nearest first. A row without one is left out."""
         asked = [i for i, some in enumerate(rows) if some]
         each = max(1, sum(map(len, rows))) / max(1, len(asked))
-        if self.type.value_type == pa.float32() and importlib.util.find_spec("numpy"):
+        if self.type.value_type == pa.float32():
             compare, size = self.subtract, max(1, int(VALUES / self.dimension / each))
         else:  # Lance compares each vector of a group with the rows of all
             compare, size = self.compare, max(1, int(math.sqrt(PAIRS / each)))
@@ -145,8 +145,6 @@ class Space:
 
     def subtract(self, group: Sequence[tuple[Vector, Collection[int]]]) -> list[dict[int, float]]:
         """Do what compare does, but faster, in NumPy. Other types than float32 would round differently."""
-        import numpy as np  # noqa: PLC0415
-
         table = self.read(row for _, rows in group for row in rows)
         table = table.filter(table["vector"].is_valid())
         places = {row: place for place, row in enumerate(table["id"].to_pylist())}

@@ -270,7 +270,7 @@ def test_the_shortlist_changes_no_distance(tmp_path, monkeypatch, metric):
 
 
 @pytest.mark.long
-def test_recall_is_the_same_without_numpy(uri, monkeypatch):
+def test_recall_is_the_same_without_a_shortlist(uri, monkeypatch):
     fast = measured(named(uri, "IVF_RQ", properties={"num_bits": 1, "num_partitions": 20}))
     monkeypatch.setattr(shortlist, "possible", lambda _: False)
     slow = measured(checked(uri))
