@@ -53,10 +53,17 @@ def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
     if not named:
         nothing_left(table)
         table.outcomes += ["erased markers"] if had_markers else []
-        again = [result["message"] for result in table.driver.erase(table)]  # a reclaim may also merge fragments
-        require(table.raced or NOTHING_REMOVED in again, "a second erasure has found work")
+        again = table.driver.erase(table)
+        require(table.raced or finds_nothing(again), "a second erasure has found work")
     table.outcomes += ["holders named"] if named else [f"erased {kind}" for kind in model.indexed.values()]
     return " ".join(named)
+
+
+def finds_nothing(results: list[Result]) -> bool:
+    """A reclaim may also merge fragments. Where an older Lance allows no compaction, its cleanup alone tells."""
+    if said := [result["message"] for result in results if result["mutation"] == "COMPACT"]:
+        return NOTHING_REMOVED in said
+    return bool(results[-1]["answer"]["tables"][0]["erasure"]["erased"])
 
 
 def holders(table: Table) -> list[str]:
