@@ -100,8 +100,7 @@ def compact(table: Table, ds: LanceDataset, task: CompactionTask) -> RewriteResu
     """Execute a task. Its handle may commit, so the copies are in the table, and only the task knows of them."""
     plan = json.loads(task.json())
     binary = plan["options"]["compaction_mode"] != "Reencode" and not any(f.deletion_file for f in task.fragments)
-    rewrites = plan["task"]["kind"] == "RewriteFragments"  # a column repack would keep some of the copies
-    decodes = rewrites and (not binary or budget.current().retries)
+    decodes = not binary or budget.current().retries
     files = large(table, ds, [f.id for f in task.fragments]) if decodes else []
     if not files:
         return task.execute(ds)

@@ -12,6 +12,7 @@ A fragment's ids are a list of segments. Rows that were deleted or updated leave
 from __future__ import annotations
 
 import bisect
+import functools
 import itertools
 import json
 import struct
@@ -32,6 +33,7 @@ READS_LATER_BITMAPS = (4, 0)
 LONGEST = 256  # ids in a segment with gaps
 SHORTEST = 16  # ids that are worth a segment of their own
 LONGEST_ARRAY = 1024  # so that the offsets mostly fit into two bytes
+BATCH = 1 << 20  # ids that are read at once
 
 SEGMENTS = 1  # the field of RowIdSequence
 ARRAY = 5  # of U64Segment. A delete never turns it into a range with gaps, as it may a sorted array.
@@ -39,39 +41,70 @@ U16, U32, U64 = 1, 2, 3  # of EncodedU64Array
 BASE, OFFSETS = 1, 2  # of each of those
 
 
-def for_reader(ds: LanceDataset, result: RewriteResult, reader: tuple[int, ...]) -> RewriteResult:
-    if reader >= READS_LONG_SEGMENTS:
-        return result
+def for_reader(ds: LanceDataset, results: list[RewriteResult], reader: tuple[int, ...]) -> list[RewriteResult]:
+    """`ds` must have all fragments that will precede the new ones, with the rows that were updated meanwhile."""
+    if reader >= READS_LONG_SEGMENTS or not ds.has_stable_row_ids:
+        return results
+    live = LiveIds(ds)
+    return [reencoded(result, live, reader) for result in results]
+
+
+def reencoded(result: RewriteResult, live: LiveIds, reader: tuple[int, ...]) -> RewriteResult:
     content = json.loads(result.json())
     sources = {f.id for f in result.original_fragments}
     written: list[pa.Array] = []
     for fragment in content["new_fragments"]:
         if stored := (fragment.get("row_id_meta") or {}).get("Inline"):
             ids = decoded(bytes(stored))
-            others = itertools.chain(written, live_ids(ds, but=sources))
+            others = itertools.chain(written, live.near(ids, but=sources))
             earlier = between(ids, others) if reader < READS_OVERLAPS else []
             fragment["row_id_meta"] = {"Inline": list(b"".join(segments(ids, reader, earlier)))}
             written.append(ids)
     return RewriteResult.from_json(json.dumps(content))
 
 
-def live_ids(ds: LanceDataset, but: set[int]) -> Iterator[pa.Array]:
-    if fragments := [f for f in ds.get_fragments() if f.fragment_id not in but]:
-        for batch in ds.scanner(columns=[], with_row_id=True, fragments=fragments, batch_size=1 << 20).to_batches():
-            yield batch["_rowid"]
+class LiveIds:
+    """Reads the ids of one version. Large fragments seldom overlap, so most are read only once, for their bounds."""
+
+    def __init__(self, ds: LanceDataset) -> None:
+        self._ds = ds
+
+    def near(self, ids: pa.Array, but: set[int]) -> Iterator[pa.Array]:
+        """Yield the ids of the fragments that overlap with the range of these."""
+        least, most = pc.min(ids).as_py(), pc.max(ids).as_py()
+        overlapping = {number for number, low, high in self._bounds if low < most and high > least} - but
+        if fragments := [f for f in self._ds.get_fragments() if f.fragment_id in overlapping]:
+            scanner = self._ds.scanner(columns=[], with_row_id=True, fragments=fragments, batch_size=BATCH)
+            for batch in scanner.to_batches():
+                yield batch["_rowid"]
+
+    @functools.cached_property
+    def _bounds(self) -> list[tuple[int, int, int]]:
+        """Return a fragment's id, and its least and greatest row id, for each batch of its rows."""
+        found: list[tuple[int, int, int]] = []
+        for batch in self._ds.to_batches(columns=[], with_row_id=True, with_row_address=True, batch_size=BATCH):
+            rows = pa.table({"fragment": batch["_rowaddr"].to_numpy() >> 32, "id": batch["_rowid"]})
+            groups = rows.group_by("fragment").aggregate([("id", "min"), ("id", "max")])
+            found += [(group["fragment"], group["id_min"], group["id_max"]) for group in groups.to_pylist()]
+        return found
 
 
 def between(ids: pa.Array, others: Iterable[pa.Array]) -> list[pa.Array]:
-    """Return one of the other ids for each gap that holds any, so that the memory does not grow with the table."""
-    least, most = pc.min(ids), pc.max(ids)
-    if not ids or most.as_py() - least.as_py() < len(ids):
+    """Return one of the other ids for each gap that holds any, so that the memory does not grow with the table.
+
+    An id that is in both has a deletion carried over, which the next compaction turns into such a gap.
+    """
+    if not ids:
         return []
     ordered = ids.sort().to_numpy()
     in_gap_before = ordered.copy()
-    for some in others:
-        inside = some.filter(pc.and_(pc.greater(some, least), pc.less(some, most))).to_numpy()
-        np.minimum.at(in_gap_before, np.searchsorted(ordered, inside), inside)
-    return [pa.array(in_gap_before[in_gap_before != ordered])]
+    found = np.zeros(len(ids), bool)
+    for some in map(pa.Array.to_numpy, others):
+        inside = some[(some > ordered[0]) & (some < ordered[-1])]
+        gaps = np.searchsorted(ordered, inside)
+        np.minimum.at(in_gap_before, gaps, inside)
+        found[gaps] = True
+    return [pa.array(in_gap_before[found])]
 
 
 def segments(ids: pa.Array, reader: tuple[int, ...], earlier: Sequence[pa.Array] = ()) -> Iterator[bytes]:

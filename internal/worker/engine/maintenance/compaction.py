@@ -28,7 +28,7 @@ from engine import budget, commit, figures
 from engine.commit import Change
 from engine.damage import gates
 from engine.job import Job
-from engine.lancelib import disk, errors, pages, remap, reuse, rowids, sources, widths
+from engine.lancelib import disk, errors, pages, remap, reuse, sources, widths
 from engine.lancelib.errors import is_conflict
 from engine.lancelib.fields import leaves
 from engine.lancelib.history import is_gone
@@ -42,10 +42,11 @@ from engine.message import Message, Reason, note
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
 from engine.report import counted
-from engine.safety import compatibility, links, readers
+from engine.safety import links, readers
 from engine.safety.writers import Writers
 
 IDLE = note(Reason.NOT_COMPACTABLE, "no neighbouring fragments of similar size are in the same index segments")
+REWRITE = "RewriteFragments"  # a kind of task
 CHECKPOINT = 900  # seconds of work after which it is committed, since a job that is stopped loses the rest
 
 
@@ -274,10 +275,10 @@ class Run:
         wasteful = self.wasteful(ds)
         for group in [group for group in self.groups if group & reach]:
             options = self.options(ds, [stored[number] for number in group & stored.keys()])
-            if group & wasteful:  # a copy of pages or a column repack could keep dead values
+            if group & wasteful:  # a copy of pages could keep dead values
                 options |= {"compaction_mode": "reencode", "scope": "rewrite_fragments"}
             plan = Compaction.plan(ds, options | {"excluded_fragment_ids": list(stored.keys() - group)})
-            tasks = plan.tasks
+            tasks = list(filter(rewrites_rows, plan.tasks))
             unplanned = group - {f.id for task in tasks for f in task.fragments}
             self.take(unplanned - wasteful)
             yield from tasks
@@ -347,8 +348,6 @@ class Run:
             return
         if self.finish:
             result = self.finish(result)
-        if ds.has_stable_row_ids:
-            result = rowids.for_reader(ds, result, compatibility.reader(job.request))
         landing.add(result)
         self.writers.own.update(figures.data(result.new_fragments))
         if job.request.get("reclaim") and job.erasure is None and self.grows(landing, result):
@@ -362,10 +361,15 @@ class Run:
         return figures.total(self.job.table, landing.sizes(result.new_fragments)) > before
 
 
+def rewrites_rows(task: CompactionTask) -> bool:
+    """A table's config can also make Lance plan column repacks, which merge no fragment and remove no deleted row."""
+    return bool(json.loads(task.json())["task"]["kind"] == REWRITE)
+
+
 def lone_task(plan: CompactionPlan, fragment: FragmentMetadata) -> CompactionTask:
     """Lance plans to rewrite a fragment by itself only for many deleted rows, but executes any such task."""
     planned = json.loads(plan.json())
-    task = {"kind": "RewriteFragments", "fragments": [fragment.to_json()]}
+    task = {"kind": REWRITE, "fragments": [fragment.to_json()]}
     return CompactionTask.from_json(
         json.dumps({"task": task, "read_version": planned["read_version"], "options": planned["options"]})
     )

@@ -6,7 +6,6 @@ The data and the indexes are written once. A lost race repeats only the mapping 
 from __future__ import annotations
 
 import contextlib
-import json
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
@@ -17,7 +16,7 @@ from lance.optimize import RewriteResult
 from engine import budget, commit, figures
 from engine.commit import Change, Race
 from engine.job import ROUNDS, Job
-from engine.lancelib import manifest, references, rehearsal, remap, staging, successors
+from engine.lancelib import manifest, references, rehearsal, remap, rowids, staging, successors
 from engine.lancelib.errors import is_conflict
 from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.rehearsal import ObstacleError, OutdatedError, Rehearsal
@@ -99,9 +98,7 @@ class Landing:
                 return
             try:
                 if self.tally.obstacle:
-                    self._through_lance(newest, self.results)
-                elif repacks := list(filter(is_repack, self.results)):  # their rows stay in place
-                    self._through_lance(newest, repacks)
+                    self._through_lance(newest)
                 else:
                     self._rehearsed()
             except ObstacleError as error:
@@ -118,7 +115,7 @@ class Landing:
         self._first_id = self._first_id or self._reserve()
         job.supervisor.progress("updating indexes")
         budget.release()
-        made = rehearsal.rehearse(job.table, self.ds, self.sources, results, self._first_id)
+        made = rehearsal.rehearse(job.table, self.ds, self.sources, self._for_reader(), self._first_id)
         unused = {segment.id for segment in made.remapped.values()}
         self._name_drafts(unused)
         race = Race(job, lambda ds: self._guard(ds, made), needs=self._new_files(made))
@@ -155,6 +152,12 @@ class Landing:
             raise
         return staging.last_fragment(reserved) - count + 1
 
+    def _for_reader(self) -> list[RewriteResult]:
+        """Rows that are updated before the new fragments have their ids come to lie in front of them."""
+        job = self.job
+        newest = job.table.open() if self.ds.has_stable_row_ids else self.ds
+        return rowids.for_reader(newest, self.results, compatibility.reader(job.request))
+
     def _guard(self, ds: LanceDataset, made: Rehearsal) -> None:
         change = Change(commits=0, foreign_harm=commit.MOVES_ROWS, added_flags=lambda: made.added_flags)
         commit.check(self.job, ds, change)
@@ -177,9 +180,10 @@ class Landing:
             raise OutdatedError(ids_of(self.results))
         return landed
 
-    def _through_lance(self, ds: LanceDataset, results: list[RewriteResult]) -> None:
+    def _through_lance(self, ds: LanceDataset) -> None:
         job, read, segments = self.job, ds.version, figures.segments(ds)
-        send = commit.prepare_compaction(job, ds, results)
+        results = self.results
+        send = commit.prepare_compaction(job, ds, self._for_reader())
         job.supervisor.progress("updating indexes")
         budget.release()
         self._forget(results)
@@ -260,10 +264,4 @@ def ids_of(results: list[RewriteResult]) -> set[int]:
 
 
 def own_files(result: RewriteResult) -> figures.Sizes:
-    """A column repack keeps some files of its sources."""
-    kept = figures.data(result.original_fragments)
-    return {path: size for path, size in figures.data(result.new_fragments).items() if path not in kept}
-
-
-def is_repack(result: RewriteResult) -> bool:
-    return bool(json.loads(result.json()).get("repacked_files"))
+    return figures.data(result.new_fragments)

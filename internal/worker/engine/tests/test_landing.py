@@ -318,3 +318,24 @@ def test_a_refused_put_is_lost_only_to_a_file_that_is_there(tmp_path, monkeypatc
     store.write("next", b"theirs")
     with pytest.raises(FileExistsError):
         store.create("next", b"ours")
+
+
+@pytest.mark.parametrize("most_files", ["1", "2"])
+def test_a_table_that_asks_for_column_repacks(tmp_path, most_files):
+    uri = str(tmp_path / "t")
+    ds = lance.write_dataset(pa.table({"id": range(300)}), uri, max_rows_per_file=100)
+    for column in "xyz":
+        ds.add_columns({column: "id + 1"})
+    settings = {"max_data_files_per_fragment": most_files, "target_rows_per_fragment": "100"}
+    ds.update_config({f"lance.compaction.{key}": value for key, value in settings.items()})
+    others = Others(uri, {})
+    ended = others.compact()
+    assert (ended["outcome"], lance.dataset(uri).version) == (Outcome.NOTHING_TO_DO, ds.version), ended
+    ds.delete("id < 50")
+    others, before = Others(uri, {}), rows(uri)
+    assert others.compact()["outcome"] == Outcome.DONE
+    assert (rows(uri), others.leftovers(), lance.dataset(uri).stats.dataset_stats()["num_deleted_rows"]) == (
+        before,
+        set(),
+        0,
+    )

@@ -11,6 +11,7 @@ import pytest
 
 from engine.lancelib import protobuf, rowids
 from engine.outcome import Outcome
+from engine.tests.test_landing import STAGES, Others
 from engine.tests.test_maintenance import keep
 
 
@@ -117,3 +118,28 @@ def test_a_compaction_of_updated_rows(tmp_path, reader, hides):
     [fragment] = lance.dataset(uri).get_fragments()
     assert bool(hidden(bytes(fragment.metadata.row_id_meta.asdict()["Inline"]))) == hides
     assert lance.dataset(uri).to_table(with_row_id=True) == before
+
+
+@pytest.mark.parametrize("stage", STAGES)
+def test_no_gap_hides_a_row_that_is_updated_during_a_compaction(tmp_path, stage):
+    uri = str(tmp_path / "t.lance")
+    rows = pa.table({"id": range(200), "note": [0] * 200})
+    lance.write_dataset(rows, uri, enable_stable_row_ids=True, max_rows_per_file=50)
+    updated = (0, 50, 51, 120, 123, 199)
+    others = Others(uri, {stage: [lambda ds: ds.update({"note": "1"}, f"id in {updated}")]})
+    assert "carried over 6" in others.compact(oldest_reader="7.0.0")["message"]
+    merged = b""  # as the application's compaction leaves them
+    for fragment in lance.dataset(uri).get_fragments():
+        live = set(fragment.to_table(columns=[], with_row_id=True)["_rowid"].to_pylist())
+        for ids, _ in segments(bytes(fragment.metadata.row_id_meta.asdict()["Inline"])):
+            merged += rowids.encoded(pa.array([number for number in ids if number in live], pa.uint64()))
+    assert sorted(rowids.decoded(merged).to_pylist()) == list(range(200))
+    assert hidden(merged).isdisjoint(updated)
+
+
+def test_only_fragments_that_overlap_are_read_again(tmp_path):
+    rows = pa.table({"id": range(300), "note": [0] * 300})
+    ds = lance.write_dataset(rows, tmp_path, enable_stable_row_ids=True, max_rows_per_file=100)
+    ds.update({"note": "1"}, "id in (5, 150)")
+    near = rowids.LiveIds(ds).near(pa.array([100, 199], pa.uint64()), but={1})
+    assert sorted(pa.concat_arrays(list(near)).to_pylist()) == [5, 150]
