@@ -8,7 +8,7 @@ import lance
 from robustness import require
 from robustness.checks import compactions, decoding, queries
 from robustness.model import Result
-from robustness.table import Table, of_kind, tag_file
+from robustness.table import Table, of_kind, release_of, tag_file
 from robustness.values import MARKED, Row, marker, rows_of, vector
 
 # Their files cannot be decoded to values, so the model follows whether each was built after the last removal.
@@ -18,6 +18,8 @@ OLDER_CLIENT = "clients before Lance 15 after a change of columns"
 NOTHING_REMOVED = "the newest version has no removed values"
 RETURNED = "has dropped, which are back in"
 LOST_TAG = "a tag that a repair has set aside"
+PQ_ROWS = 256  # that its training needs
+OPENS_EMPTY_VECTOR_INDEXES = (7,)
 
 
 def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
@@ -34,11 +36,7 @@ def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
     figures = results[-1]["figures"]
     deciding = results if "unwritten_since_ms" in figures else results[-2:]  # a reclaim may erase before its other jobs
     if any(result["outcome"] not in ("done", "nothing_to_do") for result in deciding):
-        postponed = compactions.may_have_leftovers(table) and compactions.POSTPONED in said
-        unlucky = model.indexed.get("vector", "").endswith("Q") and "it has a recall of" in said  # training is random
-        require(
-            postponed or unlucky or "the table is used with Lance" in said, "nothing explains a refused erasure", said
-        )
+        require(may_refuse(table, said), "nothing explains a refused erasure", said)
         unfinished = "unwritten_since_ms" in figures or results[-1]["outcome"] == "refused"
         require(unfinished, "a refused erasure passes for done")
         return ""
@@ -57,6 +55,15 @@ def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
         require(table.raced or finds_nothing(again), "a second erasure has found work")
     table.outcomes += ["holders named"] if named else [f"erased {kind}" for kind in model.indexed.values()]
     return " ".join(named)
+
+
+def may_refuse(table: Table, said: str) -> bool:
+    kind = table.model.indexed.get("vector", "")
+    postponed = compactions.may_have_leftovers(table) and compactions.POSTPONED in said
+    unlucky = kind.endswith("Q") and "it has a recall of" in said  # training is random
+    untrainable = kind.endswith("PQ") and len(table.model.rows) < PQ_ROWS and f"at least {PQ_ROWS} rows" in said
+    needs_training = release_of(table.lance) < OPENS_EMPTY_VECTOR_INDEXES
+    return postponed or unlucky or (untrainable and needs_training) or "the table is used with Lance" in said
 
 
 def finds_nothing(results: list[Result]) -> bool:
