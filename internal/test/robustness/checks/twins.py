@@ -1,6 +1,8 @@
 """A maintained table is no worse off than its untouched twin."""
 
+import contextlib
 import random
+from datetime import datetime
 from pathlib import Path
 
 import lance
@@ -9,7 +11,7 @@ import pyarrow as pa
 
 from robustness import require
 from robustness.meter import Truth, stored
-from robustness.table import Table
+from robustness.table import Table, of_kind
 
 SPACE_FLOOR = 100e6  # maintenance may add as many bytes as the twin takes, or so many
 NEIGHBOURS = 10
@@ -68,12 +70,28 @@ def recall(table: Table, handle: str, rows: pa.Table, queries: list[int]) -> Non
     require(refined >= twin_refined - RECALL_SLACK and (plain >= TARGET or not table.twin.chosen), "low recall", detail)
 
 
-def space(table: Table) -> float:
+def space(table: Table, spared: int = 0) -> float:
     """Return the table's size over its twin's."""
-    ours = stored(table.path) - table.twin.own_rewrites
+    ours = stored(table.path) - table.twin.own_rewrites - spared
     theirs = stored(table.twin.path) + table.twin.head_start
     require(ours - theirs <= max(theirs, SPACE_FLOOR), "the table takes too much space", f"{ours}, its twin {theirs}")
     return ours / theirs
+
+
+def interrupted(table: Table) -> int:
+    """Return the size of the orphans that cancelled compactions were writing. They outlast the retention by days."""
+    runs = [
+        [datetime.fromisoformat(attempt[end]).timestamp() for end in ("started_at", "ended_at")]
+        for job in table.driver.listed(table, "--state=not_committed")
+        if job["intent"]["mutation"] == "COMPACT" and "cancelled" in job
+        for attempt in job.get("attempts", [])[-1:]
+    ]
+    size = 0
+    for file in set(of_kind(table.files(), "data")).difference(*map(table.files_of, table.manifests())):
+        with contextlib.suppress(FileNotFoundError):
+            found = (table.path / file).stat()
+            size += found.st_size if any(start <= found.st_mtime <= end for start, end in runs) else 0
+    return size
 
 
 def work(table: Table) -> dict[str, int]:
@@ -88,7 +106,7 @@ def end_of_epoch(table: Table, maintained: bool) -> None:
     problems = [text for text in table.driver.show(table)["problems"] or [] if twin.chosen or "recall 0." not in text]
     require(not (maintained and problems), "nothing is left to do, but the table has problems", problems)
     done = work(table)
-    share = space(table)
+    share = space(table, spared=interrupted(table))
     table.log.append(f"    {share:.2f} of the twin's space; {done}")
     require(share < 1 or table.model.tags or table.model.forks, "after retention the twin is smaller", share)
     due = {"rows_indexed": maintained and twin.indexed, "fragments_rewritten": maintained, "bytes_freed": True}
