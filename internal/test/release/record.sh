@@ -68,6 +68,8 @@ rules:
     erase_within: 30d
     learned:
       - {column: id, operators: [equals, range], key: true}
+      - {column: vec, metrics: [dot], filters: [id], filtered_percent: 30}
+      - {column: body, text: true}
 EOF
 
 lancemaster config show --data-dir data --http-listen "127.0.0.1:$http" --raft-listen "127.0.0.1:$raft" \
@@ -90,6 +92,15 @@ lancemaster token revoke gone
 lancemaster token create limited --role maintain --tables 'lake/**' --expires 90d >limited.token
 lancemaster token create hook --role notify >/dev/null
 lancemaster token create nightly --role backup >/dev/null
+
+# Release 0.7.0 takes a copy of its journal for a restore, so the log gets a hold of deletions and its end.
+kill "$master"
+wait "$master"
+cp -r data copy
+rm -r data
+mv copy data
+serve
+lancemaster rule confirm --yes
 
 # Jobs 1 to 3: NOT_COMMITTED, UNKNOWN and RUNNING.
 lanceworker-stub --listen "127.0.0.1:$port" --heartbeat-listen "127.0.0.1:$heartbeat" \
@@ -174,8 +185,24 @@ lancemaster keep lake/erased --erase-within 30d --fresh-handles --never verify <
 "$python" -c 'import lance; lance.dataset("tables/erased.lance").delete("id = 8")'
 lancemaster table show lake/erased
 
-# Enough cancelled jobs to fill several packed blocks, and a PENDING one.
+# Feature level 6: a rule that only learn has made, the trial of its index, and a job that a changed rule has stopped.
+"$python" -c '
+import lance, pyarrow as pa
+lance.write_dataset(pa.table({"id": range(200_000)}), "tables/implied.lance")
+lance.write_dataset(pa.table({"id": range(300)}), "tables/stopped.lance", max_rows_per_file=100)'
+lancemaster learn "$scratch/tables" --yes -- "$python" -c '
+import lance
+for n in range(20):
+    lance.dataset("tables/implied.lance").to_table(filter=f"id = {n}")'
+retry shows 'CREATE.*COMMITTED' job list --table lake/implied
+tried=$(newest lake/implied --index id_idx)
 lancemaster settings set dispatch.paused=true
+lancemaster table compact 'lake/stop*'
+stopped=$(newest lake/stopped)
+lancemaster keep lake/stopped --never cleanup,compact,verify
+retry shows stopped_by_rule job show "$stopped" -o json
+
+# Enough cancelled jobs to fill several packed blocks, and a PENDING one.
 submit() {
   lancemaster index create lake/items vec --name "$1" --request-id "$1" -o json |
     "$python" -c 'import json, sys; print(json.load(sys.stdin)["job"]["job_id"])'
@@ -223,6 +250,8 @@ job show $skipping
 job show $learned
 job show $keys
 job show $erasure
+job show $tried
+job show $stopped
 job list --limit 2 --token-file limited.token
 job history $cancelled
 catalog list
@@ -230,6 +259,7 @@ catalog show remote
 catalog show named
 rule list
 rule history
+rule confirm --dry-run
 token list
 backend list
 worker list
