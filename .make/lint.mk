@@ -28,7 +28,8 @@ lint-shell: ## ShellCheck (shellcheck)
 .PHONY: lint-js
 lint-js: $(BIN)/jslint/done ## ESLint and TypeScript's type checker (npm)
 	'$(BIN)/jslint/node_modules/.bin/eslint' --config '$(BIN)/jslint/eslint.config.mjs' --max-warnings 0 .
-	'$(BIN)/jslint/node_modules/.bin/tsc' --project .ci/jslint
+	'$(BIN)/jslint/node_modules/.bin/tsc' --project .ci/jslint/browser.json
+	'$(BIN)/jslint/node_modules/.bin/tsc' --project .ci/jslint/node.json
 $(BIN)/jslint/done: $(addprefix .ci/jslint/,package.json package-lock.json eslint.config.mjs)
 	mkdir -p '$(@D)' && cp $^ '$(@D)/'
 	npm ci --loglevel error --no-audit --no-fund --ignore-scripts --prefix '$(@D)'

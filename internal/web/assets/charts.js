@@ -1,22 +1,35 @@
 // Draws the charts that the page describes in data-chart (see chart.go), with uPlot.
 "use strict";
 
+/**
+ * @typedef {{x: number, y: number, at: string, value: string}} Point
+ * @typedef {{label: string, points: Point[], dots?: boolean}} Series
+ * @typedef {{x: number, text: string, failed: boolean}} Mark
+ * @typedef {{x: string, y: string, from: number, to: number, steps: boolean, series: Series[], targets: number[], marks: Mark[]}} Chart
+ * @typedef {(u: Plot, min: number, max: number) => number[]} Extent
+ * @typedef {{label: (n: number) => string, incrs?: number[], range: (chart: Chart) => Extent}} Unit
+ */
+
 const HEIGHT = 190;
 const FONT = "11px system-ui, sans-serif";
 const NEAR = 8; // pixels within which the pointer is on a job's mark
 
+/** @param {string} name */
 const color = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 4 });
 const WHOLE = Array.from({ length: 19 }, (_, e) => [1, 2, 5].map((n) => n * 10 ** e)).flat();
 
+/** @param {number} n */
 function bytes(n) {
   const unit = Math.max(0, Math.floor(Math.log10(n || 1) / 3));
   return `${Number((n / 1000 ** unit).toPrecision(4))} ${["B", "kB", "MB", "GB", "TB", "PB", "EB"][unit]}`;
 }
 
+/** @type {(least: number) => Extent} */
 const fromZero = (least) => (_, min, max) => [0, Math.max(max * 1.15, least)];
 
 // What an axis shows, by its unit.
+/** @type {Record<string, Unit>} */
 const units = {
   rows: { label: compact.format, incrs: WHOLE, range: () => fromZero(10) },
   bytes: { label: bytes, incrs: WHOLE, range: () => fromZero(10) },
@@ -38,16 +51,20 @@ const TICKS = [
   [0.001, "{HH}:{mm}:{ss}", "\n{MMM} {D}", null, "\n{MMM} {D}", null, null, null, 1],
 ];
 
+/** @param {Unit | undefined} unit @param {object} more */
 function axis(unit, more) {
   const line = { stroke: color("line"), width: 1 };
+  /** @type {((u: Plot, ticks: number[]) => string[]) | typeof TICKS} */
   const values = unit ? (_, ticks) => ticks.map((t) => unit.label(t)) : TICKS;
   return { stroke: color("soft"), font: FONT, grid: line, ticks: { show: false }, values, ...(unit?.incrs && { incrs: unit.incrs }), ...more };
 }
 
 // annotate draws the targets and the marks of jobs. Failed jobs come last, so that none is hidden.
+/** @param {Plot} u @param {Chart} chart */
 function annotate(u, chart) {
   const { ctx, bbox } = u;
   const px = uPlot.pxRatio;
+  /** @type {(x0: number, y0: number, x1: number, y1: number) => void} */
   const dashed = (x0, y0, x1, y1) => {
     ctx.beginPath();
     ctx.moveTo(x0, y0);
@@ -60,7 +77,7 @@ function annotate(u, chart) {
   ctx.setLineDash([5 * px, 4 * px]);
   for (const y of chart.targets.map((t) => u.valToPos(t, "y", true))) dashed(bbox.left, y, bbox.left + bbox.width, y);
   ctx.setLineDash([px, 3 * px]);
-  for (const mark of chart.marks.toSorted((a, b) => a.failed - b.failed)) {
+  for (const mark of chart.marks.toSorted((a, b) => Number(a.failed) - Number(b.failed))) {
     const x = u.valToPos(mark.x, "x", true);
     ctx.strokeStyle = ctx.fillStyle = color(mark.failed ? "bad" : "edge");
     if (mark.failed || chart.marks.length * NEAR * 2 * px < bbox.width) dashed(x, bbox.top, x, bbox.top + bbox.height);
@@ -70,10 +87,12 @@ function annotate(u, chart) {
 }
 
 // explain says what is under the pointer.
+/** @param {Plot} u @param {Chart} chart @param {HTMLElement} tip */
 function explain(u, chart, tip) {
   const { left } = u.cursor;
   tip.hidden = !(left >= 0);
   if (tip.hidden) return;
+  /** @param {Point | Mark} p */
   const away = (p) => Math.abs(u.valToPos(p.x, "x") - left);
   const nearest = chart.series.flatMap((s) => s.points).reduce((a, b) => (away(b) < away(a) ? b : a));
   const values = chart.series.flatMap((s) => s.points.filter((p) => p.x === nearest.x).slice(-1).map((p) => `${s.label}: ${p.value}`));
@@ -82,8 +101,10 @@ function explain(u, chart, tip) {
   tip.style.left = `${Math.max(0, Math.min(u.over.offsetLeft + left - tip.offsetWidth / 2, u.width - tip.offsetWidth))}px`;
 }
 
+/** @param {HTMLElement} place */
 function draw(place) {
-  const chart = { targets: [], marks: [], ...JSON.parse(place.dataset.chart) };
+  /** @type {Chart} */
+  const chart = { targets: [], marks: [], ...JSON.parse(place.dataset.chart ?? "") };
   const [x, y] = [units[chart.x], units[chart.y]];
   const tip = Object.assign(document.createElement("div"), { className: "tip", hidden: true });
   place.replaceChildren(tip);
@@ -97,6 +118,7 @@ function draw(place) {
       ...(chart.steps && { paths: uPlot.paths.stepped({ align: 1 }), fill: `${stroke}1f` }),
     };
   });
+  /** @type {PlotOptions} */
   const options = {
     width: place.clientWidth,
     height: HEIGHT,
@@ -112,7 +134,8 @@ function draw(place) {
   return new uPlot(options, uPlot.join(chart.series.map((s) => [s.points.map((p) => p.x), s.points.map((p) => p.y)])), place);
 }
 
-const drawn = new Map(); // by element
+/** @type {Map<Element, Plot>} */
+const drawn = new Map();
 const sizes = new ResizeObserver((changes) => {
   for (const { target } of changes) drawn.get(target)?.setSize({ width: target.clientWidth, height: HEIGHT });
 });
@@ -121,7 +144,7 @@ function drawAll() {
   sizes.disconnect();
   drawn.forEach((u) => u.destroy());
   drawn.clear();
-  for (const place of document.querySelectorAll("[data-chart]")) {
+  for (const place of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("[data-chart]"))) {
     drawn.set(place, draw(place));
     sizes.observe(place);
   }

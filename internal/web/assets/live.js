@@ -1,18 +1,22 @@
 // Refreshes the page every few seconds, but not while somebody fills in a form, selects text or points at a chart.
 "use strict";
 
-const main = document.getElementById("main");
-const silent = document.getElementById("silent");
+const main = /** @type {HTMLElement} */ (document.getElementById("main"));
+const silent = /** @type {HTMLElement} */ (document.getElementById("silent"));
 
+/** @param {Element} field */
 function touched(field) {
   if (field === document.activeElement) return true;
-  if (field.type === "checkbox") return field.checked !== field.defaultChecked;
-  return field.options ? field.selectedIndex !== Math.max([...field.options].findIndex((o) => o.defaultSelected), 0) : field.value !== field.defaultValue;
+  if (field instanceof HTMLSelectElement) return field.selectedIndex !== Math.max([...field.options].findIndex((o) => o.defaultSelected), 0);
+  const input = /** @type {HTMLInputElement} */ (field);
+  return input.type === "checkbox" ? input.checked !== input.defaultChecked : input.value !== input.defaultValue;
 }
+
+const controls = () => /** @type {HTMLElement[]} */ ([...main.querySelectorAll("a, button, summary")]);
 
 const busy = () =>
   document.hidden ||
-  !getSelection().isCollapsed ||
+  getSelection()?.isCollapsed === false ||
   (matchMedia("(hover: hover)").matches && main.querySelector(".plot:hover")) ||
   [...main.querySelectorAll("input, select, textarea")].some(touched);
 
@@ -21,20 +25,19 @@ async function refresh() {
   if (answer?.status === 401) return location.reload(); // to log in
   const page = answer?.ok && (await answer.text().catch(() => null));
   silent.hidden = Boolean(page);
-  if (!silent.hidden || busy() || main.dataset.refresh === "0") return;
+  if (!page || busy() || main.dataset.refresh === "0") return;
   const next = new DOMParser().parseFromString(page, "text/html").getElementById("main");
-  for (const open of main.querySelectorAll("details[id]")) {
-    const same = next.querySelector(`#${CSS.escape(open.id)}`);
-    if (same) same.open = open.open;
+  if (!next) return;
+  for (const details of main.querySelectorAll("details[id]")) {
+    next.querySelector(`#${CSS.escape(details.id)}`)?.toggleAttribute("open", details.hasAttribute("open"));
   }
-  const controls = "a, button, summary";
-  const focused = [...main.querySelectorAll(controls)].indexOf(document.activeElement);
+  const focused = controls().findIndex((control) => control === document.activeElement);
   main.dataset.refresh = next.dataset.refresh;
   const { scrollX, scrollY } = window;
   main.replaceChildren(...next.childNodes);
   document.dispatchEvent(new Event("refreshed"));
   scrollTo(scrollX, scrollY); // the page was shorter until its charts were drawn
-  if (focused >= 0) main.querySelectorAll(controls)[focused]?.focus({ preventScroll: true });
+  controls()[focused]?.focus({ preventScroll: true });
 }
 
 async function again() {

@@ -12,7 +12,9 @@ const camelCase = (name) => name.toLowerCase().replace(/_(.)/g, (_, letter) => l
 
 class Application {
   constructor(address) {
-    [this.uri, this.branchName] = address.split("#");
+    const [uri, branchName] = address.split("#");
+    this.uri = uri;
+    this.branchName = branchName;
     this.folder = path.dirname(this.uri);
     this.name = path.basename(this.uri, ".lance");
   }
@@ -82,6 +84,7 @@ class Application {
     return this.search({});
   }
 
+  /** @param {Record<string, any>} request */
   async search({ column, near, text, plan, prefilter = true, ef, distance_range: range, ...clauses }) {
     let query = await this.use((table) => table.query());
     if (typeof near === "string") query = query.fullTextSearch(near, { columns: column });
@@ -106,7 +109,7 @@ class Vectordb extends Application {
     const db = await lancedb.connect(this.folder);
     const content = Array.isArray(rows) ? { data: rows } : { schema: rows.schema };
     this.table = await db.createTable({ name: this.name, ...content, writeOptions: { writeMode: mode } });
-    if (rows.numRows) await this.append({ rows });
+    if (rows.numRows) await this.append({ rows, mode: undefined });
   }
 
   upsert({ rows, key, inserts = true }) {
@@ -119,6 +122,7 @@ class Vectordb extends Application {
     return this.use((table) => table.createIndex({ type: "ivf_pq", column, metric_type: metric, ...options }));
   }
 
+  /** @param {Record<string, any>} request */
   async search({ near, distance_type: metric, distance_range: range, where, prefilter = true, select, limit, offset }) {
     if (typeof near === "string" || Array.isArray(near?.[0]) || range || offset) throw new Error("it has no such query");
     let query = await this.use((table) => table.search(near));
