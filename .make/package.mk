@@ -1,5 +1,8 @@
 ##@ Package and release
 
+# What is shipped is built with a Go that has the fixes of all known advisories, whichever is installed. Go downloads it.
+release wheel image-context worker-image-context reproducible vuln: export GOTOOLCHAIN := $(shell cat .ci/release-go.txt)
+
 .PHONY: release
 release: $(BIN)/tools/cyclonedx-gomod ## Build the release archives, checksums and SBOMs in dist/
 	@GO='$(GO)' bash .make/release.sh build dist
@@ -41,8 +44,8 @@ reproducible: ## Check that two builds of the archives are identical
 	@GO='$(GO)' bash .make/release.sh reproducible
 
 .PHONY: vuln
-vuln: $(BIN)/tools/govulncheck ## Check the dependencies for known vulnerabilities (network)
-	@bash .make/vuln.sh '$<'
+vuln: $(BIN)/tools/govulncheck ## Check the Go of releases and the dependencies for known vulnerabilities; GOVULNDB=url
+	@GO='$(GO)' bash .make/vuln.sh '$<'
 
 $(BIN)/tools/cyclonedx-gomod $(BIN)/tools/govulncheck: .ci/releasetools/go.mod .ci/releasetools/go.sum
 	$(TOOL)

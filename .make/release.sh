@@ -105,6 +105,10 @@ check() {
       return 1
     fi
     for program in lancemaster lanceworker-stub; do
+      if [[ $("$GO" version "$work/$name/bin/$program") != *": $(<.ci/release-go.txt)" ]]; then
+        echo "release: $name's $program was not built with $(<.ci/release-go.txt); build it with make release" >&2
+        return 1
+      fi
       # A static program names no loader.
       if LC_ALL=C grep -qaF /ld-linux "$work/$name/bin/$program"; then
         echo "release: $name's $program is not static" >&2

@@ -1,26 +1,20 @@
 #!/usr/bin/env bash
-# vuln.sh GOVULNCHECK looks for known vulnerabilities in what the programs call. Where the database
-# cannot be reached it says so and passes: a machine without a network cannot know.
+# vuln.sh GOVULNCHECK looks for known vulnerabilities in what the programs call, with the Go that builds them.
+#
+# Go's database is also a module, so the check works wherever Go can download modules. GOVULNDB names another source.
 set -euo pipefail
-
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-database=${GOVULNDB:-https://vuln.go.dev}
-answer=$(mktemp)
-trap 'rm -f "$answer"' EXIT
+go=${GO:-go}
 
-case $database in
-  file://*) ;;
-  *)
-    if ! curl -sSf --max-time 20 -o "$answer" "$database/index/db.json" 2>"$answer.err"; then
-      echo "################################################################################"
-      echo "vuln: SKIPPED: $database cannot be reached, so nothing was checked:"
-      echo "      $(cat "$answer.err")"
-      echo "      Run make vuln where it can be reached before a release."
-      echo "################################################################################"
-      rm -f "$answer.err"
-      exit 0
-    fi
-    rm -f "$answer.err"
-    ;;
-esac
-exec "$1" -db "$database" ./...
+if [[ -z ${GOVULNDB:-} ]]; then
+  module=$("$go" list -m -f '{{.Path}}@{{.Version}}' golang.org/x/vulndb@latest)
+  "$go" -C / mod download "$module"
+  advisories=$("$go" env GOMODCACHE)/$module/data/osv
+  if ! compgen -G "$advisories/GO-*.json" >/dev/null; then
+    echo "vuln: $module has no advisories in data/osv; set GOVULNDB to Go's vulnerability database" >&2
+    exit 1
+  fi
+  echo "vuln: $("$go" env GOVERSION) and the dependencies, against $module"
+  GOVULNDB=file://$advisories
+fi
+exec "$1" -db "$GOVULNDB" ./...
