@@ -1,8 +1,7 @@
 # lancemaster needs Go and make to build, and Python to test and run the demo. Start with `make help`;
 # docs/contributing/README.md says which target to use when.
 #
-# This file has the checks for every change. What a suite of .ci/suites runs is in .make/, a file for each subject, so that an
-# edit outdates only the suites that name that file in .ci/inputs.
+# This file has the checks for every change. What the suites of .ci/suites run is in .make/, a file for each subject.
 
 .DEFAULT_GOAL := help
 
@@ -45,7 +44,7 @@ test: pytest ## Run the short unit tests, Go and Python
 	@$(MAKE) --no-print-directory --keep-going --jobs=2 test-go test-python
 
 # The tests wait for elections and the disk much more than they work, so more run at once than there are processors.
-# Property tests draw the same cases each time here, and new ones in `make race` and `make nextlevel`. `make lint` runs vet.
+# Property tests draw the same cases each time here, and new ones in the search. `make lint` runs vet.
 .PHONY: test-go
 test-go: pylance ## Run only those of Go
 	RAPID_SEED=1 GOGC=400 $(GO) test -vet=off -short -p 4 -parallel 8 -timeout 10m ./...
@@ -90,16 +89,16 @@ ci: ## Run the gate: lint, test and smoke; STEPS=regexp (root on Debian 12)
 gate-tools: build python-linters $(BIN)/tools/golangci-lint $(BIN)/tools/actionlint $(BIN)/jslint/done $(HISTORY_CLIENTS:=/done)
 
 .PHONY: nightly
-nightly: ## Run the suites of .ci/suites in turn; STEPS=regexp (root on Debian 12)
+nightly: ## Search for new faults, with new seeds and at full size; STEPS=regexp (root on Debian 12)
 	@bash .ci/nightly "$${STEPS:-}"
 
 .PHONY: suite
 suite: ## Run one of the longer suites of .ci/suites; SUITE=name (root on Debian 12)
-	@bash .ci/nightly "^$${SUITE:?name one of .ci/suites, as in SUITE=race}$$"
+	@bash .ci/nightly --suite "$${SUITE:?name one of .ci/suites, as in SUITE=race}"
 
 .PHONY: release-check
-release-check: ## Run the gate and every suite whose inputs have changed since it passed; STATUS=1 only prints the verdicts (root on Debian 12)
-	@bash .ci/release-check $(if $(STATUS),--status)
+release-check: ## Judge a commit: the gate, and the suites with fixed seeds (root on Debian 12)
+	@bash .ci/release-check
 
 .PHONY: suite-times
 suite-times: ## Copy the times of the last runs into docs/contributing/testing.md

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# Runs steps one after another, for .ci/run and .ci/nightly.
+# Runs steps one after another, for .ci/run, .ci/release-check and .ci/nightly.
 #
-# A step fails when its command does, exceeds its limit, or leaves a process behind. The steps after it run all the same.
-# Each leaves its output in bin/logs/NAME.log, and its verdict and time in bin/results.tsv.
+# A step fails when its command fails, skips a part, exceeds its limit, or leaves a process behind. The steps after it run
+# all the same. Each leaves its output in bin/logs/NAME.log, and its result and time in bin/results.tsv.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -59,11 +59,10 @@ step() {
   wait $! || true
   if ((code == 124)); then echo "$name did not end within $minutes minutes" | tee -a "$log" >&2; fi
   end_left || code=1
+  if grep -E '^[a-z-]+: SKIPPED' "$log" >&2; then code=1; fi # this machine lacks something, so it was not checked
   if ((code)); then
     verdict=FAILED
     failed=$((failed + 1))
-  elif grep -qE '^[a-z-]+: SKIPPED' "$log"; then
-    verdict=incomplete # this machine lacks something, such as a network
   else
     passed=$((passed + 1))
   fi

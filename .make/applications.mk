@@ -21,3 +21,7 @@ $(BIN)/applications/node-%/done:
 $(BIN)/applications/vectordb-%/done:
 	npm install --silent --no-audit --no-fund --ignore-scripts --prefix '$(@D)' vectordb@$*
 	touch '$@'
+
+.PHONY: applications-sample
+applications-sample: ## The same for LanceDB itself and one library, and one lesson (npm)
+	$(MAKE) applications APPLICATIONS='lancedb langchain lancedb-0.25.3' ONLY='^(readme|recipe)-(lancedb|langchain)$$$$|^learn-payload'

@@ -1,4 +1,4 @@
-# The settings of all targets. An edit here outdates every suite.
+# The settings of all targets.
 
 SHELL := bash
 .SHELLFLAGS := -eu -o pipefail -c
@@ -22,6 +22,13 @@ DIRECT := $(or $(no_proxy),$(NO_PROXY))
 ifneq ($(DIRECT),*)
 export no_proxy := localhost,127.0.0.1,::1$(DIRECT:%=,%)
 export NO_PROXY := $(no_proxy)
+endif
+
+# SEED=n fixes the random choices of every target. Without it, they are new in each run, except in the gate.
+ifdef SEED
+export RAPID_SEED := $(SEED)
+export LANCEMASTER_TEST_SEED := $(SEED)
+export LANCEMASTER_E2E_SEED := $(SEED)
 endif
 
 VERSION := $(shell sed -n 's/^var Version = "\(.*\)"$$/\1/p' internal/config/version.go)

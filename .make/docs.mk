@@ -25,4 +25,5 @@ demo-test: build pylance $(DEMO_CLIENT)/done ## The length and the content of `m
 docs-test: build pylance $(BIN)/tools/versitygw ## The examples in the README and the manual; PAGES=files, REWRITE=1 updates their output (curl, jq)
 	$(GO) build -o '$(BIN)/docs' ./internal/test/docs
 	'$(BIN)/docs' -tmp "$${TMPDIR:-}" $(if $(REWRITE),-rewrite) $(PAGES)
+readme: PAGES = README.md
 readme: docs-test

@@ -24,6 +24,10 @@ race: pylance ## Run the short Go tests under the race detector; PACKAGES=patter
 engine-test: pytest ## Run all tests of the engine, with Lance's own random training
 	$(ENGINE_TESTS)
 
+.PHONY: engine-long
+engine-long: pytest ## Run those that `make test` leaves out, with seeded training
+	$(ENGINE_TESTS) --long
+
 # A build that is a feature level ahead, as rolling upgrades are tested with.
 .PHONY: nextlevel
 nextlevel: ## Test the journal's next feature level
@@ -31,7 +35,7 @@ nextlevel: ## Test the journal's next feature level
 	$(GO) test -tags nextlevel -timeout 8m ./internal/job/... ./internal/state/...
 
 .PHONY: test-full
-test-full: pylance ## Run the Go tests with all of their random rounds, and new seeds
+test-full: pylance ## Run the Go tests with all of their random rounds; SEED=n
 	$(GO) test -count=1 -p 4 -parallel 8 -timeout 15m ./...
 
 .PHONY: fuzz

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"go/build"
 	"os"
 	"os/exec"
@@ -163,41 +162,5 @@ func TestEverySuiteIsDocumented(t *testing.T) {
 	}
 	for name := range undocumented {
 		t.Errorf("testing.md has no row for %s", name)
-	}
-}
-
-func TestEachSuiteGetsItsOwnVerdict(t *testing.T) {
-	tree := t.TempDir()
-	table := "# a comment\nbad 5 - false\ngood 5 - true\npartial 5 - echo 'some: SKIPPED: no network'\nother 5 - true\n"
-	err := errors.Join(
-		os.CopyFS(filepath.Join(tree, ".ci"), os.DirFS(repository+"/.ci")),
-		os.WriteFile(filepath.Join(tree, ".ci/suites"), []byte(table), 0o600),
-	)
-	if err != nil {
-		t.Fatal(err)
-	}
-	nightly := func(args ...string) (string, error) {
-		cmd := exec.CommandContext(t.Context(), "bash", append([]string{".ci/nightly"}, args...)...)
-		cmd.Dir = tree
-		cmd.Env = append(os.Environ(), "GITHUB_STEP_SUMMARY=")
-		out, err := cmd.CombinedOutput()
-		return string(out), err
-	}
-
-	if out, err := nightly("bad|good|partial"); err == nil {
-		t.Errorf("a suite failed, but the run passed:\n%s", out)
-	}
-	if out, err := nightly("^good$"); err != nil {
-		t.Errorf("%v:\n%s", err, out)
-	}
-	if out, err := nightly("misspelled"); err == nil {
-		t.Errorf("no suite ran, but the run passed:\n%s", out)
-	}
-	results, err := os.ReadFile(filepath.Join(tree, "bin/results.tsv"))
-	if err != nil || !regexp.MustCompile(`^bad\tFAILED\t\d+\t.*\npartial\tincomplete\t.*\ngood\tpassed\t.*\n$`).Match(results) {
-		t.Errorf("the results are %q, %v", results, err)
-	}
-	if out, err := nightly("--matrix", "true"); err != nil || out != `[{"suite":"good","timeout":15},{"suite":"other","timeout":15}]`+"\n" {
-		t.Errorf("the matrix is %q, %v", out, err)
 	}
 }

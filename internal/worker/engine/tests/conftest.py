@@ -1,4 +1,4 @@
-"""The tables of the tests, and the option --short, with which `make test` runs them."""
+"""The tables of the tests, and the options --short and --long, which divide them between the gate and the verdict."""
 
 from __future__ import annotations
 
@@ -25,6 +25,11 @@ COMMIT = lance.LanceDataset.commit
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--short", action="store_true", help="leave out the tests marked long, and seed all training")
+    parser.addoption("--long", action="store_true", help="run only the tests that --short leaves out, seeded too")
+
+
+def is_seeded(config: pytest.Config) -> bool:
+    return config.getoption("short") or config.getoption("long")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -32,7 +37,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "sampled: its cases are slow and alike, so most of them count as long")
     config.addinivalue_line("markers", "sandboxed: it decodes in a process of its own, as a worker does")
     os.environ["OPENBLAS_NUM_THREADS"] = "1"  # as in a worker; the processes of pytest-xdist inherit it
-    if config.getoption("short"):
+    if is_seeded(config):
         # Several threads insert into a graph in a random order. The tests themselves fill the processors.
         os.environ.update(RAYON_NUM_THREADS="1", LANCE_CPU_THREADS="1", TOKIO_WORKER_THREADS="1")
 
@@ -46,15 +51,19 @@ def sample(items) -> None:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    if config.getoption("short"):
-        sample(items)
-        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("long")])
-        items[:] = [item for item in items if not item.get_closest_marker("long")]
+    if not is_seeded(config):
+        return
+    sample(items)
+    long = [item for item in items if item.get_closest_marker("long")]
+    short = [item for item in items if not item.get_closest_marker("long")]
+    chosen, others = (short, long) if config.getoption("short") else (long, short)
+    config.hook.pytest_deselected(items=others)
+    items[:] = chosen
 
 
 @pytest.fixture(autouse=True)
 def seeded_training(pytestconfig, monkeypatch) -> None:
-    if pytestconfig.getoption("short"):
+    if is_seeded(pytestconfig):
         training.seed(monkeypatch)
 
 
