@@ -10,10 +10,12 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // A large snapshot takes longer to restore than one write may. The clock is real: a bubble's stands still at a mutex.
 func TestAFlushThatWaitsForARestoreBlamesNoDisk(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const limit = time.Second
 	machine, err := fsm.Open(fsm.Config{Path: filepath.Join(t.TempDir(), "state.db")})

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // lines is what a logger has written.
@@ -37,6 +38,7 @@ func (l *lines) take() string {
 // An idle node logs nothing, however often its services run. Here they run as often as in more than a minute with the
 // defaults.
 func TestAnIdleNodeIsQuiet(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	log := &lines{}
 	d := app.StartStubbed(t, "", slog.New(slog.NewTextHandler(log, nil)))

@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // threeMasters have one among them that is gone.
@@ -102,6 +103,7 @@ func TestTheDoctorAndTheStatusCallADamagedTableCritical(t *testing.T) {
 // A master that is stopped (SIGSTOP) stands first among the addresses. Commands work, and the doctor names it and finds
 // the leader well. TestStoppedMasters of the client checks how long they take.
 func TestAStoppedMasterStandsFirst(t *testing.T) {
+	long.Test(t)
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0") // nobody accepts
 	if err != nil {
 		t.Fatal(err)
@@ -124,6 +126,7 @@ func TestAStoppedMasterStandsFirst(t *testing.T) {
 
 // Without a leader the doctor says so, and what a master knows by itself.
 func TestDoctorWithoutALeader(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	s := newSession(t)
 	s.master.Status = threeMasters()

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app/control"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // awaitingMaster starts a master of one that awaits an init, and returns it with its flag --config.
@@ -46,6 +47,7 @@ report: {listen: "127.0.0.1:0"}, raft: {listen: %[2]q}, cluster: {await_init: tr
 }
 
 func TestInitFoundsOnceAndRestoresOnlyOntoEmptyDisks(t *testing.T) {
+	long.Test(t)
 	backups := t.TempDir()
 	lost, config := awaitingMaster(t)
 	refused(t, lost.session, exit.WrongUsage, "--from", "cluster", "init", config, "--from=")

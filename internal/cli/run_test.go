@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // tableFolder is a folder with the tables a, sub/b and sub/c. Nothing is due for them, so no run needs a worker.
@@ -51,6 +52,7 @@ func (l tableFolder) run(want int, folder string, args ...string) (rules []*rule
 }
 
 func TestNoRunLosesAProtection(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	never := []string{"--never", "cleanup"}
 	for name, runs := range map[string]func(l tableFolder) []*rule.Rule{

@@ -23,6 +23,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // lake is a folder with copies of a fixture.
@@ -148,6 +149,7 @@ func slowLake(t testing.TB, tables int, delay time.Duration) (folder string, req
 }
 
 func TestScanS3(t *testing.T) {
+	long.Test(t)
 	slowLake(t, 1100, 0)
 	status, out := runScan(t, &screen{}, "s3://lake")
 	if status != exit.NeedsAttention || !strings.Contains(out, "  next: lancemaster table compact s3://lake/t0.lance\n") || !strings.Contains(out, "1100 tables read, 1100 need maintenance") {

@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // A snapshot appears whole or not at all, and takes no name that is another's.
@@ -164,6 +165,7 @@ func wantQuarantine(t *testing.T, s *session, incarnation int64, unsettled job.I
 
 // TestABackupIsRestored goes through what docs/runbooks/restore.md says, on one node.
 func TestABackupIsRestored(t *testing.T) {
+	long.Test(t)
 	dir, file := filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "backup.lms")
 	m := serve(t, dir)
 	run(t, m.session, nil, "catalog", "create", "lake", "--store", "s3")

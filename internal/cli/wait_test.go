@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -69,6 +70,7 @@ func (w *onLines) Write(p []byte) (n int, err error) {
 
 // A wait goes on when the masters are gone for a while.
 func TestAWaitOutlivesAnOutage(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	s := newSession(t)
 	s.happen(t, "backend")

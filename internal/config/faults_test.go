@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/config"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // All faults are reported at once, but none that only follows from another.
@@ -64,6 +65,7 @@ func TestEveryFaultIsToldAtOnce(t *testing.T) {
 
 // Another file than meant is not told of line by line.
 func TestManyFaultsAreCutShort(t *testing.T) {
+	long.Test(t)
 	var text strings.Builder
 	for n := range 50_000 {
 		fmt.Fprintf(&text, "key_%d: x\n", n)

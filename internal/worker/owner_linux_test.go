@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/gen-go/shared"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
 )
 
 // Root works on the table of another user. Anybody else can only try their own.
 func TestNewFilesBelongToTheOwnerOfTheTable(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	uri, user, group := table(t), os.Geteuid(), os.Getegid()
 	if user == 0 {

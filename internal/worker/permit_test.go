@@ -6,6 +6,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
 )
 
@@ -31,6 +32,7 @@ func TestOnlyAPermitLetsAJobCommit(t *testing.T) {
 }
 
 func TestACleanupThatLosesItsPermitPutsItsVersionsBack(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	uri := table(t)
 	runLance(t, `for n in range(3): lance.write_dataset(pa.table({"id": [n]}), sys.argv[1], mode="append")`, uri)

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
 )
 
@@ -29,6 +30,7 @@ func warmUp(t *testing.T, w *Worker, m *workertest.Master, invocation, uri strin
 }
 
 func TestAReadOnlyWorkerKeepsTheProcessOfItsSelfTest(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cfg := config(t.TempDir(), python(t, "lance"), io.Discard)
 	cfg.ReadOnly = true
@@ -42,6 +44,7 @@ func TestAReadOnlyWorkerKeepsTheProcessOfItsSelfTest(t *testing.T) {
 }
 
 func TestShortJobsShareAProcess(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	uri, s := table(t), newStore(t, hang)
 	w, m := start(t, io.Discard)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
 )
 
@@ -75,9 +76,7 @@ func (b *bucket) keys(prefix string) (keys []string) {
 }
 
 func TestStoresAreProbed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts many processes with pylance; make test-full runs it")
-	}
+	long.Test(t)
 	t.Parallel()
 	const rejected, scratch = shared.TLanceIndexResultCode_PRE_INVOCATION_RESOURCE_REJECTED, "table/_lancemaster_probe"
 	b := newBucket(t)

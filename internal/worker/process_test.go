@@ -15,6 +15,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
 )
 
@@ -73,6 +74,7 @@ func alive(pid int) bool {
 
 // A worker that is killed leaves no process, and the next one removes its files.
 func TestNothingOutlivesAKilledWorker(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	python(t, "lance")
 	folder := t.TempDir()

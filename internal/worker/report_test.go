@@ -12,13 +12,12 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
 )
 
 func TestFaultsOfAStoreAreToldApart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts many processes with pylance; make test-full runs it")
-	}
+	long.Test(t)
 	t.Parallel()
 	b := newBucket(t)
 	w, m := start(t, io.Discard)

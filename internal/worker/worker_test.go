@@ -33,6 +33,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	_ "github.com/lancemaster/lancemaster/internal/test/hermetic"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
 )
@@ -279,6 +280,7 @@ func (r *rig) job(s *store, invocation string) *backend.TLanceIndexJobDispatch {
 }
 
 func TestJobsThatDoNotEndByThemselves(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	inBothKindsOfProcess(t, checkJobsThatDoNotEnd)
 }
@@ -333,6 +335,7 @@ func checkJobsThatDoNotEnd(t *testing.T, on *rig) {
 
 // Secrets reach the child only by its standard input. If a store's text repeats them, it is not passed on.
 func TestSecretsAreNotShown(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	inBothKindsOfProcess(t, checkSecrets)
 }

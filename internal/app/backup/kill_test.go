@@ -14,6 +14,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // The victim is this test binary in a new process. It kills itself between two steps of a restore or a recovery.
@@ -179,6 +180,7 @@ func copyOf(t *testing.T, dir string) string {
 }
 
 func TestARestoreSurvivesKills(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	file, sum, _ := saveFile(t, testCluster, 6)
 	t.Run("into nothing", func(t *testing.T) {
@@ -197,6 +199,7 @@ func TestARestoreSurvivesKills(t *testing.T) {
 }
 
 func TestARecoverySurvivesKills(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	killEverywhere(t, 2, func(t *testing.T) (string, datadir.Identity, job.Hash, job.Hash) {
 		dir, id, sum, want, _ := lostMember(t)
@@ -206,6 +209,7 @@ func TestARecoverySurvivesKills(t *testing.T) {
 
 // Killed at any step, one incarnation is owed or the other, each with all of the data.
 func TestARecoveryDoneOnceMoreSurvivesKills(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	killEverywhere(t, 9, func(t *testing.T) (string, datadir.Identity, job.Hash, job.Hash) {
 		dir, _, _, want, _ := lostMember(t)

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/state/store"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 const lostTail = 3 // entries in the log of lostMember that its state does not have
@@ -261,6 +262,7 @@ func unformed(t *testing.T, dir string) {
 }
 
 func TestARunningNodeIsNotRecovered(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	dir, _, _, _, _ := lostMember(t)
 	lock, err := datadir.Lock(dir)

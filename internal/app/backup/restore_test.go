@@ -20,6 +20,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/store"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // saveFile writes a snapshot file of a state with jobs and returns its name and the state's hash.
@@ -361,6 +362,7 @@ func fingerprint(t *testing.T, dir string) string {
 
 // A node that runs holds the lock of its directory, and of its state even where somebody has removed that.
 func TestARunningNodeIsNotRestored(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	file, _, _ := saveFile(t, testCluster, 1)
 	o := options(usedDir(t))

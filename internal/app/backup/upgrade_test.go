@@ -16,6 +16,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/compat"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // upgraderEnv makes this test binary convert a directory: "FAULT STEP DIR". At that step it kills itself, or its disk is
@@ -59,6 +60,7 @@ func format1Dir(t *testing.T) string {
 }
 
 func TestAConversionSurvivesFaults(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	undisturbed := format1Dir(t)
 	former := fingerprint(t, undisturbed)

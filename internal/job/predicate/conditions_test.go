@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 func shown(conditions []Condition) string {
@@ -94,6 +96,7 @@ func TestNoCutFilterGivesAValueAsAColumn(t *testing.T) {
 }
 
 func TestHugeFiltersTakeLinearTime(t *testing.T) {
+	long.Test(t)
 	for _, c := range [][2]string{
 		{"id IN (", "'a', "}, {"id IN ([", `Utf8("a"), `}, {"id@0 = a", " OR id@0 = a"}, {"", "("}, {"a", ".a"}, {"a", "['a']"},
 		{`a = Utf8("`, `")`}, {"AND(id IN [", "a,"}, {"a = Int64(1) AND ", "a "},

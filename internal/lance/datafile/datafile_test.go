@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/lance/datafile"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 	"github.com/lancemaster/lancemaster/internal/test/pylance"
 )
 
@@ -40,6 +41,7 @@ func damage(random *rand.Rand, file []byte) []byte {
 }
 
 func TestFilesReadAsPylanceWroteThem(t *testing.T) {
+	long.Test(t)
 	folder, random := t.TempDir(), rand.New(rand.NewPCG(1, 2))
 	pylance.Run(t, "testdata/write.py", folder, "1")
 

@@ -22,6 +22,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 	"github.com/lancemaster/lancemaster/internal/objectstore"
 	"github.com/lancemaster/lancemaster/internal/objectstore/s3test"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // openIn also returns how many requests it took.
@@ -213,6 +214,7 @@ func TestS3RegionOfTheBucket(t *testing.T) {
 }
 
 func TestThrottlingIsNoDenial(t *testing.T) {
+	long.Test(t)
 	s := s3test.NewServer(t)
 	for _, c := range []struct {
 		status        int

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/lance/lancetest"
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 	"github.com/lancemaster/lancemaster/internal/test/pylance"
 )
 
@@ -33,6 +34,7 @@ func removed(table string, before []tablefs.Entry) (e Expiry) {
 }
 
 func TestTheForecastIsWhatACleanupRemoves(t *testing.T) {
+	long.Test(t)
 	folder, drawn := t.TempDir(), "100"
 	if testing.Short() {
 		drawn = "10"

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
@@ -250,6 +252,7 @@ func TestTables(t *testing.T) {
 }
 
 func TestAFloodCrowdsOutNoOtherTable(t *testing.T) {
+	long.Test(t)
 	r := NewReader(nil)
 	_, _ = r.Write([]byte(lookupPlan("a")))
 	for i := range 3 * maxShapes {
@@ -265,6 +268,7 @@ func TestAFloodCrowdsOutNoOtherTable(t *testing.T) {
 }
 
 func TestMemoryIsBounded(t *testing.T) {
+	long.Test(t)
 	start, _, _ := strings.Cut(lookupPlan("VALUE"), "VALUE")
 	for name, c := range map[string][2]string{
 		"one line":    {"", "x"},

@@ -23,6 +23,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/retention"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // world is a state whose journal counts what it is asked to remove.
@@ -152,6 +153,7 @@ func TestJobsGoAfterTheirTimeAndNothingIsWrittenBefore(t *testing.T) {
 }
 
 func TestOpenJobsStayAtAnyAge(t *testing.T) {
+	long.Test(t)
 	run(t, func(t *testing.T, w *world, s *retention.Service) {
 		w.admit(t)
 		w.closed(t, 1)

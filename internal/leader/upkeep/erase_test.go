@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // eraser is the worker's part in the erasure of the table t.
@@ -70,6 +71,7 @@ func (e *eraser) do(w *world, rec *job.Record, end *job.Complete) {
 
 // Whenever rows are deleted and leaders change, each value goes in time, and one rewrite serves many.
 func TestADeadlineIsMetWithFewRewrites(t *testing.T) {
+	long.Test(t)
 	const span = 90 * day
 	days := func(n int) times.Duration { return times.Duration(time.Duration(n) * day) }
 	for name, r := range map[string]rule.Rule{
@@ -130,6 +132,7 @@ func TestADeadlineRewritesNothingWithoutRemovals(t *testing.T) {
 }
 
 func TestAMissedDeadlineNeedsAttention(t *testing.T) {
+	long.Test(t)
 	play(t, func(w *world) {
 		e := erasing(w, rule.Rule{EraseWithin: times.Duration(9 * day)})
 		w.locked(func() { e.tagged = true })

@@ -20,6 +20,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 func aiming(recall float64, columns ...string) rule.Rule {
@@ -87,9 +88,7 @@ func (w *world) builds() (specs []job.Spec) {
 }
 
 func TestADriftingTableKeepsItsTarget(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it plays weeks of virtual time; make test-full runs it")
-	}
+	long.Test(t)
 	for name, c := range map[string]struct {
 		asked  *intake.Submission
 		rule   rule.Rule
@@ -502,9 +501,7 @@ func TestACallersQueriesSteerNothing(t *testing.T) {
 }
 
 func TestAMeasurementEndsWithItsIndex(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it plays weeks of virtual time; make test-full runs it")
-	}
+	long.Test(t)
 	for _, kind := range []indextype.Type{indextype.IVFRQ, indextype.IVFPQ} {
 		for _, ruled := range []bool{false, true} {
 			play(t, func(w *world) {

@@ -24,6 +24,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/objectstore"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 const day = 24 * hour
@@ -83,9 +84,7 @@ func TestEachIndexCountsItsOwnRows(t *testing.T) {
 
 // Whether the table grows or its rows are replaced, the count outlives the jobs and the leader.
 func TestATableThatIsLoadedMonthlyIsRetrained(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it plays weeks of virtual time; make test-full runs it")
-	}
+	long.Test(t)
 	for name, want := range map[string]int{"grows": 2, "rolls": 2} {
 		play(t, func(w *world) {
 			for range 5 {
@@ -437,6 +436,7 @@ func TestAllViewsAgree(t *testing.T) {
 
 // A table that is written all day writes its status on transitions only, and its estimate of requests is near the truth.
 func TestWhatABusyTableCosts(t *testing.T) {
+	long.Test(t)
 	playEveryRound(t, func(w *world) {
 		w.write("t", 1_000_000)
 		w.keep(indexing("lake/t", "id"))
@@ -460,6 +460,7 @@ func TestWhatABusyTableCosts(t *testing.T) {
 
 // A new leader reads all tables, here for longer than a rule allows. Those that it has read keep their lag meanwhile.
 func TestReadingAllTablesHoldsUpNoOther(t *testing.T) {
+	long.Test(t)
 	play(t, func(w *world) {
 		w.set("upkeep.requests_per_second", "2")
 		for n := range 1000 {

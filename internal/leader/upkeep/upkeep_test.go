@@ -19,12 +19,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 const hour = time.Hour
 
 // Tables that are written at random for days, while the leader changes, never lag longer than their rule says.
 func TestNoIndexLags(t *testing.T) {
+	long.Test(t)
 	play(t, func(w *world) {
 		dice := rand.New(rand.NewPCG(7, 0))
 		w.write("t0", 1000)
@@ -295,6 +297,7 @@ func TestOneBadIndex(t *testing.T) {
 
 // A job that no worker can do, and one that waits for a refresh that fails, do not stop upkeep. It leaves room in the quotas.
 func TestWhatWaitsStopsNothing(t *testing.T) {
+	long.Test(t)
 	play(t, func(w *world) {
 		w.idle = func(r *job.Record) bool { return r.Creator == "ann" }
 		w.write("other", 1000)
@@ -396,6 +399,7 @@ func TestVectorsAreTrainedAnew(t *testing.T) {
 
 // Old versions go, though workers may be so busy that a table always has other work, too, when it has its turn.
 func TestCleanupsHaveTheirTurn(t *testing.T) {
+	long.Test(t)
 	play(t, func(w *world) {
 		w.write("t", 1000)
 		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id"}}})
@@ -507,6 +511,7 @@ func TestRoomForOthers(t *testing.T) {
 
 // Nothing is cleaned up twice, though retention forgets when it was done, and a writer's clock that is ahead costs nothing.
 func TestQuietForLong(t *testing.T) {
+	long.Test(t)
 	playEveryRound(t, func(w *world) {
 		w.write("t", 1000)
 		w.keep(rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "id"}}})

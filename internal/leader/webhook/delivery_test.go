@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 func status(code int, retryAfter time.Duration) error {
@@ -216,6 +217,7 @@ func TestAnOutageDropsNothing(t *testing.T) {
 
 // Whatever the receiver answers and however leaders change, each event arrives or is logged as dropped.
 func TestEachEventArrivesOrIsLogged(t *testing.T) {
+	long.Test(t)
 	answers := []error{status(400, 0), status(500, 0), status(503, 0), status(429, time.Minute), errors.New("no answer")}
 	for seed := range uint64(40) {
 		play(t, func(w *world) {

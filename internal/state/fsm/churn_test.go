@@ -6,11 +6,13 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // Under steady load, retention removes as many jobs as arrive, and the state file stops growing. The space of removed
 // jobs is used again. Nothing of a job, its history or its request id stays.
 func TestStateFileLevelsOffUnderChurn(t *testing.T) {
+	long.Test(t)
 	const rounds, jobs = 120, 120 // the file is written about every 14 rounds
 	m, next, entry := openBench(t, 0)
 	var sizes []int64

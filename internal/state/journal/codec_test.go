@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // drawn lets rapid choose the leaves.
@@ -65,6 +66,7 @@ func TestRoundTrip(t *testing.T) {
 // TestDamage flips, cuts and extends the bytes of every kind. Nothing but the very
 // value may come out of it: a flipped byte is another value or an error.
 func TestDamage(t *testing.T) {
+	long.Test(t)
 	for _, s := range subjects() {
 		t.Run(s.name, func(t *testing.T) {
 			v := s.make(upTo{MaxLevel, &full{}})

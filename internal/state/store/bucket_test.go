@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 func flush(t fataler, s *Store) {
@@ -53,6 +54,7 @@ func blocksIn(t *testing.T, s *Store) (blocks int) {
 // A bucket shows what a map would, wherever its entries are: in either memtable, in plain entries or in blocks. A reader
 // keeps its state through later commits and flushes.
 func TestBucketIsAnOrderedMap(t *testing.T) {
+	long.Test(t)
 	for _, n := range []int{bucketJobs, bucketPostings, bucketTables} {
 		t.Run(string(bucketNames[n]), func(t *testing.T) {
 			s, model, random := open(t), map[string]string{}, rand.New(rand.NewPCG(1, uint64(n)))

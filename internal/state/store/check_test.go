@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 func damage(t *testing.T, s *Store, f func(*Tx)) {
@@ -27,6 +28,7 @@ func damage(t *testing.T, s *Store, f func(*Tx)) {
 }
 
 func TestCheckInParts(t *testing.T) {
+	long.Test(t)
 	w := &writer{s: open(t)}
 	var changes []job.Change
 	for id := range job.ID(2*stripe + 1) {

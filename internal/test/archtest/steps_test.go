@@ -13,12 +13,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 const remedyPath = module + "/internal/job/remedy"
 
 // TestStepsAreAssignedWhole guards remedy.Step, whose fields say the same twice: a change to one leaves the others stale.
 func TestStepsAreAssignedWhole(t *testing.T) {
+	long.Test(t)
 	fset := token.NewFileSet()
 	packages := list(t, "-export", "-deps", "./cmd/...")
 	exports := map[string]string{}

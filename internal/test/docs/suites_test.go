@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 const repository = "../../.."
@@ -138,6 +140,7 @@ func unrun(t *testing.T, page string, files, commands map[string]string) (missin
 }
 
 func TestEveryPromiseHasATestThatIsRun(t *testing.T) {
+	long.Test(t)
 	files := sources(t, os.DirFS(repository))
 	for _, name := range unrun(t, files["docs/contributing/design.md"], files, steps(files)) {
 		t.Errorf("design.md relies on %s, which neither .ci/run nor a suite of .ci/suites runs", name)

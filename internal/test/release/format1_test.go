@@ -21,6 +21,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // unpackFormat1 is unpack for the first release; record-0.1.0.sh says what its files hold.
@@ -76,6 +77,7 @@ func sumOfFiles(t *testing.T, dir string) string {
 }
 
 func TestFormat1Folders(t *testing.T) {
+	long.Test(t)
 	const whole, quarantined = "NURCCNNPPPP", "NUUCCNNUUUU"
 	remove := func(path string) func() error { return func() error { return os.Remove(path) } }
 	for name, c := range map[string]struct {
@@ -251,6 +253,7 @@ func raiseSnapshotFormat(t *testing.T, path string) {
 }
 
 func TestUnknownFormatsAreNamed(t *testing.T) {
+	long.Test(t)
 	for part, change := range map[string]func(t *testing.T){
 		"has format [9]":               func(t *testing.T) { putValue(t, "data/state.db", "meta", "format", "\x09") },
 		"its format, 0xD2, is unknown": func(t *testing.T) { putValue(t, "data/state.db", "meta", "cluster", "\xd2\x00\x01\x00\x05\x00") },

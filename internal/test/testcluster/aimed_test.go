@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
 )
 
@@ -292,6 +293,7 @@ func TestNothingIsSentAfterAnOrderlyStop(t *testing.T) {
 // The test cuts off the followers' answers just after they got the entry. Raft's own traffic can spoil these few
 // milliseconds. Then the test tries again with another cluster.
 func TestInheritedSlotWaitsForALateSend(t *testing.T) {
+	long.Test(t)
 	const tries = 10
 	for range tries {
 		if sendsLate(t) || t.Failed() {

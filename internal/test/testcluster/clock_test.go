@@ -8,11 +8,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // Guard: the journal goes by the median of the clocks. The leader's own clock is days behind. The next leader must not
 // take the deadline for passed, nor a job that has just closed for an old one.
 func TestAWrongClockOfTheLeaderEndsAndRemovesNothingEarly(t *testing.T) {
+	long.Test(t)
 	const deadline = 10 * time.Minute
 	formed(t, func(t *testing.T, c *Cluster, leader *Master) {
 		leader.SetClock(-72 * time.Hour)

@@ -12,11 +12,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 	"github.com/lancemaster/lancemaster/internal/test/simworker"
 )
 
 // A store is down for two minutes, and the leader crashes meanwhile. Its jobs wait, hold up no other, and commit once.
 func TestJobsOutlastAStoreAndALeader(t *testing.T) {
+	long.Test(t)
 	const jobs = 40
 	formed(t, func(t *testing.T, c *Cluster, leader *Master) {
 		ctx, api := t.Context(), c.caller(t, "", c.Masters...)

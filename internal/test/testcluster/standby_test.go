@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // ready calls a master's readiness probe.
@@ -76,6 +77,7 @@ func (c *Cluster) applied(t *testing.T, m *Master) uint64 {
 // A rolling update stops the next master as soon as this one says that it stands by. So a follower may say that only if
 // it has nearly all of the log. Hearing the leader is not enough.
 func TestAFollowerThatLacksTheLogDoesNotStandBy(t *testing.T) {
+	long.Test(t)
 	const missed, bound = 2400, 1000
 	formed(t, func(t *testing.T, c *Cluster, leader *Master) {
 		follower := c.Masters[0]
@@ -133,6 +135,7 @@ func TestAFollowerThatLacksTheLogDoesNotStandBy(t *testing.T) {
 // Guard: a lost snapshot is made again. The leader has cut its log, and its snapshots are gone. A follower that needs one
 // must still catch up.
 func TestAFollowerCatchesUpWhenTheSnapshotsAreLost(t *testing.T) {
+	long.Test(t)
 	own := map[string]map[string]string{}
 	for n := range masters {
 		own[masterName(n)] = map[string]string{"raft.snapshot_threshold": "500", "raft.trailing_logs": "20", "raft.snapshot_interval": "1s"}
