@@ -50,3 +50,11 @@ def row_ids(
         if errors.about_storage(error):
             raise
         raise UnknownFormatError from error
+
+
+def count(ds: LanceDataset, name: str) -> int:
+    """Return how many rows the statistics of a search index count, with those that it no longer covers."""
+    total = 0
+    for segment in ds.stats.index_stats(name)["indices"]:
+        total += segment.get("num_docs", 0) + sum(partition["size"] for partition in segment.get("partitions", []))
+    return total

@@ -22,10 +22,10 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 from lance import LanceDataset
-from lance.fragment import RowIdMeta, RowIdSequence
+from lance.fragment import FragmentMetadata, RowIdMeta, RowIdSequence
 from lance.optimize import RewriteResult
 
-from engine.lancelib.protobuf import delimited, numeric
+from engine.lancelib.protobuf import delimited, fields, numeric, repeated
 
 READS_LONG_SEGMENTS = (11, 0)
 READS_OVERLAPS = (9, 0)
@@ -36,7 +36,8 @@ LONGEST_ARRAY = 1024  # so that the offsets mostly fit into two bytes
 BATCH = 1 << 20  # ids that are read at once
 
 SEGMENTS = 1  # the field of RowIdSequence
-ARRAY = 5  # of U64Segment. A delete never turns it into a range with gaps, as it may a sorted array.
+WITH_GAPS = {2, 3}  # the fields of U64Segment that have a range, with its gaps in a list or in a bitmap
+ARRAY = 5  # another one. A delete never turns it into a range with gaps, as it may a sorted array.
 U16, U32, U64 = 1, 2, 3  # of EncodedU64Array
 BASE, OFFSETS = 1, 2  # of each of those
 
@@ -78,6 +79,13 @@ class LiveIds:
             for batch in scanner.to_batches():
                 yield batch["_rowid"]
 
+    def overlap_with_earlier(self, fragments: set[int]) -> bool:
+        """Say whether some rows of these fragments may have been updated out of one that precedes them."""
+        first = min(fragments)
+        own = [(low, high) for number, low, high in self._bounds if number in fragments]
+        earlier = [(low, high) for number, low, high in self._bounds if number < first]
+        return any(low < most and high > least for least, most in own for low, high in earlier)
+
     @functools.cached_property
     def _bounds(self) -> list[tuple[int, int, int]]:
         """Return a fragment's id, and its least and greatest row id, for each batch of its rows."""
@@ -87,6 +95,26 @@ class LiveIds:
             groups = rows.group_by("fragment").aggregate([("id", "min"), ("id", "max")])
             found += [(group["fragment"], group["id_min"], group["id_max"]) for group in groups.to_pylist()]
         return found
+
+
+def hides_rows(fragment: FragmentMetadata) -> bool:
+    """Say whether the gaps of a segment have ids of an earlier one, which no search of a Lance before 9 finds."""
+    sequence = bytes(json.loads(fragment.row_id_meta.json()).get("Inline", [])) if fragment.row_id_meta else b""
+    stored = list(repeated(sequence, SEGMENTS))
+    if len(stored) <= 1:
+        return False
+    ids = decoded(sequence).to_numpy()
+    places = np.argsort(ids, kind="stable")
+    ordered = ids[places]
+    start = 0
+    for segment in stored:
+        own = decoded(delimited(SEGMENTS, segment)).to_numpy()
+        if len(own) and WITH_GAPS.intersection(dict(fields(segment))):
+            low, high = np.searchsorted(ordered, own[[0, -1]])
+            if places[low : high + 1].min() < start:
+                return True
+        start += len(own)
+    return False
 
 
 def between(ids: pa.Array, others: Iterable[pa.Array]) -> list[pa.Array]:

@@ -36,13 +36,14 @@ from engine.lancelib.table import own_bases
 from engine.maintenance import copying, deferred, tiers, waste
 from engine.maintenance.blobs import Blobs
 from engine.maintenance.landing import Landing, Tally, ids_of
+from engine.maintenance.moved import MovedRows
 from engine.maintenance.purge import Purge, with_rows_of
 from engine.maintenance.report import report
 from engine.message import Message, Reason, note
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
 from engine.report import counted
-from engine.safety import links, readers
+from engine.safety import links, partial_upserts, readers
 from engine.safety.writers import Writers
 
 IDLE = note(Reason.NOT_COMPACTABLE, "no neighbouring fragments of similar size are in the same index segments")
@@ -66,6 +67,9 @@ def what_pays(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment]) -> li
     else:
         tiered = tiers.compaction(fragments, floor, all_worn=job.request.get("all_worn", False))
     groups = [part for group in tiered for part in tiers.bounded(group)]
+    if not job.request.get("merge_only"):
+        hiding = MovedRows(job, ds).hidden_in() - tiers.ids(groups)
+        groups += [[f] for f in fragments if f.id in hiding and not f.placed]
     if not removes_waste(job):
         return groups
     others = {f.id for f in fragments if not f.placed} - tiers.ids(groups)
@@ -150,6 +154,8 @@ def choose(
     job: Job, ds: LanceDataset, fragments: list[tiers.Fragment], held: set[int], choice: Choice
 ) -> list[set[int]]:
     """Return the groups of fragment ids to rewrite, if the held ones must stay as they are."""
+    if job.erasure is None:
+        held = held | partial_upserts.evidence(job.request, ds)
     movable = [replace(f, placed=f.placed or f.id in held) for f in fragments]
     return [{f.id for f in group} for group in choice(job, ds, movable)]
 
@@ -272,7 +278,8 @@ class Run:
     def tasks(self, ds: LanceDataset, reach: set[int]) -> Iterator[CompactionTask]:
         """Plan the groups that have some of these fragments."""
         stored = metadata(ds)
-        wasteful = self.wasteful(ds)
+        moved = MovedRows(self.job, ds)
+        wasteful = self.wasteful(ds) | moved.hidden_in()
         for group in [group for group in self.groups if group & reach]:
             options = self.options(ds, [stored[number] for number in group & stored.keys()])
             if group & wasteful:  # a copy of pages could keep dead values
@@ -281,8 +288,12 @@ class Run:
             tasks = list(filter(rewrites_rows, plan.tasks))
             unplanned = group - {f.id for task in tasks for f in task.fragments}
             self.take(unplanned - wasteful)
-            yield from tasks
-            yield from (lone_task(plan, stored[number]) for number in sorted(unplanned & wasteful))
+            tasks += [lone_task(plan, stored[number]) for number in sorted(unplanned & wasteful)]
+            for task in tasks:
+                if safe := moved.in_halves(task, wasteful):
+                    yield safe
+                else:
+                    self.take({f.id for f in task.fragments})
 
     def wasteful(self, ds: LanceDataset) -> set[int]:
         """Return the fragments that are rewritten even without a neighbour. An erasure has chosen no others."""

@@ -162,7 +162,4 @@ def physical_ids(fragment: LanceFragment) -> pa.Array:
 
 def has_one_entry_a_row(ds: LanceDataset, index: IndexDescription) -> bool:
     """Say whether the statistics of an index count just the live rows that it covers."""
-    count = 0
-    for segment in ds.stats.index_stats(index.name)["indices"]:
-        count += segment.get("num_docs", 0) + sum(partition["size"] for partition in segment.get("partitions", []))
-    return count == sum(f.count_rows() for f in fragments_of(ds, index.segments))
+    return entries.count(ds, index.name) == sum(f.count_rows() for f in fragments_of(ds, index.segments))

@@ -1,0 +1,84 @@
+"""For a Lance before 6, a search index stays on one fragment where a partial upsert would double its hits."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import lance
+import numpy as np
+import pyarrow as pa
+import pytest
+
+from engine.outcome import Outcome
+from engine.tests.test_erasure import erase
+from engine.tests.test_maintenance import keep
+
+OLD = "4.0.0"
+FIXED = "6.0.0"
+
+
+def rows(keys: range) -> pa.Table:
+    points = np.random.default_rng(keys.start).random(4 * len(keys), np.float32)
+    vectors = pa.FixedSizeListArray.from_arrays(pa.array(points), 4)
+    return pa.table({"id": keys, "text": [f"owl w{key}" for key in keys], "note": keys, "vector": vectors})
+
+
+def table(folder: Path, column: str = "text", first: int = 1) -> lance.LanceDataset:
+    """Index so many fragments, and append two more."""
+    ds = lance.write_dataset(rows(range(100)), folder, max_rows_per_file=100 // first, data_storage_version="2.0")
+    if column == "text":
+        ds.create_scalar_index(column, "INVERTED")
+    else:
+        ds.create_index(column, "IVF_FLAT", num_partitions=1)
+    for start in (100, 110):
+        ds.insert(rows(range(start, start + 10)))
+    return ds
+
+
+def patch(ds: lance.LanceDataset, key: int, column: str = "text") -> None:
+    """Replace a column in place, as the partial upsert of such a Lance does."""
+    fragment = next(f for f in ds.get_fragments() if f.count_rows(f"id = {key}"))
+    updated, fields = fragment.update_columns(rows(range(key, key + 1)).select(["id", column]), left_on="id")
+    operation = lance.LanceOperation.Update(updated_fragments=[updated], fields_modified=fields)
+    lance.LanceDataset.commit(ds.uri, operation, ds.version)
+
+
+def covered(uri: str) -> int:
+    [index] = lance.dataset(uri).describe_indices()
+    return sum(len(segment.fragment_ids) for segment in index.segments)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("column", ["text", "vector"])
+@pytest.mark.parametrize(("reader", "first", "fragments"), [(OLD, 1, 1), (OLD, 2, 4), (FIXED, 1, 3)])
+def test_an_erasure_does_not_extend_an_index_of_one_fragment(tmp_path, column, reader, first, fragments):
+    ds = table(tmp_path, column, first)
+    ds.delete("id = 7")
+    assert f"rebuilt {column}_idx" in erase(ds.uri, oldest_reader=reader)
+    assert covered(ds.uri) == fragments
+
+
+@pytest.mark.parametrize("key", [5, 115])
+def test_an_optimize_leaves_an_index_that_has_survived_such_upserts(tmp_path, key):
+    ds = table(tmp_path)
+    patch(ds, key)
+    for mutation in ("OPTIMIZE", "COMPACT", "OPTIMIZE"):  # the compaction must not remove their trace
+        ended = keep(ds.uri, mutation, oldest_reader=OLD)
+    assert (ended["outcome"], ended["reason"]) == (Outcome.REFUSED, "READER_TOO_OLD")
+    assert covered(ds.uri) <= 1
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader=FIXED)["outcome"] == Outcome.DONE
+
+
+@pytest.mark.parametrize(("first", "column"), [(2, "text"), (1, "note")])
+def test_an_optimize_cures_double_hits_and_minds_no_other_column(tmp_path, first, column):
+    ds = table(tmp_path, first=first)
+    patch(ds, 5, column)
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD)["outcome"] == Outcome.DONE
+
+
+def test_a_column_that_was_added_is_no_partial_upsert(tmp_path):
+    ds = lance.write_dataset(pa.table({"id": range(10)}), tmp_path)
+    ds.add_columns({"text": "'owl'"})
+    ds.create_scalar_index("text", "INVERTED")
+    ds.insert(pa.table({"id": [10], "text": ["fox"]}))
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD)["outcome"] == Outcome.DONE
