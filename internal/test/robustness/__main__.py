@@ -16,8 +16,7 @@ from robustness.playing import play_in_shares
 from robustness.processes import BIN
 from robustness.runner import DRIVERS
 from robustness.steps import STEPS
-
-EXCUSABLE = 0.12  # the share of histories that may end at a fault of LanceDB's own, and three more
+from robustness.verdict import objections
 
 
 def arguments() -> argparse.Namespace:
@@ -61,10 +60,7 @@ def main() -> None:
     print("\nplayed:", ", ".join(f"{name} {count}" for name, count in sorted(outcomes.items())))
     for name, count in sorted(excused.items()):
         print(f"{count} ended at a fault that the untouched twin has too: {name}")
-    if excused.total() > EXCUSABLE * outcomes["histories"] + 3:
-        failures["too many histories were excused"] += 1
-    if mix.proof and not args.replay and not outcomes[mix.proof]:
-        failures[f"the run proves nothing: no {mix.proof}"] += 1
+    failures.update(objections(args, outcomes, excused.total()))
     print(f"{args.mix}: {outcomes['histories']} played, {excused.total()} excused, {failures.total()} failed")
     if failures:
         sys.exit("\n".join(f"{count} failed: {name}" for name, count in failures.items()))

@@ -3,6 +3,7 @@
 import importlib
 import pkgutil
 import traceback
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from robustness import Failed, require, steps
@@ -39,16 +40,19 @@ class History:
         table.driver.stages.on_stage = self.on_stage
 
     def signature(self) -> str:
-        return f"{self.failure.symptom}, at {self.failed_step.line.split()[0]}" if self.failure else ""
+        if not self.failure or not self.failed_step:
+            return ""
+        return f"{self.failure.symptom}, at {self.failed_step.line.split()[0]}"
 
-    def play(self, lines: list[str | Taken]) -> None:
+    def play(self, lines: Sequence[str | Taken]) -> None:
         """Take steps until one breaks a promise."""
         table = self.table
         self.has_twin = any(str(line).startswith("keep") for line in lines)  # whose steps stand in for the checks
         for entry in lines:
-            line = entry
             if isinstance(entry, Taken):
                 line, table.model.writes, table.model.next_key = entry
+            else:
+                line = entry
             applies = self.attempt(line)
             if not line.startswith("during"):
                 self.lines += [race.text for race in table.races if race.count <= 0] + [line] * applies
@@ -105,6 +109,8 @@ class History:
             model.unsynced.clear()
         elif Trait.WRITE in traits and after != before:
             model.unsynced.append(Write(main, sorted(after - before)))
+        if model.incident or (Trait.WRITE in traits and after != before and not taken.line.startswith("defer")):
+            model.optimizable = False
         model.written |= model.rows
         is_missing = model.incident and table.missing(of_kind(model.incident.files, "manifest"))
         require(table.newest() >= model.version or is_missing, "a version number is free again", model.version)

@@ -175,6 +175,7 @@ class Model(Root):
     doubtful: set[str] = field(default_factory=set)  # columns that have lost a value since their index was built
     indexed: dict[str, str] = field(default_factory=dict)  # the type of each column's index
     covered: set[str] = field(default_factory=set)  # those of them whose index has any rows
+    optimizable: bool = False  # optimize() worked after a deferred compaction, and only our jobs have followed
     version: int = 0
     versions: dict[int, Version] = field(default_factory=dict)
     restored: int = 0  # the version that the last restore went back to

@@ -46,7 +46,7 @@ def environment() -> dict[str, str]:
 def started(*command: str | Path, log: Path, stdout: int | None = None, **variables: str) -> Iterator[subprocess.Popen]:
     """Start a command, and in the end kill it with its children."""
     with log.open("a") as out:
-        streams = {"stdin": subprocess.PIPE, "stdout": stdout or out, "stderr": out}
+        streams: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": stdout or out, "stderr": out}
         process = subprocess.Popen(command, env=environment() | variables, text=True, start_new_session=True, **streams)
     try:
         yield process
@@ -58,8 +58,9 @@ def started(*command: str | Path, log: Path, stdout: int | None = None, **variab
 def run(*command: object, statuses: Container[int] = (0,), patience: int = PATIENCE) -> subprocess.CompletedProcess:
     """Run a command to its end, which must have one of the statuses."""
     words = list(map(str, command))
-    options = {"input": "", "capture_output": True, "text": True, "env": environment(), "timeout": patience}
-    ran = subprocess.run(words, check=False, **options)
+    ran = subprocess.run(
+        words, check=False, input="", capture_output=True, text=True, env=environment(), timeout=patience
+    )
     symptom = f"{Path(words[0]).name} {words[1]} exits with {ran.returncode}"
     require(ran.returncode in statuses, symptom, f"{' '.join(words[1:])}: {ran.stderr}{ran.stdout}")
     return ran

@@ -4,6 +4,7 @@ from pathlib import Path
 
 from lance import LanceDataset
 
+from robustness import present
 from robustness.model import Schema
 
 UNREADABLE = (OSError, ValueError)  # what pylance raises for a missing or damaged file
@@ -39,3 +40,7 @@ def index_files(ds: LanceDataset, folder: Path, name: str = "") -> list[str]:
             paths = sorted(filter(Path.is_file, folder.glob(f"_indices/{segment.uuid}/*")))
             found += [str(path.relative_to(folder)) for path in paths]
     return found
+
+
+def operation(ds: LanceDataset, version: int) -> object:
+    return present(ds.read_transaction(version), f"transaction of version {version}").operation

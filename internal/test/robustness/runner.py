@@ -3,11 +3,11 @@
 import contextlib
 import itertools
 import os
-import re
 import shutil
 import tempfile
 import threading
 import time
+from collections.abc import Iterable
 from pathlib import Path
 
 from robustness.client import Client
@@ -16,21 +16,13 @@ from robustness.drivers.program import Program
 from robustness.history import APPLICATION, History, Taken
 from robustness.processes import BIN
 from robustness.steps import traits_of
-from robustness.table import CURRENT_RELEASE, Table
+from robustness.table import CURRENT_NODE_RELEASE, CURRENT_RELEASE, Table
 
 DRIVERS = ("engine", "master", "s3", "stock")
 MEMORY = "/dev/shm"  # where the engine's syncs take no time
 SHRINKING = 120  # the most seconds for one failure
-PENDING_REMAPS = "has pending remaps"  # after a deferred compaction, even the current release may refuse to optimize
-# What an application does without us: nothing, or more and more of the same work by itself.
-EQUIVALENTS = (
-    ("^build text", "index text"),  # no text search works without it
-    ("^drop ", "drop-index "),
-    ("^(maintain optimize|run)", "optimize"),
-    ("^(maintain compact|reclaim|repair).*", "optimize"),
-)
-TWINS = [EQUIVALENTS[:count] for count in range(len(EQUIVALENTS) + 1)]
-TWINS.append((*EQUIVALENTS[:2], ("^erase.*", "index text")))  # an erasure rebuilds it
+# No text search works without an index, so where ours is the first, the twin has the application's to compare with.
+STAND_INS = {"build text": "index text if_missing=1"}
 
 
 class Runner(contextlib.ExitStack):
@@ -45,8 +37,12 @@ class Runner(contextlib.ExitStack):
         for kind in drivers | {"engine"}:
             parent = MEMORY if kind == "engine" and os.access(MEMORY, os.W_OK) else None
             folder = Path(tempfile.mkdtemp(prefix="robustness-", dir=parent))
-            self.callback(lambda folder=folder: self.keeps_folders or shutil.rmtree(folder))
+            self.callback(self.remove, folder)
             self.drivers[kind] = Engine(self, folder, revision) if kind == "engine" else Program(self, folder, kind)
+
+    def remove(self, folder: Path) -> None:
+        if not self.keeps_folders:
+            shutil.rmtree(folder)
 
     def client(self, release: str) -> Client:
         key = (threading.get_ident(), release)
@@ -60,37 +56,32 @@ class Runner(contextlib.ExitStack):
         driver = self.drivers[kind]
         table = Table(driver, f"h{next(self.numbers)}", release, self.client, stable=row_ids == "stable")
         history = History(first, table)
-        if kind in ("master", "s3"):
+        if isinstance(driver, Program) and not driver.stock:
             driver.suspend(table)
         history.play(lines)
         driver.stages.settle()  # a master that was killed may still be starting
-        if table.model.rule:
+        if driver.master and table.model.rule:
             driver.master("rule", "remove", table.name)
+        if isinstance(driver, Program) and table.twin and not history.failure:
+            driver.results(table)  # so that the rule's jobs are counted
         if not (keep and history.failure):
             shutil.rmtree(table.path.parent, ignore_errors=True)
             shutil.rmtree(table.aside)
         return history
 
     def twin_fails(self, history: History) -> bool:
-        """Say whether a step of the application fails alike on a twin that has met neither lancemaster nor damage."""
-        if not traits_of(history.failed_step.line) & APPLICATION:
-            return False
-        twins = []
-        for equivalents, steps in itertools.product(TWINS, (history.taken, history.lineage)):
-            own = list(steps)
-            for ours, theirs in equivalents:
-                own = [step._replace(line=re.sub(ours, theirs, step.line)) for step in own]
-            twins.append((*(step for step in own if traits_of(step.line) & APPLICATION), history.failed_step))
+        """Say whether a step of an older application fails alike on a twin that has met neither us nor damage."""
         release, row_ids, _ = header(history.lines[0])
-        for twin in dict.fromkeys(twins):
-            played = self.play(f"{release} {row_ids}", *twin)
-            if played.signature() == history.signature():
-                if all(PENDING_REMAPS in str(one.failure) for one in (history, played)):
-                    return True
+        failed = history.failed_step
+        if not failed or not traits_of(failed.line) & APPLICATION or release in (CURRENT_RELEASE, CURRENT_NODE_RELEASE):
+            return False
+        for twin in dict.fromkeys(map(untouched, (history.taken, history.lineage))):
+            steps = (*twin, failed)
+            if self.play(f"{release} {row_ids}", *steps).signature() == history.signature():
                 history.table.log.append(
                     "    the untouched twin fails alike, so suspect the step, the model or LanceDB"
                 )
-                return not self.play(f"{CURRENT_RELEASE} {row_ids}", *twin).failure  # or the model may be wrong
+                return not self.play(f"{CURRENT_RELEASE} {row_ids}", *steps).failure  # or the model may be wrong
         return False
 
     def shrunk(self, history: History) -> History:
@@ -102,6 +93,12 @@ class Runner(contextlib.ExitStack):
                     shorter = self.play(*history.lines[: end - size], *history.lines[end:])
                     history = shorter if shorter.signature() == history.signature() else history
         return history
+
+
+def untouched(steps: Iterable[Taken]) -> tuple[Taken, ...]:
+    """Return the application's own steps. Nothing takes the place of our maintenance."""
+    own = (step._replace(line=STAND_INS.get(step.line, step.line)) for step in steps)
+    return tuple(step for step in own if traits_of(step.line) & APPLICATION)
 
 
 def header(first: str) -> list[str]:

@@ -11,7 +11,7 @@ from typing import Any
 import lance
 import pyarrow as pa
 
-from robustness import Failed, reading, values
+from robustness import Failed, present, reading, values
 from robustness.client import CallFailed, Client
 from robustness.model import BRANCH, ORIGINAL, Fork, Model, Race, Result, Root, Twin, Version
 from robustness.values import Row
@@ -45,6 +45,7 @@ def release_of(name: str) -> tuple[int, ...]:
 
 
 CURRENT_RELEASE = max((file.stem for file in MEASURED.glob("lancedb-*")), key=release_of)
+CURRENT_NODE_RELEASE = max((file.stem for file in MEASURED.glob("node-*")), key=release_of)
 
 
 class Table:
@@ -74,6 +75,10 @@ class Table:
         self.last_job = 0  # of the master, that the history has seen
         self.log: list[str] = []
         self.outcomes: list[str] = []  # for the statistics
+
+    @property
+    def untouched(self) -> Twin:
+        return present(self.twin, "twin before the step keep")
 
     def call(self, function: str, other: Path | None = None, /, **arguments: object) -> Any:
         return self.client.call(function, other or self.uri, **arguments)

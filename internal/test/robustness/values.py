@@ -72,8 +72,8 @@ def vector(row: Row, dimension: int = DIMENSION) -> np.ndarray:
     """The narrow ones have small integers, whose distances are exact in float32."""
     point = np.frombuffer(row.digest("vector"), np.uint16, DIMENSION) % 500.0
     if dimension != DIMENSION:
-        return np.float32((point[:6] - 250) @ basis(dimension))
-    return np.float32(point if (row.id + 1) % OUTLIERS else point * 128)
+        return ((point[:6] - 250) @ basis(dimension)).astype(np.float32)
+    return (point if (row.id + 1) % OUTLIERS else point * 128).astype(np.float32)
 
 
 @functools.lru_cache(2**16)

@@ -7,7 +7,7 @@ from lance import LanceOperation
 
 from engine.lancelib.manifest import HINT
 from engine.tests.opinion import disputed
-from robustness import require
+from robustness import reading, require
 from robustness.checks.retention import WITNESSES
 from robustness.model import BRANCH, CLONE, Result
 from robustness.table import Table, of_kind
@@ -22,7 +22,8 @@ def checked(table: Table, **fields: object) -> Result:
     doomed = files_of(table, expired)
     hint = table.path / HINT
     hint_bytes = hint.stat().st_size if hint.exists() else 0
-    with contextlib.nullcontext([]) if model.originals or table.races else disputed(table.path) as files:
+    with contextlib.ExitStack() as opinion:
+        files = [] if model.originals or table.races else opinion.enter_context(disputed(table.path))
         result = table.driver.clean_up(table, **fields)
     require(not files, "a cleanup deletes what Lance would keep", files)
     # It may keep more once files were damaged, or if something else may share them.
@@ -80,7 +81,7 @@ def check_versions_gone(table: Table, expired: set[int]) -> None:
         return
     ds = table.open()
     for number in sorted(left, reverse=True):
-        if isinstance(ds.read_transaction(number).operation, (LanceOperation.Overwrite, LanceOperation.Restore)):
+        if isinstance(reading.operation(ds, number), (LanceOperation.Overwrite, LanceOperation.Restore)):
             left.remove(number)
             break
     own = set().union(*map(table.files_of, left)).difference(*map(table.files_of, kept - left))

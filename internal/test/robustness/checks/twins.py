@@ -22,13 +22,15 @@ QUICK_COSINE = {"metric": "cosine", "num_partitions": 2, "max_iterations": 3, "s
 
 def hits(table: Table, limit: int = 10**6, **query: object) -> list[list[int]]:
     """Return the keys that a query finds in the table, and in its twin."""
-    found = [table.call("search", path, select=["id"], limit=limit, **query) for path in (table.path, table.twin.path)]
+    found = [
+        table.call("search", path, select=["id"], limit=limit, **query) for path in (table.path, table.untouched.path)
+    ]
     return [sorted(answer["id"].to_pylist()) for answer in found]
 
 
 def answers(table: Table, handle: str, with_recall: bool) -> None:
     """All rows are always read through both handles."""
-    twin = table.twin
+    twin = table.untouched
     rows = table.call("scan", twin.path).sort_by("id")
     for each in ("held", ""):
         require(table.call("scan", handle=each).sort_by("id") == rows, "the rows are not the twin's", each)
@@ -67,13 +69,15 @@ def recall(table: Table, handle: str, rows: pa.Table, queries: list[int]) -> Non
     plain, twin_plain, refined, twin_refined = np.mean(shares, axis=0).round(3)
     detail = f"{plain}, refined {refined}; the twin's {twin_plain} and {twin_refined}"
     table.log.append(f"    recall {detail}")
-    require(refined >= twin_refined - RECALL_SLACK and (plain >= TARGET or not table.twin.chosen), "low recall", detail)
+    require(
+        refined >= twin_refined - RECALL_SLACK and (plain >= TARGET or not table.untouched.chosen), "low recall", detail
+    )
 
 
 def space(table: Table, spared: int = 0) -> float:
     """Return the table's size over its twin's."""
-    ours = stored(table.path) - table.twin.own_rewrites - spared
-    theirs = stored(table.twin.path) + table.twin.head_start
+    ours = stored(table.path) - table.untouched.own_rewrites - spared
+    theirs = stored(table.untouched.path) + table.untouched.head_start
     require(ours - theirs <= max(theirs, SPACE_FLOOR), "the table takes too much space", f"{ours}, its twin {theirs}")
     return ours / theirs
 
@@ -101,7 +105,7 @@ def work(table: Table) -> dict[str, int]:
 
 
 def end_of_epoch(table: Table, maintained: bool) -> None:
-    twin = table.twin
+    twin = table.untouched
     # A type that the application has named is kept whatever its recall, and the table says so.
     problems = [text for text in table.driver.show(table)["problems"] or [] if twin.chosen or "recall 0." not in text]
     require(not (maintained and problems), "nothing is left to do, but the table has problems", problems)

@@ -10,9 +10,9 @@ import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
-from robustness import Failed, require
+from robustness import Failed, present, require
 from robustness.client.protocol import decode, encode
 from robustness.processes import PATIENCE, started
 
@@ -57,13 +57,16 @@ class Client(contextlib.AbstractContextManager):
 
     def exchange(self, request: object) -> dict[str, Any]:
         self.send(request)
-        answered = select.select([self.process.stdout], [], [], self.patience)[0]
-        line = self.process.stdout.readline() if answered else ""
+        answered = select.select([self.answers()], [], [], self.patience)[0]
+        line = self.answers().readline() if answered else ""
         if not line:
             self.__exit__()
             return {"error": "it crashed" if answered else "it hangs"}
         require(line.startswith("{"), "the application prints something else than an answer", line)
         return decode(line)
+
+    def answers(self) -> IO[str]:
+        return present(self.process.stdout if self.process else None, "running application")
 
     def start(self) -> subprocess.Popen[str]:
         variables = {"PYTHONPATH": str(Path(__file__).parents[2])} | self.variables
@@ -73,9 +76,10 @@ class Client(contextlib.AbstractContextManager):
 
     def finish(self) -> None:
         """End the process by closing its input. It must exit with 0, and have printed only answers."""
-        self.process.stdin.close()
-        status = self.process.wait(self.patience)
-        surplus = self.process.stdout.read()
+        process = present(self.process, "running application")
+        present(process.stdin, "pipe to the application").close()
+        status = process.wait(self.patience)
+        surplus = self.answers().read()
         require(not status and not surplus, f"the application exits with {status}", f"{surplus!r}; see {self.log}")
 
     def __exit__(self, *_: object) -> None:

@@ -125,7 +125,9 @@ class Application:
         blobs = self.table.fetch_blobs("blob", rows["_rowid"].to_pylist())
         return rows.drop_columns(["blob", "_rowid"]).append_column("blob", blobs)
 
-    def search(self, column: str = "", near: Any = None, prefilter: bool = True, plan: bool = False, **clauses) -> Any:
+    def search(
+        self, column: str = "", near: Any = None, prefilter: bool = True, plan: bool = False, **clauses: Any
+    ) -> Any:
         """Query a column by a text, a "phrase" or a vector, or scan. A vector with the clause `text` is hybrid.
 
         Each clause names a method of the query, as limit does, and has its argument or a dict of them.

@@ -41,7 +41,7 @@ def serve(application: Callable[[str], object]) -> None:
     answers = os.fdopen(os.dup(1), "w")
     os.dup2(2, 1)  # libraries log to stdout
     gc.freeze()  # so that a collection need not visit the libraries
-    handles = {}
+    handles: dict[tuple[str, str], object] = {}
 
     def call(function: str, table: str, arguments: dict[str, Any]) -> object:
         handle = arguments.pop("handle", "")

@@ -12,7 +12,7 @@ from robustness.drivers import requests
 from robustness.drivers.stages import Stages
 from robustness.model import CLONE, Result
 from robustness.processes import PYTHON, ROOT
-from robustness.steps import only_if
+from robustness.steps import Skip, only_if
 from robustness.table import DAY, Table
 
 
@@ -28,8 +28,9 @@ class Engine:
             archive = subprocess.check_output(["git", "archive", revision, "internal/worker", "internal/job"], cwd=ROOT)
             subprocess.run(["tar", "-x"], input=archive, cwd=folder, check=True)
         path = f"{folder if revision else ROOT}/internal/worker{os.pathsep}{ROOT}/internal/test"
-        variables = {"PYTHONPATH": path, "STAGES_PORT": str(self.stages.server_address[1])}
-        self.process = stack.enter_context(Client(PYTHON, "-m", "robustness.drivers.staged", **variables))
+        port = str(self.stages.server_address[1])
+        client = Client(PYTHON, "-m", "robustness.drivers.staged", PYTHONPATH=path, STAGES_PORT=port)
+        self.process = stack.enter_context(client)
 
     def job(self, table: Table, mutation: str, **fields: object) -> Result:
         request = requests.of(table.uri, mutation, table.newest(), table.lance, job_id=len(table.log), **fields)
@@ -54,7 +55,8 @@ class Engine:
 
     def clean_up(self, table: Table, **fields: object) -> Result:
         keep = cleanups.lent_versions(table)
-        only_if(keep is not None)
+        if keep is None:
+            raise Skip
         fields |= {"keep_from_version": table.newest(), "admitted_dataset_version": min([table.newest(), *keep])}
         return self.job(table, "CLEANUP", older_than_ms=0, keep_versions=keep, **fields)
 

@@ -10,7 +10,7 @@ import sys
 import threading
 from dataclasses import asdict
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, cast
 
 from engine import operations, protocol
 from robustness.client.protocol import serve
@@ -42,7 +42,7 @@ class Staged:
             self.stop_at(name)
         return getattr(self.supervisor, name)
 
-    def progress(self, stage: str, *amounts: object) -> None:
+    def progress(self, stage: str, *amounts: Any) -> None:
         if stage != self.last and threading.current_thread() is threading.main_thread():
             self.stop_at(stage)
         self.supervisor.progress(stage, *amounts)
@@ -54,8 +54,8 @@ class Staged:
             harness.recv(1)
 
 
-def run_alone(**request: object) -> object:
-    return json.loads(json.dumps(operations.run(request, protocol.Supervisor()), default=asdict))
+def run_alone(**request: Any) -> object:
+    return json.loads(json.dumps(operations.run(cast(Any, request), protocol.Supervisor()), default=asdict))
 
 
 def main() -> None:
@@ -64,7 +64,7 @@ def main() -> None:
         module = pkgutil.resolve_name(f"engine.{path}")
         assert hasattr(module, name), f"the engine has no {setting}"
         setattr(module, name, value)
-    run = operations.run
+    run: Any = operations.run
     operations.run = lambda request, supervisor, *more: run(request, Staged(request, supervisor), *more)
     if "engine" in sys.argv:  # a worker has started it
         importlib.import_module("engine.__main__")

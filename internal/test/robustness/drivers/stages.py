@@ -2,10 +2,10 @@
 
 import os
 import signal
-import socket
 import socketserver
 import threading
 from collections.abc import Callable
+from typing import Any
 
 
 class Stages(socketserver.TCPServer):
@@ -18,7 +18,7 @@ class Stages(socketserver.TCPServer):
         self._in_stage = threading.Lock()
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
-    def finish_request(self, request: socket.socket, _: object) -> None:
+    def finish_request(self, request: Any, _: object) -> None:
         process, *words = request.makefile().readline().split() or [0]
         self.waiting = int(process)
         with self._in_stage:

@@ -1,7 +1,7 @@
 """A mix draws named histories. What it draws never depends on a table, so a seed gives every engine the same steps."""
 
 from argparse import Namespace
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
@@ -11,9 +11,9 @@ from robustness.mixes import drawn, scenarios
 
 class Mix(NamedTuple):
     draw: Callable[[Namespace], Iterator[tuple[str, str]]]
+    least: Mapping[str, int]  # how often each of these outcomes must occur in a hundred histories
     random: bool = False  # so a failure shrinks, and may be LanceDB's own
     at_once: int = 1  # more only for histories without races
-    proof: str = ""  # an outcome that a run must have
 
 
 def pinned(_: Namespace) -> Iterator[tuple[str, str]]:
@@ -25,11 +25,24 @@ def pinned(_: Namespace) -> Iterator[tuple[str, str]]:
             yield f"{heading}:{number}", line
 
 
+def done(**jobs: int) -> dict[str, int]:
+    return {f"{kind.upper()} done": count for kind, count in jobs.items()}
+
+
+# Each least number is about a third of the usual one, so that chance does not fail a run.
 MIXES = {
-    "histories": Mix(drawn.histories, random=True),
-    "erasures": Mix(drawn.erasures, random=True, proof="erased markers"),
-    "compactions": Mix(drawn.compactions, random=True, proof=CARRIED),
-    "twins": Mix(scenarios.twins, at_once=8),
-    "repairs": Mix(scenarios.repairs, at_once=3),
-    "pinned": Mix(pinned),
+    "histories": Mix(
+        drawn.histories,
+        done(create=2, replace=1, drop=3, optimize=3, compact=30, cleanup=90, verify=120, repair=50, undo=10),
+        random=True,
+    ),
+    "erasures": Mix(drawn.erasures, done(optimize=2, compact=25, cleanup=50) | {"erased markers": 20}, random=True),
+    "compactions": Mix(
+        drawn.compactions,
+        done(optimize=20, compact=50, cleanup=35, verify=50, repair=25, undo=5) | {CARRIED: 25},
+        random=True,
+    ),
+    "twins": Mix(scenarios.twins, done(create=10, optimize=50, compact=50, cleanup=50), at_once=8),
+    "repairs": Mix(scenarios.repairs, done(verify=100, repair=50), at_once=3),
+    "pinned": Mix(pinned, done(replace=1, drop=1, compact=10, cleanup=10, verify=30, repair=20, undo=3)),
 }

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from random import Random
 
-from robustness import require
+from robustness import Failed
 
 
 def grammar() -> dict[str, list[str]]:
@@ -15,7 +15,8 @@ def grammar() -> dict[str, list[str]]:
     for line in Path(__file__).with_name("grammar.txt").read_text().splitlines():
         if line.strip() and not line.startswith("#"):
             choice = re.fullmatch(r"([A-Z_]*)\s*(\d+)\s+(.*)", line)
-            require(choice, "a line of grammar.txt lacks its weight or its steps", line)
+            if not choice:
+                raise Failed("a line of grammar.txt lacks its weight or its steps", line)
             symbols.setdefault(choice[1] or next(reversed(symbols)), []).extend([choice[3]] * int(choice[2]))
     return symbols
 

@@ -5,6 +5,7 @@ import json
 import re
 from collections.abc import Callable
 
+from robustness import T
 from robustness.table import Table
 
 
@@ -36,6 +37,12 @@ def step(traits: Trait) -> Callable:
 def only_if(applies: object) -> None:
     if not applies:
         raise Skip
+
+
+def only_with(value: T | None) -> T:
+    if not value:
+        raise Skip
+    return value
 
 
 def traits_of(line: str) -> Trait:

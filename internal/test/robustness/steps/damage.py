@@ -8,14 +8,16 @@ import os
 import shutil
 import time
 import uuid
+from datetime import datetime
 from pathlib import Path
 from random import Random
+from typing import cast
 
 import lance
 
 from robustness import reading
 from robustness.model import AWAY, BRANCH, CRASH, ORIGINAL, Incident
-from robustness.steps import Trait, only_if, step
+from robustness.steps import Trait, only_if, only_with, step
 from robustness.steps.files import copy
 from robustness.table import BRANCHES, DAY, FOLDERS, Table, of_kind, tag_file
 
@@ -74,7 +76,7 @@ def damage_compacted(table: Table, kinds: str, how: str) -> None:
     """Damage some kinds of files of a compaction that has made the newest version. Its sources have the same rows."""
     number = table.newest()
     only_if({number - 1, number} <= set(table.manifests()) and not table.model.originals)
-    only_if(isinstance(table.open().read_transaction(number).operation, lance.LanceOperation.Rewrite))
+    only_if(isinstance(reading.operation(table.open(), number), lance.LanceOperation.Rewrite))
     added = sorted(table.files_of(number) - table.files_of(number - 1))
     files = of_kind([*added, table.manifests()[number], *table.transactions_of([number])], *kinds.split("+"))
     incident = Incident("later damage", files)
@@ -88,8 +90,7 @@ def damage_compacted(table: Table, kinds: str, how: str) -> None:
 def damage_origin(table: Table, how: str) -> None:
     """Damage the manifest of the version that the newest fork was made from."""
     forks = table.model.forks
-    manifest = table.manifests().get(forks[-1].origin) if forks else None
-    only_if(manifest)
+    manifest = only_with(table.manifests().get(forks[-1].origin) if forks else None)
     begin(table, Incident("later damage", [manifest]))
     spoil(table.path / manifest, how, time.time() + DAY)
 
@@ -131,7 +132,7 @@ def backdate_commits(table: Table) -> None:
     manifests = table.manifests()
     for version in lance.dataset(table.path).versions():
         path = table.path / manifests[version["version"]]
-        seconds = int(version["timestamp"].timestamp())
+        seconds = int(cast(datetime, version["timestamp"]).timestamp())
         path.write_bytes(path.read_bytes().replace(seconds_field(seconds), seconds_field(seconds - DAY)))
 
 
@@ -152,11 +153,12 @@ def data_away(table: Table) -> None:
 def files_back(table: Table) -> None:
     """End the incident without a repair: the copy completes, or the disk is mounted again."""
     model = table.model
-    only_if(model.incident and not model.incident.touched)
-    for file in model.incident.files:
+    incident = only_with(model.incident)
+    only_if(not incident.touched)
+    for file in incident.files:
         path = table.path / file
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(model.incident.originals[file])
+        path.write_bytes(incident.originals[file])
     model.incident = None
     if table.driver.master:  # it leaves the table alone until a verification has passed
         table.driver.verify(table)
@@ -207,8 +209,9 @@ def is_placeholder(table: Table, number: int) -> bool:
     if not table.is_damaged(table.manifests()[number]):
         return False
     made = table.open().read_transaction(number)
-    restores = made is not None and isinstance(made.operation, lance.LanceOperation.Restore)
-    return restores and uuid.UUID(made.uuid).version == DERIVED
+    if not made or not isinstance(made.operation, lance.LanceOperation.Restore):
+        return False
+    return uuid.UUID(made.uuid).version == DERIVED
 
 
 def spoil(path: Path, how: str, modified: float) -> None:

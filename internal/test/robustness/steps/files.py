@@ -8,7 +8,7 @@ import lance
 
 from robustness import require
 from robustness.model import Sync
-from robustness.steps import Trait, only_if, step
+from robustness.steps import Trait, only_if, only_with, step
 from robustness.table import DAY, Table
 from robustness.values import word
 
@@ -51,11 +51,11 @@ def half_sync(table: Table, days: int) -> None:
 def end_sync(table: Table) -> None:
     """Bring the manifest. It is a new commit, so that no commit of our jobs has taken its number."""
     model = table.model
-    only_if(model.sync)
-    gone = table.missing(model.sync.files())
+    sync = only_with(model.sync)
+    gone = table.missing(sync.files())
     require(not gone, "a file that a sync has just brought is gone", gone)
-    lance.LanceDataset.commit(table.uri, lance.LanceOperation.Append(model.sync.fragments), model.version)
-    model.rows |= model.sync.rows
+    lance.LanceDataset.commit(table.uri, lance.LanceOperation.Append(sync.fragments), model.version)
+    model.rows |= sync.rows
     model.sync = None
 
 

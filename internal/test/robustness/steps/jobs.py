@@ -4,7 +4,8 @@ import re
 import shutil
 import time
 
-from robustness import require
+from engine.maintenance import tiers
+from robustness import present, require
 from robustness.checks import cleanups, compactions, erasure, roots
 from robustness.model import CLONE, Result, Undoable
 from robustness.steps import Trait, only_if, step
@@ -59,6 +60,13 @@ def maintain(table: Table, job: str) -> None:
 
 
 @step(ANY_TIME)
+def merge(table: Table) -> None:
+    """Merge the small fragments and no others, as a rule does between two compactions. No command asks for that."""
+    only_if(not table.driver.master)
+    orderly(table, table.driver.job(table, "COMPACT", merge_only=True, merge_floor_bytes=tiers.FLOOR))
+
+
+@step(ANY_TIME)
 def reclaim(table: Table) -> None:
     """Reclaim, and then clean up the idle table once more."""
     for result in table.driver.reclaim(table):
@@ -74,9 +82,9 @@ def erase(table: Table, release: str = "") -> None:
     """With "release", then remove just the holders that it has named. Nothing else may keep a value."""
     model = table.model
     only_if(not (table.path / "data").is_symlink())  # the values may be those of the original
-    for file in table.path.rglob("*"):
-        if file.stat().st_mtime > time.time():  # of later damage, which would never expire
-            file.touch()
+    for path in table.path.rglob("*"):
+        if path.stat().st_mtime > time.time():  # of later damage, which would never expire
+            path.touch()
     named = erasure.checked(table, lambda: [orderly(table, result) for result in table.driver.erase(table)])
     if not (named and release):
         return
@@ -129,13 +137,12 @@ def verify(table: Table, expected: str = "") -> None:
     """With "damaged" or "whole", the history insists on that."""
     only_if(expected or not table.model.incident)
     if expected == "damaged":
-        require(table.model.incident, "the history has damaged nothing")
-        damaged = set(table.model.incident.files)
+        damaged = set(present(table.model.incident, "damage in this history").files)
         if int(table.lance.split(".")[0]) < LISTS_INDEX_FILES:  # so nothing tells the name of a missing one
             damaged |= {file.rpartition("/")[0] for file in table.missing(damaged) if file.startswith("_indices/")}
         for options in ({}, {"read_share": 1}):
             found = {finding["file"] for finding in examine(table, **options).get("findings", [])}
             require(found and found <= damaged, "VERIFY misses damage, or blames a whole file", found)
     else:
-        found = damaged_files(examine(table, read_share=1))
-        require(not found, "VERIFY finds damage in a whole table", found)
+        blamed = damaged_files(examine(table, read_share=1))
+        require(not blamed, "VERIFY finds damage in a whole table", blamed)

@@ -56,7 +56,7 @@ def pending(table: Table, space_excuses: bool = True) -> object:
         # Some refusals for an old application come from the worker, and back off instead of being stuck.
         refused = task.get("wrong") and "upgrade the application" in waits
         lacks_space = "unmaintained size" in waits
-        table.twin.budget_bound |= lacks_space
+        table.untouched.budget_bound |= lacks_space
         held = task.get("stuck") or refused or (space_excuses and lacks_space)
         later = task["mutation"] == "CHECK" and datetime.fromisoformat(task["at"]).timestamp() > time.time() + 60
         if task["mutation"] != "CLEANUP" and not held and not later:
@@ -75,15 +75,15 @@ def compare(table: Table, handle: str = "held", recall: bool = True) -> None:
 def outspend(table: Table) -> None:
     """Call for rewrites until one waits for space. Random deletes may overlap, or share one compaction."""
     for eighth in range(MOST_EIGHTHS):
-        if not table.twin.budget_bound:
+        if not table.untouched.budget_bound:
             writes.delete_keys(table, *range(eighth, table.model.next_key, 8))
             settle(table)
-    require(table.twin.budget_bound, "the history proves nothing: no task has waited for the space budget")
+    require(table.untouched.budget_bound, "the history proves nothing: no task has waited for the space budget")
 
 
 @step(Trait.EVENT)
 def rebuild(table: Table, column: str) -> None:
-    table.call("index", table.twin.path, handle="held", **table.model.recipes[column])
+    table.call("index", table.untouched.path, handle="held", **table.model.recipes[column])
     table.driver.master("index", "create", table.name, column, "--replace", "--wait")
 
 
@@ -92,7 +92,9 @@ def idle(table: Table) -> None:
     """Have the only writer idle past the retention."""
     expire(table, "held")
     behind = table.newest() > table.call("version", handle="held")
-    require(behind or table.release < MAINTAINED or not table.twin.indexed, "idling proves nothing: no job committed")
+    require(
+        behind or table.release < MAINTAINED or not table.untouched.indexed, "idling proves nothing: no job committed"
+    )
     if table.stable:
         ids = [table.call("search", handle=handle, select=["id"], with_row_id=True) for handle in ("held", "")]
         require(ids[0].sort_by("id") == ids[1].sort_by("id"), "maintenance has changed stable row ids")
@@ -112,13 +114,13 @@ def expire(table: Table, handle: str) -> None:
     rules.rule(table, **{"keep-versions": "3s", "fresh-handles": not handle})
     wait(lambda: pending(table, False) or retention.needless(table, table.call("version", handle=handle)))
     rules.rule(table, **{"keep-versions": "", "fresh-handles": False})
-    table.twin.own_rewrites = 0
+    table.untouched.own_rewrites = 0
     settle(table, "jobs")
 
 
 @step(Trait.EVENT)
 def own_optimize(table: Table) -> None:
-    twin = table.twin
+    twin = table.untouched
     recipes = table.model.recipes
     if "text" in twin.indexed and table.release < CURRENT:
         # The optimize of old releases breaks a text index that still has deleted rows, as the twin's does.

@@ -9,7 +9,7 @@ from robustness.checks import losses, roots
 from robustness.checks.losses import OUTDATED, UNATTENDED
 from robustness.checks.rows import differences
 from robustness.model import CRASH, Change, Fork, Incident, Model, Result, Root, Rows, Undoable
-from robustness.steps import Trait, jobs, only_if, step, writes
+from robustness.steps import Trait, jobs, only_if, only_with, step, writes
 from robustness.table import Table, of_kind, tag_file
 from robustness.values import rows_of
 
@@ -21,8 +21,7 @@ CHANGE_INDEXES = {"rollback", "set_aside"}
 def repair(table: Table, mode: str) -> None:
     """Repair as a rule does, or with a confirmed plan: the default one, that of a strategy, or that with a copy."""
     require(mode in MODES, f"there is no repair {mode}", MODES)
-    incident = table.model.incident
-    only_if(incident)
+    incident = only_with(table.model.incident)
     if mode == OUTDATED and not table.outdated.exists():
         mode = "confirmed"
     options = options_of(table, mode)
@@ -34,7 +33,9 @@ def repair(table: Table, mode: str) -> None:
         return
     table.log.append(f"    plan: {json.dumps({key: plan.get(key) for key in ('automatic', 'loss', 'obstacle')})}")
     if plan.get("obstacle") and mode != UNATTENDED:
-        require(mode != "copy" or incident.touched, "a whole copy does not repair the table", plan["obstacle"])
+        is_anonymous = set(table.files()) <= set(of_kind(incident.files, "manifest"))  # nothing ties a copy to it
+        restorable = mode == "copy" and not incident.touched and not is_anonymous
+        require(not restorable, "a whole copy does not repair the table", plan["obstacle"])
         return
     if mode == UNATTENDED and table.driver.master and all(one["scope"] != "current" for one in report["findings"]):
         return  # a rule repairs only what the newest version needs

@@ -1,6 +1,9 @@
 """The application writes rows and indexes. Each step changes the model once its write is acknowledged."""
 
+import contextlib
+import shutil
 from collections.abc import Sequence
+from typing import Any
 
 import lance
 from lance.indices import IndexConfig
@@ -13,6 +16,7 @@ from robustness.table import Table, tag_file
 from robustness.values import Row, arrow, word
 
 PQ_ROWS = 256  # the fewest on which it trains
+PENDING_REMAPS = "has pending remaps"  # after a deferred compaction, Lance refuses an optimize() that finds work
 
 
 @step(Trait.WRITE)
@@ -159,7 +163,7 @@ def index(table: Table, column: str, kind: str = "", if_missing: bool = False, *
     model = table.model
     only_if(len(model.rows) >= (PQ_ROWS if "PQ" in kind else 2 if kind else 1))
     only_if(column in model.columns() and not (if_missing and column in model.indexed))
-    arguments = {"column": column, "kind": kind or values.INDEX_TYPES[column]}
+    arguments: dict[str, object] = {"column": column, "kind": kind or values.INDEX_TYPES[column]}
     arguments |= ({"num_partitions": 2 if kind else 1} if column == "vector" else {}) | options
     table.write("index", **arguments)
     model.recipes[column] = arguments
@@ -174,7 +178,7 @@ def lance_index(table: Table, path: str, kind: str) -> None:
     if column == "vector":
         table.open().create_index(column, kind, replace=True, num_partitions=2, num_sub_vectors=2)
     else:
-        config = IndexConfig("json", {"path": "owner", "target_index_type": "btree"}) if kind == "JSON" else kind
+        config: Any = IndexConfig("json", {"path": "owner", "target_index_type": "btree"}) if kind == "JSON" else kind
         table.open().create_scalar_index(path, config, name=f"{column}_idx")
     table.model.doubtful.discard(column)
 
@@ -193,6 +197,7 @@ def optimize(table: Table, retention: str = "") -> None:
     try:
         table.write("optimize", cleanup=retention == "cleanup")
     except CallFailed as failure:
+        only_if(model.optimizable or PENDING_REMAPS not in str(failure))
         if "tagged version" not in str(failure):  # LanceDB refuses to clean up around a tag
             raise
     manifests = table.manifests()
@@ -213,3 +218,9 @@ def defer(table: Table, threshold: int = 10) -> None:
     """Compact with defer_index_remap. Only pylance offers that, so the application must be on the same Lance."""
     only_if(not table.stable and table.lance == lance.__version__)
     table.open().optimize.compact_files(defer_index_remap=True, materialize_deletions_threshold=threshold / 100)
+    shutil.copytree(table.path, table.scratch, copy_function=shutil.copyfile)
+    table.model.optimizable = False
+    with contextlib.suppress(CallFailed):
+        table.call("optimize", table.scratch)
+        table.model.optimizable = True
+    shutil.rmtree(table.scratch)
