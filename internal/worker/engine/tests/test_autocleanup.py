@@ -39,6 +39,7 @@ def clean_at(uri, commit):
     return versions(uri)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("commit", [1, 2, 3])
 @pytest.mark.parametrize("job", JOBS)
 def test_no_job_removes_versions_that_the_rule_keeps(uri, job, commit):
@@ -58,6 +59,7 @@ def test_versions_that_nobody_keeps_may_go(uri, protection):
     assert 1 not in versions(uri)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("job", JOBS)
 def test_a_branch_survives_each_job(uri, job):
     lance.write_dataset(rows(10), lance.dataset(uri).create_branch("dev"), mode="append")
@@ -109,7 +111,7 @@ CONFIGS = [
 
 @pytest.mark.parametrize("config", CONFIGS, ids=str)
 @pytest.mark.parametrize("job", ["create", "compact"])
-@pytest.mark.sampled
+@pytest.mark.long
 def test_a_job_is_refused_just_if_lance_would_remove_a_version(uri, job, config):
     append(uri)
     append(uri)

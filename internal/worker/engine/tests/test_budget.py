@@ -79,6 +79,7 @@ def test_large_pages_are_indexed_from_copies_and_tested_in_ranges(uri, monkeypat
     assert (copy.call_count, after.version, after.base_paths()) == (3, ds.version + 1, {})
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("usual", "window"), [(budget.PARTITION, "9"), (1000, "1")])
 def test_a_merge_of_parts_reads_large_partitions_one_at_a_time(uri, monkeypatch, usual, window):
     monkeypatch.setattr(budget, "PARTITION", usual)

@@ -82,6 +82,7 @@ HISTORIES = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", HISTORIES)
 def test_the_upserts_of_the_history_decide_about_their_key(uri, name):
     upserts, expected = HISTORIES[name]
@@ -196,6 +197,7 @@ def test_a_small_part_of_the_table_gives_the_same_verdicts(uri, monkeypatch):
     assert "send only" in objection(uri, key=["id"])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("column", "kind", "operator", "used"),
     [

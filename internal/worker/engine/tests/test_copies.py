@@ -47,7 +47,7 @@ def enough_queries(monkeypatch, few_queries):
 
 
 @pytest.mark.parametrize(("texts", "times", "noise"), TABLES)
-@pytest.mark.sampled
+@pytest.mark.long
 def test_copies_do_not_flatter_a_coarse_index(tmp_path, texts, times, noise):
     rows = copied(texts, times, noise)
     uri = table(tmp_path / "t", rows)
@@ -96,7 +96,7 @@ def test_near_copies_end_at_a_gap(distances, hidden):
 
 
 @pytest.mark.parametrize("noise", [1e-3, 1e-2])
-@pytest.mark.sampled
+@pytest.mark.long
 def test_queries_may_be_near_copies_themselves(tmp_path, noise):
     """Then the hard part is to rank the rows of one group, under filters and with query options too."""
 

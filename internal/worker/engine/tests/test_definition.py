@@ -58,7 +58,7 @@ def replace(uri, column, kind, named=None, **more):
 
 
 @pytest.mark.parametrize(("column", "kind", "parameters"), TUNED)
-@pytest.mark.sampled
+@pytest.mark.long
 def test_a_rebuild_keeps_every_parameter(uri, column, kind, parameters):
     create(uri, column, kind, parameters)
     before = described(uri)

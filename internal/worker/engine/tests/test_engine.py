@@ -87,7 +87,7 @@ def compact(uri: str) -> None:
         ("id", "BLOOMFILTER", "", {"filter": "id = 5"}, "ScalarIndexQuery.*@idx", 1),
     ],
 )
-@pytest.mark.sampled
+@pytest.mark.long
 def test_every_type_is_built_and_used(uri, column, kind, properties, query, plan, found):
     query = query or {"nearest": {"column": "vector", "q": [0.5] * 8, "k": 3}}
     asked = request(uri, column=column, kind=kind, properties_json=properties)

@@ -83,6 +83,7 @@ def indexed(uri):
     return uri
 
 
+@pytest.mark.long
 def test_only_what_has_a_removed_value_is_rewritten(indexed):
     untouched = [f.metadata for f in lance.dataset(indexed).get_fragments()[1:]]
     forget(indexed)
@@ -120,6 +121,7 @@ def test_a_predicate_goes_that_has_matched_no_row(indexed):
     assert (holders(clean(indexed)), having(indexed, "nobody@"), segments(indexed)) == ([], [], before)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("doubt", ["gap", "damage", "other table"])
 def test_an_index_is_rebuilt_unless_the_history_proves_it_clean(indexed, doubt):
     clean(indexed)
@@ -169,6 +171,7 @@ def test_what_is_removed_meanwhile_is_for_the_next_erasure(indexed):
     assert ended["figures"]["unerased_since_ms"] == ended["figures"]["unwritten_since_ms"] >= 1000 * began
 
 
+@pytest.mark.long
 def test_a_restore_meanwhile_voids_the_work(indexed):
     forget(indexed)
     old = lance.dataset(indexed)
@@ -334,6 +337,7 @@ HIDING = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("kind", "version"),
     [(kind, version) for kind in HIDING for version in ("2.0", "2.1", "2.2") if (kind, version) != ("struct", "2.0")],
@@ -413,6 +417,7 @@ def test_a_write_that_fails_after_the_old_versions_are_gone_holds_nothing(uri):
     assert holders(clean(uri)) == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("history", ["whole", "cleaned"])
 def test_a_vector_that_was_overwritten_under_its_index_goes(indexed, history):
     ds = lance.dataset(indexed)
@@ -426,6 +431,7 @@ def test_a_vector_that_was_overwritten_under_its_index_goes(indexed, history):
     assert "rebuilt vector_idx" in erase(indexed)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("deleted", ["id = 5", "id = 500"])
 def test_a_delete_during_the_job_costs_no_second_rebuild(indexed, deleted):
     forget(indexed)

@@ -48,6 +48,7 @@ def retried_update(uri: str, overtake, where: str = "id = 124") -> None:
     assert len(set(Path(uri, "data").iterdir()) - before) == 2
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("stage", ["looking for removed values", "compacting", "updating indexes", "committing"])
 def test_a_delete_that_is_carried_over_is_for_the_next_erasure(indexed, stage):
     forget(indexed)

@@ -86,6 +86,7 @@ def test_managed_blobs_in_another_base(tmp_path, is_root):
     assert holders(clean(ds.uri)) == []
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "path",
     [

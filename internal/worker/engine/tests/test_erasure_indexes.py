@@ -136,6 +136,7 @@ MODELS = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("stable", [False, True])
 @pytest.mark.parametrize("kind", MODELS)
 def test_a_vector_index_is_trained_again(tmp_path, kind, stable):
@@ -168,6 +169,7 @@ def test_an_index_with_too_few_vectors_loses_its_training(tmp_path, unusable):
     assert_settled(ds.uri)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("resumed", [False, True])
 def test_a_new_index_with_centroids_from_before_the_removal(tmp_path, resumed):
     ds = with_outlier(tmp_path)
@@ -190,6 +192,7 @@ def test_an_index_that_is_created_after_the_rewrite_stays(uri):
     assert_settled(uri)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("poor", "outcome"), [(2, Outcome.DONE), (3, Outcome.REFUSED)])
 def test_a_training_that_loses_recall_is_repeated(uri, monkeypatch, poor, outcome):
     lance.dataset(uri).create_index("vector", "IVF_FLAT", num_partitions=2)

@@ -56,6 +56,7 @@ def assert_failed(ended: dict, outcome: Outcome, *texts: object) -> None:
     assert all(str(text) in ended["message"] for text in texts), ended
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("how", HARM)
 @pytest.mark.parametrize("folder", ["data", "_deletions", "_versions"])
 @pytest.mark.parametrize("mutation", ["CREATE", "OPTIMIZE", "COMPACT"])
@@ -75,7 +76,7 @@ def test_a_damaged_file_is_named(uri, mutation, folder, how):
 
 @pytest.mark.parametrize("how", HARM)
 @pytest.mark.parametrize(("column", "kind"), [("id", "BTREE"), ("text", "INVERTED"), ("vector", "IVF_FLAT")])
-@pytest.mark.sampled
+@pytest.mark.long
 def test_a_damaged_index_does_not_hold_up_the_others_and_can_be_rebuilt(uri, column, kind, how):
     assert run(request(uri, column=column, kind=kind, index_name="bad"))["outcome"] == Outcome.DONE
     assert run(request(uri, column="meta.source", kind="BITMAP"))["outcome"] == Outcome.DONE
@@ -110,6 +111,7 @@ def test_a_file_that_a_cleanup_took_from_an_old_version_is_no_damage(uri):
     assert (failure.outcome, failure.retry) == (Outcome.FAILED, True)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("text", "outcome"),
     [
@@ -147,6 +149,7 @@ def test_a_silent_store_is_unreachable(uri, monkeypatch):
     assert (ended["outcome"], ended["retry"]) == (Outcome.UNREACHABLE, True)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("answers", "outcome"),
     [
@@ -172,7 +175,7 @@ def test_a_commit_is_in_doubt_only_while_it_may_be_on_its_way(uri, monkeypatch, 
 
 @pytest.mark.parametrize(("folder", "mode"), [("_versions", 0o555), ("_versions", 0), ("data", 0), ("_indices", 0o555)])
 @pytest.mark.parametrize("mutation", ["REPLACE", "OPTIMIZE", "COMPACT"])
-@pytest.mark.sampled
+@pytest.mark.long
 def test_a_folder_without_permission(shared_uri, mutation, folder, mode):
     asked = request(shared_uri, mutation)
     Path(shared_uri, folder).chmod(mode)

@@ -27,6 +27,7 @@ def live(uri: str) -> set[Path]:
     return data.union(*(folder.iterdir() for folder in segments))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("old_writer", [False, True])
 @pytest.mark.parametrize("mutation", ["OPTIMIZE", "COMPACT", "REPLACE"])
 def test_the_bytes_are_those_on_disk_beside_other_writers(uri, monkeypatch, mutation, old_writer):
@@ -60,6 +61,7 @@ def test_a_build_counts_the_rows_that_it_read(uri):
     assert run(request(uri), lambda: append(uri))["figures"]["rows"] == ROWS
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("reader", "whole"), [("2.0.0", {"idx", "vectors"}), ("3.0.0", {"idx"})])
 def test_a_job_on_one_index_forecasts_the_next_on_all(uri, reader, whole):
     build(uri)
@@ -85,6 +87,7 @@ def test_a_damaged_index_does_not_fail_the_job_on_another(uri):
     assert (ended["outcome"], ended["figures"]["bytes_next_optimize"] > 0) == (Outcome.DONE, True), ended
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("stable", [False, True])
 @pytest.mark.parametrize("sized", [True, False], ids=["sized", "after an old writer"])
 @pytest.mark.usefixtures("through_lance")

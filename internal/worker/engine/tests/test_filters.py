@@ -98,7 +98,7 @@ def plant(tmp_path):
 
 
 @pytest.mark.parametrize(("kind", "name", "options"), GOOD)
-@pytest.mark.sampled
+@pytest.mark.long
 def test_a_good_index_passes(tmp_path, kind, name, options):
     values = pa.concat_arrays([COLUMNS[name], pa.nulls(20, COLUMNS[name].type)])
     ds = indexed(tmp_path, values, kind, stable=len(name) % 2 == 0, **options)
@@ -117,6 +117,7 @@ BAD = [
 ]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("kind", "name"), BAD)
 def test_an_index_of_other_rows_is_wrong(tmp_path, kind, name):
     indexed(tmp_path / "table", COLUMNS[name], kind)
@@ -181,6 +182,7 @@ def test_a_part_is_more_than_the_last_small_append(sizes):
     assert min(100, sum(sizes)) <= sum(fragment.physical_rows for fragment in part) <= 200 + max(sizes, default=0)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("tokenizer", "warns"), [("simple", True), ("ngram", True), ("icu", False)])
 def test_words_that_find_nothing_are_reported(tmp_path, tokenizer, warns):
     indexed(tmp_path, COLUMNS["chinese"], "INVERTED", base_tokenizer=tokenizer)

@@ -88,6 +88,7 @@ def index_versions(edited) -> dict[str, int]:
     return dict(sorted((kind, int(version)) for kind, version in seen))
 
 
+@pytest.mark.long
 def test_the_master_knows_which_formats_this_pylance_accepts(edited):
     measured = {
         "flags": [bit for bit in range(64) if accepts_flag(edited, bit)],

@@ -131,6 +131,7 @@ def recall_under(ds, where):
     return np.mean([np.isin(hits(query, False), hits(query, True)).mean() for query in embeddings(20, 1)])
 
 
+@pytest.mark.long
 def test_a_graph_serves_new_tenants_through_rounds_of_writes(uri):
     found = build(uri)
     assert (found["type"], "graph_missed" in found) == ("IVF_HNSW_SQ", False)
@@ -147,6 +148,7 @@ def test_a_graph_serves_new_tenants_through_rounds_of_writes(uri):
     assert recall_under(ds, "tenant = 6") == 1
 
 
+@pytest.mark.long
 def test_a_graph_that_misses_on_the_table_is_reported(uri, monkeypatch):
     real = verified.Verifier.measure
 

@@ -84,6 +84,7 @@ def at_the_commit() -> bool:
     return False
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", sorted({*WRITING, *JOBS}))
 def test_each_guard_stops_each_kind_of_job(tmp_path, monkeypatch, kind):
     model = str(tmp_path / "model")

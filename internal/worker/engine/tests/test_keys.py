@@ -62,6 +62,7 @@ def test_upserts_show_a_key_that_has_duplicates(uri, stable):
     assert key_of(uri) == counted(["name"], keys=2, extra_rows=3)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("sample", [20, upserts.SAMPLE])
 @pytest.mark.parametrize(
     ("turns", "keys", "extra_rows"),
@@ -171,6 +172,7 @@ def test_keys_are_read_only_on_request_and_key_only_checks_no_file(uri):
     assert verify(uri, key=["name"], key_only=True)["key"] == {"columns": ["name"], "source": "rule"}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("kind", "value"),
     [

@@ -82,7 +82,7 @@ def worn(request, tmp_path, monkeypatch) -> str:
 
 
 @pytest.mark.parametrize("seed", range(12))
-@pytest.mark.sampled
+@pytest.mark.long
 def test_random_writes_at_each_stage_cost_no_second_rewrite(worn, seed):
     dice = random.Random(seed)
     settings = {"lance.compaction.target_rows_per_fragment": dice.choice(["30", "150", "1000"])}
@@ -114,6 +114,7 @@ class Killed(Supervisor):
         self.last = paths
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("obstacle", ["", "Lance commits"])
 def test_the_drafts_of_a_killed_compaction_are_its_new_files_until_the_commit(worn, obstacle, monkeypatch):
     def contents(uri):
@@ -137,7 +138,7 @@ GIVEN_UP = {"add columns", "cast a column", "create an index", "compaction", "de
 
 @pytest.mark.parametrize("stage", STAGES)
 @pytest.mark.parametrize("kind", commits.COMMITS)
-@pytest.mark.sampled
+@pytest.mark.long
 def test_no_kind_of_commit_is_undone(worn, kind, stage):
     if kind == "deferred compaction" and lance.dataset(worn).has_stable_row_ids:
         kind = "compaction"  # Lance defers none with these indexes
@@ -171,7 +172,7 @@ def test_the_manifests_are_those_that_lance_makes_of_the_transactions(worn, tmp_
 
 @pytest.mark.parametrize("stable", [False, True])
 @pytest.mark.parametrize(("column", "kind", "named"), test_types.CASES)
-@pytest.mark.sampled
+@pytest.mark.long
 def test_each_type_of_index_fares_as_in_a_compaction_by_lance(tmp_path, column, kind, named, stable):
     uri, twin = str(tmp_path / "t"), str(tmp_path / "twin")
     metadata = {"ARROW:extension:name": "geoarrow.wkb"} if column == "geometry" else None
@@ -258,6 +259,7 @@ def test_an_older_reader_with_stable_row_ids_is_served_beside_a_writer(tmp_path)
     check_indexes(ds.uri)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("unverified", [False, True])
 def test_a_cleanup_by_others_leaves_no_gap_to_commit_in_and_no_missing_file(worn, unverified):
     def clean(ds):
@@ -294,6 +296,7 @@ def test_an_application_that_would_not_retry_keeps_its_fragments(tmp_path):
     assert "deletes are not carried over since the table is used with Lance" in ended["message"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("lost", [1, 2], ids=["reservation", "rewrite"])
 def test_a_commit_whose_answer_is_lost_keeps_its_files(worn, monkeypatch, lost):
     create, puts = LocalStore.create, []

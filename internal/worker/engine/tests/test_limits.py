@@ -40,6 +40,7 @@ def true_recall(uri: str, limit: int) -> float:
     return float(np.mean(shares))
 
 
+@pytest.mark.long
 def test_a_check_reports_what_other_queries_get_at_each_limit(tmp_path):
     uri = table(tmp_path)
     measured(named(uri, "IVF_RQ", properties={"num_partitions": "1", "num_bits": "2"}))
@@ -52,6 +53,7 @@ def test_a_check_reports_what_other_queries_get_at_each_limit(tmp_path):
         assert result["recall"] == pytest.approx(true_recall(uri, result["limit"]), abs=tolerance)
 
 
+@pytest.mark.long
 def test_an_index_that_meets_the_target_only_at_the_usual_limit_is_rejected(tmp_path):
     uri = table(tmp_path)
     coarse = {"num_partitions": "1", "num_bits": "2"}
@@ -80,6 +82,7 @@ def test_a_table_may_have_fewer_rows_than_the_limit(tmp_path):
     assert {result["recall"] for result in found["limits"]} == {1}
 
 
+@pytest.mark.long
 def test_distance_ranges_get_exact_distances(tmp_path):
     found = measured(chosen(table(tmp_path), exact_distances=True))
 

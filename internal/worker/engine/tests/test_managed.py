@@ -55,6 +55,7 @@ def copied(uri: str) -> str:
     return str(copy)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_a_blob_goes_with_its_last_row_whatever_its_times(tmp_path, layout):
     ds = blob_table(tmp_path, layout)

@@ -43,6 +43,7 @@ def uri(tmp_path) -> str:
     return path
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("stable", [False, True])
 @pytest.mark.parametrize(
     "commits",
@@ -86,6 +87,7 @@ def test_the_transaction_of_a_failed_commit_is_not_applied(uri):
     assert (unasked(uri), content(uri)) == (Outcome.DONE, whole)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("way", ["empty", "truncated", "zeroed", "missing"])
 def test_lost_commits_keep_their_numbers_and_their_files(uri, way):
     append(uri, 1000).tags.create("late", 2)
@@ -115,6 +117,7 @@ def test_a_copy_that_turns_up_brings_lost_commits_back(uri, tmp_path):
     assert content(uri) == content(copy)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("last", [lambda ds: ds.insert(rows(2000, 10)), lambda ds: ds.delete("id = 5")])
 @pytest.mark.parametrize("damage", [harm, lose])
 def test_no_repair_builds_unasked_on_a_placeholder_that_the_next_commit_never_saw(uri, last, damage):
@@ -180,6 +183,7 @@ def two_placeholders(uri):
     set_aside_before_last(uri, 2)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("history", "commits"), [(restored_since, 1), (cleaned_up, 1), (vacated, 1), (two_placeholders, 2)]
 )
@@ -199,6 +203,7 @@ def overwritten(uri):
     set_aside_before_last(uri)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("history", [cleaned_up, vacated, two_placeholders, overwritten])
 def test_an_open_handle_notices_that_a_replay_has_given_its_fragments_other_ids(uri, history):
     append(uri, 1000)

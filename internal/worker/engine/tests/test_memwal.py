@@ -40,6 +40,7 @@ def check(uri: str, ended: dict, outcome: Outcome) -> None:
         writer.put(ds.head(1))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("old", "new", "outcome"),
     [
@@ -66,6 +67,7 @@ def test_a_maintained_name_is_protected_after_its_index_is_gone(tmp_path):
     assert len(list(Path(uri, "_indices").iterdir())) == 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("maintained", [None, []])
 def test_other_indexes_are_free(tmp_path, maintained):
     uri = table(tmp_path, "id", "BTREE", maintained_indexes=maintained)

@@ -76,6 +76,7 @@ def unindexed(uri: str) -> set[int]:
     return {f.fragment_id for f in ds.get_fragments()}.difference(*(s.fragment_ids for s in description.segments))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("between", WRITES)
 def test_the_coverage_is_that_of_the_other_order(uri, between):
     writes = ["move", between, "move", "move another"]

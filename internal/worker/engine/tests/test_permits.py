@@ -51,6 +51,7 @@ def pauses(monkeypatch) -> list[int]:
     return seconds
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("kind", [*WRITING, "REPAIR index"])
 def test_each_kind_of_job_asks_before_its_first_change(table, kind):
     request, leader = JOBS[kind](table), Leader(table)

@@ -71,6 +71,7 @@ def test_what_filters_cost_is_reported_with_its_cure(uri):
     assert np.isfinite(distances_of_a_tenant(uri, **cure)).all()
 
 
+@pytest.mark.long
 def test_a_check_filters_on_the_indexed_columns(uri):
     measured(named(uri, "IVF_SQ", properties=PARTITIONED))
     lance.dataset(uri).create_scalar_index("Kind", "BITMAP")
@@ -81,7 +82,7 @@ def test_a_check_filters_on_the_indexed_columns(uri):
 
 
 @pytest.mark.parametrize(("cheap", "columns", "holds"), [(True, [], True), (False, [], False), (False, ["kind"], True)])
-@pytest.mark.sampled
+@pytest.mark.long
 def test_the_choice_holds_under_filters_where_that_is_cheap_or_asked_for(uri, monkeypatch, cheap, columns, holds):
     if not cheap:
         monkeypatch.setattr(candidates, "SPEED", dict.fromkeys(candidates.SPEED, 1000))
@@ -90,6 +91,7 @@ def test_the_choice_holds_under_filters_where_that_is_cheap_or_asked_for(uri, mo
     assert (found["filtered_recall"] >= 0.95, not warnings_of(found)) == (holds, holds)
 
 
+@pytest.mark.long
 def test_a_named_filter_is_binding(uri):
     before = contents(uri)
     ended = named(uri, "IVF_SQ", properties=PARTITIONED, min_recall=0.9, filter_columns=["Kind"])
@@ -135,6 +137,7 @@ def test_filters_on_any_column(tmp_path, values, sizes):
     assert (seen <= sizes, bool(seen)) == (True, bool(sizes))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["items", "items.item.a"])
 def test_a_filter_that_cannot_be_tested_is_named(tmp_path, name):
     rows = pa.table({"items": [[{"a": i}] for i in NUMBERS], "vector": column(VECTORS[:600])})
@@ -143,6 +146,7 @@ def test_a_filter_that_cannot_be_tested_is_named(tmp_path, name):
     assert not any("column" in result for result in found["filters"])
 
 
+@pytest.mark.long
 def test_reported_filters_are_on_the_tables_own_categories(uri):
     found = measured(named(uri, "IVF_SQ", properties=PARTITIONED))
     (real,) = [result for result in found["filters"] if "column" in result]

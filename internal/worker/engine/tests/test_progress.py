@@ -8,6 +8,7 @@ from engine.tests.test_engine import append, request
 from engine.tests.test_maintenance import build
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("mutation", "index", "stage", "counts"),
     [

@@ -117,6 +117,7 @@ def test_row_ids_in_data_files_are_judged_by_their_count(uri, indexed_first, lef
     assert deleted_rows(uri) == left
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("kind", ["IVF_PQ", "IVF_SQ", "IVF_RQ", "IVF_HNSW_FLAT", "IVF_HNSW_SQ"])
 def test_our_merge_frees_the_fragments_of_each_vector_index(tmp_path, kind):
     uri = str(tmp_path / "table")

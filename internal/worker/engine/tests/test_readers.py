@@ -118,6 +118,7 @@ def unsafe(ended: dict) -> list[str]:
     return [index for index, notice in notices if notice.code == Reason.INDEX_UNSAFE]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["BTREE", "BITMAP"])
 @pytest.mark.parametrize("write", ["append", "update"])
 def test_nulls_that_arrive_before_an_indexed_key_are_reported(tmp_path, kind, write):
@@ -141,6 +142,7 @@ def test_nulls_that_arrive_before_an_indexed_key_are_reported(tmp_path, kind, wr
     assert unsafe(done(path, "REPLACE", "9.0.0", kind=kind, index_name="key", by_name=True)) == ["key"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("primary", [False, True])
 def test_a_named_index_through_which_upserts_lose_writes_is_refused_or_reported(tmp_path, primary):
     path = str(tmp_path)
@@ -157,6 +159,7 @@ def test_a_named_index_through_which_upserts_lose_writes_is_refused_or_reported(
     assert unsafe(done(path, "CHECK", "15.0.0", index_name="")) == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("reader", ["11.0.0", "14.0.0"])
 def test_no_recall_of_multivectors_is_promised_to_a_lance_that_searches_otherwise(tmp_path, reader):
     path = str(tmp_path)
@@ -273,6 +276,7 @@ def test_features_are_found_in_the_table(uri):
     assert [name for name in names if not Features(ds, "TAGS").has(name)] == ["stable_row_ids"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("column", "kind"), [("id", "BTREE"), ("id", "ZONEMAP"), ("tags", "LABEL_LIST")])
 def test_no_build_adds_a_flag_that_the_reader_lacks(stable, findings, tmp_path, column, kind):
     assert ROW_ADDRESSES in refusal(stable, "CREATE", "14.0.0", column=column, kind=kind)

@@ -89,6 +89,7 @@ def contents(uri):
     }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("metric", "target"),
     [
@@ -121,6 +122,7 @@ def test_partitions_grow_until_a_plain_query_probes_enough(tmp_path, monkeypatch
     assert true_recall(uri, queries=dice.normal(size=(100, 64)), nprobes=20) >= 0.95
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("rows", [1, 2, 11, 1000])
 def test_a_small_table_loses_nothing(tmp_path, rows):
     found = measured(chosen(table(tmp_path / "t", embeddings(rows))))
@@ -160,6 +162,7 @@ def test_a_target_that_only_query_options_reach_leaves_the_table_alone(uri):
     assert measured(chosen(uri, max_index_bytes=ROWS * 40, min_recall=lower))["bytes"] <= ROWS * 40
 
 
+@pytest.mark.long
 def test_a_size_that_nothing_fits(uri):
     for ended in (chosen(uri, max_index_bytes=1000), named(uri, "IVF_SQ", max_index_bytes=1000)):
         assert (ended["outcome"], "raise --max-size" in ended["message"]) == (Outcome.REJECTED, True)
@@ -177,11 +180,13 @@ def test_a_named_index_is_built_as_asked_with_a_warning(uri):
     assert measured(named(uri, "IVF_RQ", "REPLACE", min_recall=0.95), Outcome.REJECTED)["recall"] < 0.95
 
 
+@pytest.mark.long
 def test_a_coarse_index_is_not_taken_for_a_wrong_one(tmp_path):
     uri = table(tmp_path / "t", np.random.default_rng(0).normal(size=(ROWS, 128)).astype(np.float32))
     assert measured(named(uri, "IVF_PQ", properties={"num_sub_vectors": 1}))["recall"] < 0.3
 
 
+@pytest.mark.long
 def test_an_unasked_rebuild_does_not_lower_recall(uri):
     old = measured(named(uri, "IVF_RQ", properties={"num_bits": 8}))["recall"]
     before = contents(uri)
@@ -231,6 +236,7 @@ def cut_off(uri, _, build, job, ds, recipe, _checkpoint):
     return segment
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("plant", [other_rows, cut_off])
 @pytest.mark.parametrize(
     ("column", "kind"),
@@ -253,6 +259,7 @@ def awkward(dimension=DIMENSION):
     return pa.array([None if i % 50 == 5 else row for i, row in enumerate(vectors)], pa.list_(pa.float32(), dimension))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("metric", ["l2", "cosine", "dot", "hamming"])
 def test_the_shortlist_changes_no_distance(tmp_path, monkeypatch, metric):
     bits = column(np.packbits(embeddings(ROWS, dimension=128) > 0, axis=1))
@@ -279,7 +286,7 @@ def test_recall_is_the_same_without_a_shortlist(uri, monkeypatch):
 
 
 @pytest.mark.parametrize("metric", ["l2", "cosine"])
-@pytest.mark.sampled
+@pytest.mark.long
 def test_duplicates_are_no_misses(tmp_path, metric):
     vectors = awkward() if metric == "l2" else np.repeat(embeddings(60), 50, axis=0)
     uri = table(tmp_path / "t", vectors)
@@ -331,6 +338,7 @@ def test_the_oldest_file_format(tmp_path):
     assert measured(checked(uri))["recall"] >= 0.95
 
 
+@pytest.mark.long
 def test_a_clone_beside_the_table_leaves_nothing(uri, monkeypatch):
     measured(named(uri, "IVF_SQ"))
     table(uri, embeddings(500, 3), mode="append")
@@ -349,6 +357,7 @@ def test_what_cannot_be_tested_is_not_called_wrong(tmp_path):
     assert [(m["queries"], "wrong" in m, len(warnings_of(m))) for m in found] == [(0, False, 1)] * 3
 
 
+@pytest.mark.long
 def test_a_check_measures_each_index_and_writes_nothing(uri):
     assert checked(uri)["outcome"] == Outcome.NOTHING_TO_DO
     ds = lance.dataset(uri)
@@ -376,6 +385,7 @@ def test_a_check_with_the_users_own_queries(uri):
     assert (found["queries"], found["recall"]) == (60, pytest.approx(true_recall(uri, queries=queries), abs=0.005))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("damage", [lambda file: file.write_bytes(bytes(file.stat().st_size)), Path.unlink])
 def test_damage_in_another_column_is_not_blamed_on_an_index(tmp_path, damage):
     words = [f"word{i} of lance" for i in range(500)]

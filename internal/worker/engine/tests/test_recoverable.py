@@ -62,6 +62,7 @@ def test_the_damaged_file_goes_and_one_that_returns_later_is_no_orphan(uri):
     assert (file.name in reclaim(uri)["message"], file.exists()) == (True, True)
 
 
+@pytest.mark.long
 def test_an_erasure_names_the_file(uri):
     file = data_file(uri)
     whole = file.read_bytes()

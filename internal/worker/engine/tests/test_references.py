@@ -74,6 +74,7 @@ def play(uri: str, seed: int, **layout) -> None:
         ds = lance.dataset(uri)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(2))
 @pytest.mark.parametrize(
     "layout",
@@ -104,6 +105,7 @@ def test_so_it_is_for_files_that_the_application_has_named(uri, name):
     assert ours(uri) == of_lance(uri)
 
 
+@pytest.mark.long
 def test_a_flipped_bit_is_noticed_or_misleads_no_more_than_it_does_lance(tmp_path):
     uri = str(tmp_path / "table")
     ds = lance.write_dataset(pa.table({"id": [1, 2]}), uri)

@@ -101,6 +101,7 @@ def test_all_is_taken_from_a_copy(uri, tmp_path, way):
     assert digests(copy) == whole
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("lacks", [["_versions"], ["_versions", "_transactions"], ["_versions", "data"], []])
 def test_a_half_done_copy_is_completed(uri, tmp_path, lacks):
     append(uri, 1000)
@@ -134,6 +135,7 @@ def test_a_copy_that_went_its_own_way_or_has_the_same_damage_is_not_used(uri, tm
     assert actions(verify(uri, copy=copy, read_share=1)) == ["set_aside", "drop_fragments"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("options", [{}, {"enable_stable_row_ids": True}, {"data_storage_version": "2.0"}])
 def test_compacted_rows_are_recovered_with_what_happened_since(tmp_path, options):
     uri = str(tmp_path / "table")
@@ -322,6 +324,7 @@ def test_only_the_rows_of_a_damaged_blob_go(tmp_path):
     assert lance.dataset(uri).to_table(columns=["id"])["id"].to_pylist() == [0, 1]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("part", [0, -1])
 def test_indexes_are_rebuilt_as_they_were(uri, part):
     def definitions() -> dict:
@@ -454,6 +457,7 @@ class Killed(BaseException):
     pass
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("first_kill", [0, pytest.param(1, marks=pytest.mark.long)])
 def test_a_repair_that_dies_at_any_write_is_finished_by_its_retry(tmp_path, monkeypatch, first_kill):
     model, copy = str(tmp_path / "model"), str(tmp_path / "copy")
@@ -515,6 +519,7 @@ def history(uri: str, dice: random.Random) -> None:
         )()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", [*range(8), *(pytest.param(n, marks=pytest.mark.long) for n in range(8, 150))])
 def test_the_announced_loss_is_the_loss_that_happens(tmp_path, seed):
     uri, dice = str(tmp_path / "table"), random.Random(seed)

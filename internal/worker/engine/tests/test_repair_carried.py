@@ -84,7 +84,7 @@ def check_recovered(uri: str, files: list[Path]) -> None:
     assert not found(verify(uri, read_share=1))
 
 
-@pytest.mark.sampled
+@pytest.mark.long
 @pytest.mark.parametrize("stable", [False, True])
 @pytest.mark.parametrize("files", FILES)
 @pytest.mark.parametrize("deleted", DELETES)
@@ -122,6 +122,7 @@ def test_the_old_rows_of_an_upsert_stay_deleted(tmp_path):
     check_recovered(uri, [deletion_file(uri)])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("damaged", [("data",), ("later",), ("first", "later"), ("data", "first", "later")])
 def test_later_deletes_stay(tmp_path, damaged):
     uri = carry(create(tmp_path))
@@ -138,6 +139,7 @@ def test_a_branch_gets_its_own_files(tmp_path):
     assert lance.dataset(uri).checkout_version(("side", None)).to_table() == whole
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("stable", [False, True])
 @pytest.mark.parametrize("deleted", ["some rows", "the first fragment"])
 def test_its_manifest_is_made_again(tmp_path, deleted, stable):

@@ -55,6 +55,7 @@ def check_restored(uri: str, file: Path, way: str = "empty") -> None:
     assert not differences(original, described(file))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("stable", [False, pytest.param(True, marks=pytest.mark.long)])
 @pytest.mark.parametrize("kind", COMMITS)
 def test_the_newest_manifest_is_equal_or_its_loss_is_announced(uri, kind, stable):
@@ -75,6 +76,7 @@ def test_the_newest_manifest_is_equal_or_its_loss_is_announced(uri, kind, stable
     assert all(ds.stats.index_stats(found.name)["num_unindexed_rows"] == 0 for found in reuse.indexes(ds))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", UNPROVEN)
 @pytest.mark.parametrize("witness", ["next manifest", "remains"])
 def test_other_files_prove_what_a_transaction_leaves_out(uri, kind, witness):
@@ -100,6 +102,7 @@ def test_a_later_change_of_the_metadata_proves_nothing(uri):
     assert ("schema metadata" in texts(uri), unasked(uri)) == (True, Outcome.DAMAGED)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("stable", [False, True])
 def test_a_compaction_without_indexes_its_reservation_and_the_first_commit(uri, stable):
     compact(create(uri, enable_stable_row_ids=stable))
@@ -131,6 +134,7 @@ def writer(version: str) -> bytes:
     return protobuf.replaced(b"", {1: b"lance", 2: version.encode()})
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("kind", ["update", "compaction", "delete of all rows"])
 def test_a_replay_updates_what_an_older_vector_index_covers(uri, kind):
     ds = create(uri, enable_stable_row_ids=True)
@@ -164,6 +168,7 @@ def test_a_delete_is_not_replayed_on_fragments_with_other_ids(uri):
     assert (verify(uri)["plan"]["loss"]["unknown_commits"], unasked(uri)) == (1, Outcome.DAMAGED)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("kind", ["add columns", "overwrite", "overwrite with other metadata"])
 def test_a_crash_that_has_destroyed_all_of_a_commit_is_still_repaired_unasked(uri, kind):
     ds = create(uri)
@@ -219,6 +224,7 @@ def test_a_transaction_that_an_older_cleanup_deletes_at_a_fork_is_no_damage(uri,
     assert len(found(verify(uri))) == damaged
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("fork", ["branch", "clone"])
 @pytest.mark.parametrize("lance_version", ["14.0.2", "15.0.0"])  # the application's commit, and one of ours
 def test_the_feature_flag_of_a_fork_does_not_reach_its_source(uri, tmp_path, fork, lance_version):
@@ -240,6 +246,7 @@ def test_the_feature_flag_of_a_fork_does_not_reach_its_source(uri, tmp_path, for
     assert not differences(original, described(file))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("branch", ["side", "leaf"])
 def test_the_first_manifest_of_a_branch_comes_from_its_parent(uri, branch):
     ds, fork = forked(uri)
@@ -250,6 +257,7 @@ def test_the_first_manifest_of_a_branch_comes_from_its_parent(uri, branch):
     check_restored(uri, manifest_of(f"{uri}/tree/side", fork + 1))
 
 
+@pytest.mark.long
 def test_the_first_manifest_of_a_clone_comes_from_its_source_with_consent(uri, tmp_path):
     ds, fork = forked(uri)
     clone = str(tmp_path / "clone.lance")
@@ -261,6 +269,7 @@ def test_the_first_manifest_of_a_clone_comes_from_its_source_with_consent(uri, t
     assert not differences(original, described(manifests(clone)[0]))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("newest", [False, True])
 def test_a_number_that_a_clone_refers_to_gets_its_own_content_or_none(uri, tmp_path, newest):
     ds, fork = forked(uri)

@@ -77,6 +77,7 @@ def part_file(uri: str) -> Path:
     return next(Path(uri).glob("_indices/*/page_data.lance"))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("kind", "metric"),
     [
@@ -112,6 +113,7 @@ def test_a_resumed_vector_index_is_like_one_of_a_single_build(uri, monkeypatch, 
     assert np.abs(distances - expected).mean() < 0.05 * np.abs(expected).mean()
 
 
+@pytest.mark.long
 def test_a_resumed_full_text_index_gives_the_same_scores(uri):
     twin = lance.dataset(shutil.copytree(uri, f"{uri}-twin"))
     twin.create_scalar_index("text", "INVERTED")
@@ -149,6 +151,7 @@ CHANGES = {  # and how many of the two finished parts stay, without and with sta
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("stable", [False, pytest.param(True, marks=pytest.mark.long)])
 @pytest.mark.parametrize("name", CHANGES)
 def test_only_parts_that_are_still_right_are_used(tmp_path, name, stable):
@@ -164,6 +167,7 @@ def test_only_parts_that_are_still_right_are_used(tmp_path, name, stable):
         assert indexed == scanned, where
 
 
+@pytest.mark.long
 def test_a_damaged_part_costs_one_attempt(uri):
     interrupt(uri)
     part_file(uri).write_bytes(bytes(part_file(uri).stat().st_size))
@@ -171,11 +175,13 @@ def test_a_damaged_part_costs_one_attempt(uri):
     assert finish(uri)["build_parts"] == 0
 
 
+@pytest.mark.long
 def test_other_parameters_start_over(uri):
     interrupt(uri, column="text", kind="INVERTED")
     assert finish(uri, column="text", kind="INVERTED", properties_json='{"stem": "false"}')["build_parts"] == 0
 
 
+@pytest.mark.long
 def test_a_choice_is_not_made_again(uri, monkeypatch):
     asked = {"column": "vector", "kind": "IVF_PQ", "choose": True}
     interrupt(uri, **asked)
@@ -183,6 +189,7 @@ def test_a_choice_is_not_made_again(uri, monkeypatch):
     assert finish(uri, **asked)["build_parts"] == ROWS // 2
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("stage", "retries", "kept"), [("join_parts", 1, True), ("join_parts", 2, False), ("build_parts", 1, False)]
 )
@@ -220,6 +227,7 @@ def test_an_attempt_that_was_taken_over_commits_nothing(uri, monkeypatch):
     assert (operations.run(request(uri), Supervisor())["outcome"], coverage(uri)) == (Outcome.CONFLICT, [])
 
 
+@pytest.mark.long
 def test_abandoned_parts_are_removed(uri, monkeypatch):
     def clean() -> set[str]:
         operations.run(request(uri, "CLEANUP", older_than_ms=0), Supervisor())
@@ -254,6 +262,7 @@ def test_a_json_column_is_built_in_one_piece(tmp_path):
     assert "build_whole" in finish(uri, column="doc", kind="INVERTED")
 
 
+@pytest.mark.long
 def test_a_type_that_cannot_be_split_says_so(uri):
     watcher = Watcher()
     end = operations.run(request(uri, column="vector", kind="IVF_HNSW_SQ"), watcher)

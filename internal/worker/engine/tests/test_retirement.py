@@ -106,6 +106,7 @@ def test_after_one_denied_delete_each_version_is_whole_or_gone(uri, folder, left
     assert (keep(uri, "CLEANUP")["outcome"], versions(uri), is_clean(uri)) == (Outcome.DONE, [3], True)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("tagged", [False, True])
 def test_the_next_cleanup_finishes_after_a_kill_at_any_step(uri, tmp_path, tagged):
     copies = []

@@ -120,6 +120,7 @@ def test_a_compaction_of_updated_rows(tmp_path, reader, hides):
     assert lance.dataset(uri).to_table(with_row_id=True) == before
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("stage", STAGES)
 def test_no_gap_hides_a_row_that_is_updated_during_a_compaction(tmp_path, stage):
     uri = str(tmp_path / "t.lance")

@@ -19,6 +19,7 @@ def stopped_early(each, stop):
     return next(filter(stop.certain, steps), Recall(each))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("hit", "lost"), [(0.99, 0), (0.97, 0), (0.95, 0), (0.93, 0), (1, 0.02), (0.99, 0.04)])
 def test_an_early_stop_overstates_hardly_more_often_than_all_queries(hit, lost):
     """Each neighbour is found with some chance, and some queries find none."""
@@ -34,6 +35,7 @@ def test_an_early_stop_overstates_hardly_more_often_than_all_queries(hit, lost):
     assert (sum(len(recall.each) for recall in found) < 200 * 110) == (true == 0.99)
 
 
+@pytest.mark.long
 def test_a_low_filtered_recall_is_rarely_overstated():
     dice = random.Random(1)
     samples = [Recall(dice.choices([1, 1, 1, 0.7, 0.3], k=100)) for _ in range(2000)]
@@ -43,6 +45,7 @@ def test_a_low_filtered_recall_is_rarely_overstated():
     assert all(sampling.cautious(recall, recall.value + recall.error) == recall.value for recall in samples)
 
 
+@pytest.mark.long
 def test_an_exact_index_gets_few_queries_and_no_options(tmp_path, monkeypatch):
     monkeypatch.setattr(truth, "QUERIES", 200)
     uri = table(tmp_path / "t", embeddings(2000))
@@ -52,6 +55,7 @@ def test_an_exact_index_gets_few_queries_and_no_options(tmp_path, monkeypatch):
     assert "options" not in found
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("bits", "advice"), [(8, False), (1, True)])
 def test_a_rules_check_tries_options_only_as_advice(tmp_path, bits, advice):
     uri = table(tmp_path / "t", embeddings(2000))
@@ -59,6 +63,7 @@ def test_a_rules_check_tries_options_only_as_advice(tmp_path, bits, advice):
     assert ("options" in measured(checked(uri, routine=True, min_recall=0.9))) == advice
 
 
+@pytest.mark.long
 def test_a_choice_says_when_distances_become_estimates(tmp_path, monkeypatch):
     uri = table(tmp_path / "t", embeddings(2000))
     assert measured(chosen(uri))["type"] == "IVF_FLAT"

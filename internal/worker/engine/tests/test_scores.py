@@ -37,7 +37,7 @@ def errors(uri, metric, **options):
 
 
 @pytest.mark.parametrize("metric", ["l2", "dot"])
-@pytest.mark.sampled
+@pytest.mark.long
 def test_the_error_of_distances_is_the_one_that_queries_get(uri, metric):
     found = measured(named(uri, "IVF_RQ", properties={"metric": metric, "num_bits": 3}))
     seen, exact = errors(uri, metric)
@@ -47,6 +47,7 @@ def test_the_error_of_distances_is_the_one_that_queries_get(uri, metric):
     assert measured(named(uri, "IVF_FLAT", "REPLACE"))["distance_error"] == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("factor", [0.5, 2])
 def test_an_index_with_another_scale_is_not_committed(uri, monkeypatch, factor):
     def scaled(*args, **more):
@@ -60,7 +61,7 @@ def test_an_index_with_another_scale_is_not_committed(uri, monkeypatch, factor):
 
 
 @pytest.mark.parametrize("kind", ["IVF_SQ", "IVF_RQ"])
-@pytest.mark.sampled
+@pytest.mark.long
 def test_cosine_distances_are_those_of_the_applications_lancedb(uri, kind):
     found = measured(named(uri, kind, properties=COSINE))
     seen, exact = errors(uri, "cosine")
@@ -73,6 +74,7 @@ def test_cosine_distances_are_those_of_the_applications_lancedb(uri, kind):
     assert (rebuilt["distance_error"], "adjust thresholds" in warnings_of(rebuilt)[0]) == (0, True)
 
 
+@pytest.mark.long
 def test_a_person_may_ask_for_the_doubled_distances_of_the_applications_own_index(uri):
     assert named(uri, "IVF_SQ", properties=COSINE, oldest_reader="8.0.0")["outcome"] == Outcome.REFUSED
     found = measured(named(uri, "IVF_SQ", properties=COSINE, oldest_reader="8.0.0", by_name=True, metric_is_named=True))
@@ -80,11 +82,13 @@ def test_a_person_may_ask_for_the_doubled_distances_of_the_applications_own_inde
     assert ("wrong" in found, only.severity, "twice the exact" in only.detail) == (False, Severity.NOTE, True)
 
 
+@pytest.mark.long
 def test_a_build_of_pq_with_dot_warns_of_optimize(uri):
     found = measured(named(uri, "IVF_PQ", properties={"metric": "dot", "num_sub_vectors": 8}))
     assert any("any optimize() ruins" in warning for warning in warnings_of(found))
 
 
+@pytest.mark.long
 def test_unindexed_rows_make_distances_exact(uri):
     measured(named(uri, "IVF_SQ", properties=COSINE))
     table(uri, embeddings(10, 2), mode="append")
@@ -92,6 +96,7 @@ def test_unindexed_rows_make_distances_exact(uri):
     assert (found["distance_error"], "wrong" in found) == (0, False)
 
 
+@pytest.mark.long
 def test_a_build_warns_where_queries_without_a_metric_get_another(uri):
     def warned(mutation, metric):
         found = measured(named(uri, "IVF_FLAT", mutation, metric and {"metric": metric}))

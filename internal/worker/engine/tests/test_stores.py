@@ -55,7 +55,7 @@ def store():
 
 
 @pytest.mark.parametrize(("status", "code"), [(503, "SlowDown"), (429, ""), (403, "RequestLimitExceeded")])
-@pytest.mark.sampled
+@pytest.mark.long
 def test_throttling_is_named_and_retried(uri, store, status, code):
     options = store(GET=(status, f"<Error><Code>{code}</Code></Error>"), HEAD=(status, ""))
     options |= {"client_max_retries": "0", "lance_aimd_max_retries": "0"}

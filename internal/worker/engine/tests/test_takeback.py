@@ -46,7 +46,7 @@ def written(uri: str, write: str, pattern: str = "data/*") -> list[Path]:
     return sorted(set(Path(uri).glob(pattern)) - before)
 
 
-@pytest.mark.sampled
+@pytest.mark.long
 @pytest.mark.parametrize("stable", [False, True])
 @pytest.mark.parametrize("later", LATER)
 @pytest.mark.parametrize("write", WRITES)

@@ -188,6 +188,7 @@ def test_a_merge_that_is_refused_is_no_failure(uri):
     assert keep(uri, "COMPACT", merge_only=True)["outcome"] == Outcome.NOTHING_TO_DO
 
 
+@pytest.mark.long
 def test_small_writes_leave_the_large_fragment_and_segments_alone(tmp_path):
     uri = str(tmp_path / "table")
     lance.write_dataset(rows(5000), uri).create_scalar_index("text", "INVERTED")
@@ -203,6 +204,7 @@ def test_small_writes_leave_the_large_fragment_and_segments_alone(tmp_path):
     assert ds.to_table(full_text_query="word10015")["id"].to_pylist() == [10_015]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("reader", "table", "scalar", "vector"),
     [
@@ -281,6 +283,7 @@ def test_nothing_is_written_to_a_full_disk(uri, monkeypatch, mutation):
     assert set(Path(uri).rglob("*")) == before
 
 
+@pytest.mark.long
 def test_a_graph_keeps_its_parameters_through_optimize_and_compaction(uri):
     lance.dataset(uri).create_index("vector", "IVF_HNSW_SQ", num_partitions=8, m=48, ef_construction=400)
     for i in range(8):

@@ -138,7 +138,7 @@ def check(uri, column):
 
 
 @pytest.mark.parametrize(("column", "kind", "named"), CASES)
-@pytest.mark.sampled
+@pytest.mark.long
 def test_an_index_is_built_rebuilt_and_maintained(tmp_path, column, kind, named):
     uri = str(tmp_path)
     table = write(uri, COLUMNS[column], {"ARROW:extension:name": "geoarrow.wkb"} if column == "geometry" else None)

@@ -179,6 +179,7 @@ def test_a_lost_commit_is_not_undone_after_a_cleanup_around_a_tag(uri):
     assert_refused(ended, "cleanup")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("position", [0, 1])
 def test_dropped_fragments_come_back_for_a_copy_that_turned_up(uri, tmp_path, position):
     lance.dataset(uri).delete("id % 10 = 0")

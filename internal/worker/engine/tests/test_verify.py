@@ -101,6 +101,7 @@ def test_a_long_history_is_followed_in_part_and_says_so(uri, monkeypatch):
     assert "of the 1 version" in notes_of(report)[0]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("options", [{}, {"enable_stable_row_ids": True}, {"data_storage_version": "legacy"}])
 def test_no_alarm_on_a_healthy_table_its_branches_and_its_clones(tmp_path, options):
     uri = str(tmp_path / "table")
@@ -147,6 +148,7 @@ def test_damage_behind_a_whole_footer_is_found_by_reading(uri, kind):
     assert (seen, max(read) <= 1500, len(read) > 3) == (set(name), True, True)
 
 
+@pytest.mark.long
 @pytest.mark.sandboxed
 def test_bytes_at_which_lance_aborts(uri):
     file = data_file(uri, 1)
@@ -242,7 +244,7 @@ def test_a_manifest_of_a_newer_format_is_no_damage(uri, change):
 
 
 @pytest.mark.parametrize(("status", "expected"), [(403, Outcome.DENIED), (503, Outcome.UNREACHABLE)])
-@pytest.mark.sampled
+@pytest.mark.long
 def test_a_store_that_refuses_is_no_damage(store, status, expected):  # noqa: F811
     options = store(GET=(status, ""), HEAD=(status, "")) | {"client_max_retries": "0"}
     assert outcome("s3://bucket/t", storage_options=options) == (expected, False)

@@ -232,6 +232,7 @@ def test_the_witnesses_make_room_if_nothing_else_does(uri, monkeypatch):
     assert (versions(uri), newest(uri).operation.deleted_fragment_ids) == ([4, 5], [2])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("way", ["empty", "truncated"])
 @pytest.mark.parametrize("operation", ["Delete", "Merge", "Update", "Rewrite"])
 def test_a_damaged_barrier_is_repaired_without_a_question(uri, operation, way):

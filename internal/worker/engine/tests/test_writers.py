@@ -63,6 +63,7 @@ def postponed(ended: dict) -> bool:
     return ended["outcome"] == Outcome.CONFLICT and ended["message"].startswith("postponed")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("until", [WITHIN_A_FRAGMENT, BETWEEN_FRAGMENTS])
 def test_a_backfill_ends_well_and_then_the_table_is_compacted(uri, until):
     with backfill(uri, until) as process:
@@ -92,6 +93,7 @@ def test_a_backfill_that_begins_during_the_compaction_ends_well(uri, monkeypatch
     assert process.returncode == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("end", ["silence", "a write"])
 def test_a_dead_backfill_holds_it_back_only_for_a_while(uri, monkeypatch, end):
     with backfill(uri, BETWEEN_FRAGMENTS) as process:
