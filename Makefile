@@ -58,7 +58,7 @@ lint: lint-go lint-generated lint-python lint-shell lint-js lint-workflows ## Ru
 
 # Nothing in these tests depends on how a vector index was trained.
 .PHONY: smoke smoke-run
-smoke: smoke-run smoke-twin smoke-histories smoke-erasures ## Test one real `lancemaster run`, one twin history, some repairs and erasures
+smoke: smoke-run smoke-twin smoke-histories smoke-erasures smoke-controls ## Test one real `lancemaster run`, one twin history, some repairs and erasures
 smoke-run: build pylance
 	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -timeout 10m -run '^TestRun$$/^files$$' ./internal/test/real/
 

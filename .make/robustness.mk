@@ -36,7 +36,9 @@ pinned-faults: pylance $(HISTORY_CLIENTS:=/done) ## Check that each still fails 
 	done
 
 # Their samples in `make smoke`.
-.PHONY: smoke-twin smoke-histories smoke-erasures
+.PHONY: smoke-twin smoke-histories smoke-erasures smoke-controls
+smoke-controls: pytest
+	$(call MODULE,$(LANCEMASTER_PYTHON)) pytest -q -p no:cacheprovider internal/test/robustness/test_verdict.py
 smoke-twin: build pylance $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done
 	$(call MIX,twins) --seed 3 --only '^narrow-'
 smoke-histories: pinned
