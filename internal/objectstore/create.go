@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/streaming"
@@ -24,6 +25,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
+// S3 answers a conditional put with 409 while another request for the key is under way. That one may fail, so the put is
+// repeated, after pauses that double.
+const (
+	firstConflictPause = 20 * time.Millisecond
+	lastConflictPause  = 2 * time.Second
+)
+
 // NewObject is a file to add to a folder in an object store.
 type NewObject struct {
 	Folder  string // its locator
@@ -36,8 +44,8 @@ type creator interface {
 	create(ctx context.Context, key string, content *io.SectionReader, options storage.Options) error
 }
 
-// Create writes an object with a conditional put. It returns fs.ErrExist if another writer
-// has the key, or is writing it.
+// Create writes an object with a conditional put. It returns fs.ErrExist if the key is taken, be it by an earlier try of
+// the same put. After any other error the object may be there, too.
 func (c *Client) Create(ctx context.Context, object NewObject, given map[string]string) error {
 	at, _ := storage.Parse(object.Folder)
 	if at.Bucket == "" {
@@ -85,7 +93,18 @@ func (b *s3Store) create(ctx context.Context, key string, content *io.SectionRea
 		return b.client.PutObject(ctx, in, append(more, withoutTrailer)...)
 	}
 	_, err := inRegion(ctx, b.region, put, in)
-	if status := statusOf(err); status == http.StatusPreconditionFailed || status == http.StatusConflict {
+	for pause := firstConflictPause; statusOf(err) == http.StatusConflict; pause *= 2 {
+		if pause > lastConflictPause {
+			return &Error{Reason: "the store keeps answering that another request for the object is under way", Down: true}
+		}
+		select {
+		case <-ctx.Done():
+			return b.failure(ctx, ctx.Err())
+		case <-time.After(pause):
+		}
+		_, err = inRegion(ctx, b.region, put, in)
+	}
+	if statusOf(err) == http.StatusPreconditionFailed {
 		return fs.ErrExist
 	}
 	if err != nil {

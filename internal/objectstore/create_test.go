@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -71,6 +72,44 @@ func TestOnlyOneOfRacingWritersCreatesAnObject(t *testing.T) {
 				if won := stored == strconv.Itoa(i); won && err != nil || !won && !errors.Is(err, fs.ErrExist) {
 					t.Errorf("writer %d: %v, and the object holds %v", i, err, stored)
 				}
+			}
+		})
+	}
+}
+
+func TestAPutIsRepeatedAfterAConflict(t *testing.T) {
+	for name, c := range map[string]struct {
+		conflicts int64
+		then      int
+		ok        func(error) bool
+	}{
+		"the other put fails": {2, http.StatusOK, func(err error) bool { return err == nil }},
+		"the other put wins":  {1, http.StatusPreconditionFailed, func(err error) bool { return errors.Is(err, fs.ErrExist) }},
+		"it never ends":       {100, http.StatusOK, func(err error) bool { return err != nil && !errors.Is(err, fs.ErrExist) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if testing.Short() && c.conflicts > 2 {
+				t.Skip("it takes all pauses")
+			}
+			var puts atomic.Int64
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if content, _ := io.ReadAll(r.Body); string(content) != "ours" || r.Header.Get("If-None-Match") != "*" {
+					t.Errorf("the put has %q and %v", content, r.Header)
+				}
+				if puts.Add(1) > c.conflicts {
+					w.WriteHeader(c.then)
+					return
+				}
+				w.WriteHeader(http.StatusConflict)
+				_, _ = io.WriteString(w, "<Error><Code>ConditionalRequestConflict</Code></Error>")
+			}))
+			defer server.Close()
+			options := map[string]string{"access_key_id": "a", "secret_access_key": "s", "region": "r", "allow_http": "true", "endpoint": server.URL}
+
+			err := new(Client).Create(t.Context(), NewObject{"s3://lake/t.lance", "_versions/2.manifest", []byte("ours")}, options)
+
+			if !c.ok(err) || puts.Load() < 2 {
+				t.Errorf("after %d puts: %v", puts.Load(), err)
 			}
 		})
 	}
