@@ -48,6 +48,15 @@ class BlobReferences:
 
     def names(self, path: str) -> bool:
         """Say whether a row is known to refer to a file."""
+        self._read_pending()
+        return name_of(path) in self._names
+
+    def are_among(self, files: Iterable[str]) -> bool:
+        """Say whether all rows were read, and refer to no other files than these."""
+        self._read_pending()
+        return not self.unreadable and self._names.issubset(map(name_of, files))
+
+    def _read_pending(self) -> None:
         while self._pending:
             version = self._pending.popleft()
             try:
@@ -56,7 +65,6 @@ class BlobReferences:
                 raise
             except BaseException as error:  # a panic in Lance is no Exception
                 self.unreadable[version] = brief(error)
-        return name_of(path) in self._names
 
     def may_need(self, path: str) -> bool:
         """Say no only if all rows were read, and none refers to the file."""

@@ -30,9 +30,11 @@ WRITER_FLAGS = 10
 LAST_FRAGMENT = 11  # the highest id that was ever used
 TRANSACTION_FILE = 12
 WRITER = 13
+NEXT_ROW_ID = 14
 DATA_FORMAT = 15
 CONFIG = 16
 BASES = 18
+TABLE_METADATA = 19
 BRANCH = 20
 FRAGMENT_TREE = 22
 TRANSACTION_SECTION = 23
@@ -62,6 +64,8 @@ DELETIONS_PATH = 5
 DELETIONS_INLINE = 8
 # Of Field.
 COLUMN = (2, 3, 4, 5, 6)  # its name, id, parent, type and nullability
+FIELD_TYPE = 5
+FIELD_DICTIONARY = 8
 PRIMARY_KEY = 12
 # Of IndexMetadata.
 SEGMENT_ID = 1
@@ -363,14 +367,18 @@ class ManifestFile:
         return self.with_message(others + padded(field, len(self.message) - len(others)))
 
 
-def paths_of(fragment: bytes) -> list[str]:
+def paths_of(fragment: bytes, *, in_bases: bool = True) -> list[str]:
+    """Return the files of a fragment, with or without those in the table's other bases."""
     files = repeated(fragment, FILES)
     for overlay in repeated(fragment, OVERLAYS):
         files += repeated(overlay, OVERLAY_FILE)
-    paths = [f"data/{dict(fields(file))[FILE_PATH].decode()}" for file in files]
+    described = [dict(fields(file)) for file in files]
+    paths = [f"data/{file[FILE_PATH].decode()}" for file in described if in_bases or FILE_BASE not in file]
     found = dict(fields(fragment))
-    if DELETIONS in found:
-        paths.append(deletion_path(found.get(FRAGMENT_ID, 0), dict(fields(found[DELETIONS]))))
+    deletions = dict(fields(found.get(DELETIONS, b"")))
+    is_own_file = DELETIONS_BASE not in deletions and DELETIONS_INLINE not in deletions
+    if DELETIONS in found and (in_bases or is_own_file):
+        paths.append(deletion_path(found.get(FRAGMENT_ID, 0), deletions))
     return paths
 
 

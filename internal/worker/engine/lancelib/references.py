@@ -20,14 +20,13 @@ from lance import LanceDataset
 from engine.lancelib import manifest, protobuf, retired
 from engine.lancelib.errors import brief
 from engine.lancelib.files import Entry
-from engine.lancelib.manifest import LAST_VERSION, ManifestFile
+from engine.lancelib.manifest import FIELD_DICTIONARY, FIELD_TYPE, LAST_VERSION, ManifestFile
 from engine.lancelib.table import Table
 from engine.message import TABLE, lancemaster
 from engine.outcome import Failure, Outcome
 
 BATCH, BATCH_BYTES = 256, 64 << 20  # of the manifests that are held at once
 MANIFEST = re.compile(r"_versions/\d+\.manifest")
-FIELD_TYPE, FIELD_DICTIONARY = 5, 8  # of the message Field
 
 Check = Callable[[str, ManifestFile], None]
 

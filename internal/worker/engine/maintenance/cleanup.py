@@ -181,8 +181,10 @@ class Run:
             self.done.append(f"removed {size(parts)} of abandoned builds")
         if not live.retired:
             self.remove_mark()
-        twins = [path for path in retired.among(live.files) if path in live.files]  # of a move that was cut short
-        self.remove([live.files[retired.path_of(path)] for path in twins if live.is_alive(path)])
+        # A move that was cut short leaves a retired copy of a manifest that is in the table, maybe under a newer name.
+        twins = {path: manifest.version_of(path) for path in retired.among(live.files)}
+        listed = {version for version, path in live.manifests.items() if path in live.files and live.is_alive(path)}
+        self.remove([live.files[retired.path_of(path)] for path, version in twins.items() if version in listed])
         checkpoints = shelf.folders(live.files)
         unnamed = [file for file in live.dead()[1] if unit(file.path) not in checkpoints]
         if self.ledger and job.erasure is not None and "orphan_age_ms" in job.request:

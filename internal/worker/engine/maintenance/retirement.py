@@ -13,9 +13,12 @@ import zlib
 
 from engine import commit
 from engine.job import Job
-from engine.lancelib import disk, errors, protobuf, retired, transactions
+from engine.lancelib import disk, errors, manifest, protobuf, retired, transactions
+from engine.lancelib.manifest import ManifestFile
+from engine.lancelib.references import MANIFEST
 from engine.lancelib.transactions import Operation
 from engine.maintenance import recoverable
+from engine.maintenance.needs import Needs
 from engine.outcome import Failure, Outcome
 from engine.protocol import Retired
 from engine.safety.liveness import Liveness
@@ -38,8 +41,7 @@ class Retirement:
         """Bring back what an earlier cleanup has retired, if a root or a longer retention needs it."""
         live = self.live
         if retired.INTACT in live.files:
-            retained = live.retired - expired
-            live.keep(retained - live.without_files(retained))
+            live.keep(self._with_their_files(live.retired - expired))
         self.put_back()
 
     def postpone(self) -> None:
@@ -136,19 +138,59 @@ class Retirement:
     def put_back(self) -> None:
         """Bring back the retired versions that no longer go. One that has lost files only keeps the others."""
         live = self.live
-        staying = live.retired - live.going
-        if versions := sorted(staying - live.without_files(staying - self.own)):
-            with live.table.synced():
-                list(live.table.files.each(versions, self._put_back))
+        versions = self._with_their_files(live.retired - live.going)
+        if not versions:
+            return
+        with live.table.synced():
+            like = self._any_manifest()
+            list(live.table.files.each(versions, lambda version: self._put_back(version, like)))
+            if (now := self._any_manifest()) != like:
+                self._follow_migration(versions, now)
 
-    def _put_back(self, version: int) -> None:
-        store, path = self.live.table.files, self.live.manifests[version]
+    def _with_their_files(self, versions: set[int]) -> list[int]:
+        if not versions:
+            return []
+        needs, ordered = Needs(self.live, self.own), sorted(versions)
+        found = zip(ordered, self.live.table.files.each(ordered, self._stored), strict=True)
+        return [version for version, stored in found if stored and needs.are_met(version, stored)]
+
+    def _stored(self, version: int) -> ManifestFile | None:
+        if version in self.unsaved:
+            return ManifestFile(zlib.decompress(self.unsaved[version]))
+        content = self.live.table.files.content(retired.path_of(self.live.manifests[version]))
+        return ManifestFile(content) if content else None
+
+    def _any_manifest(self) -> str:
+        """Return a name in the scheme that the table has now, or is migrating to. With both, it does not open."""
+        listed = filter(MANIFEST.fullmatch, self.live.table.files.under("_versions"))
+        return manifest.path_like(max(listed, key=len), 1)
+
+    def _put_back(self, version: int, like: str) -> None:
+        live, store = self.live, self.live.table.files
+        stored, path = self._stored(version), manifest.path_like(like, version)
+        transaction = live.transactions.get(version)
+        if stored and transaction and stored.inline_transaction() and not store.contains(transaction):
+            store.write(transaction, stored.inline_transaction())
         if version in self.unsaved:
             store.write(path, zlib.decompress(self.unsaved.pop(version)))
         else:
-            store.move(retired.path_of(path), path)
-        self.live.retired.remove(version)
+            store.move(retired.path_of(live.manifests[version]), path)
+        self._rename(version, path)
+        live.retired.remove(version)
         self.own.discard(version)
+
+    def _follow_migration(self, versions: list[int], like: str) -> None:
+        """Rename the manifests that came back after a migration had listed the others."""
+        store = self.live.table.files
+        for version in versions:
+            path = manifest.path_like(like, version)
+            with contextlib.suppress(FileNotFoundError):
+                store.move(self.live.manifests[version], path)
+            self._rename(version, path)
+
+    def _rename(self, version: int, path: str) -> None:
+        self.live.manifests[version] = path
+        self.live.keep_files([path])
 
     def undo(self) -> None:
         """Bring back what this cleanup has retired. What does not come back is left to the next one."""

@@ -155,18 +155,6 @@ class Liveness:
     def keep_files(self, paths: Iterable[str]) -> None:
         self._alive.update(map(unit, paths))
 
-    def without_files(self, versions: Collection[int]) -> set[int]:
-        """Return those of some versions that name a file which is not listed. With other bases, that proves nothing."""
-        if not versions or self.ds.base_paths():
-            return set()
-        there = set(map(unit, self.files))
-
-        def lack_files(some: list[int]) -> bool:
-            paths = self._references.paths(some)
-            return any(unit(path) not in there for path in paths if path.startswith(("data/", "_deletions/")))
-
-        return {version for version in versions if lack_files([version])} if lack_files(sorted(versions)) else set()
-
     def holds_nothing(self, version: int) -> bool:
         """Say whether all rows and indexes of a version are in files that stay anyway."""
         own = stored_units(self.table, self.manifests[version]) - self._alive

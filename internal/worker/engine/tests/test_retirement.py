@@ -6,6 +6,7 @@ import contextlib
 import errno
 import os
 import shutil
+from datetime import timedelta
 from pathlib import Path
 
 import lance
@@ -21,6 +22,7 @@ from engine.tests.conftest import ROWS, rows
 from engine.tests.opinion import files
 from engine.tests.test_engine import request
 from engine.tests.test_maintenance import keep, versions
+from engine.tests.test_managed import blob_rows, blob_table
 
 ROOTS = {
     "tag": (lambda ds: ds.tags.create("late", 1), "late"),
@@ -187,3 +189,86 @@ def test_no_version_comes_back_whose_file_another_cleanup_has_deleted(uri, need)
     Path(uri, "data", file.path).unlink()
     keep(uri, "CLEANUP", **need)
     assert counts(uri) == {1: ROWS, 3: 10}
+
+
+LONGER = {"older_than_ms": 3_600_000}
+
+
+@pytest.fixture
+def first_names(tmp_path) -> str:
+    uri = str(tmp_path / "old")
+    for count in (30, 20, 10):
+        lance.write_dataset(rows(count), uri, mode="overwrite", enable_v2_manifest_paths=False)
+    return uri
+
+
+@pytest.mark.parametrize("need", [LONGER, {"keep_versions": [1, 2]}])
+def test_versions_come_back_under_the_names_that_the_table_has_migrated_to(first_names, need):
+    Leader(first_names, {"later": True}).clean_up()
+    lance.dataset(first_names).migrate_manifest_paths_v2()
+    keep(first_names, "CLEANUP", **need)
+    assert (counts(first_names), is_clean(first_names)) == ({1: 30, 2: 20, 3: 10}, True)
+
+
+def test_versions_follow_a_migration_while_they_come_back(first_names):
+    Leader(first_names, {"later": True}).clean_up()
+    with before_removals(once(lance.dataset(first_names).migrate_manifest_paths_v2, at="retired.1")):
+        keep(first_names, "CLEANUP", **LONGER)
+    assert (counts(first_names), is_clean(first_names)) == ({1: 30, 2: 20, 3: 10}, True)
+
+
+def with_replaced_index(uri: str) -> None:
+    for _ in range(2):
+        lance.dataset(uri).create_scalar_index("id", "BTREE")
+
+
+def clean_as_application(uri: str) -> None:
+    lance.dataset(uri).cleanup_old_versions(timedelta(0), delete_unverified=True)
+
+
+@pytest.mark.parametrize("cloned", [False, True])
+def test_no_version_comes_back_whose_index_another_cleanup_has_deleted(uri, cloned):
+    if cloned:
+        uri = lance.dataset(uri).shallow_clone(f"{uri}-clone", 3).uri
+    with_replaced_index(uri)
+    Leader(uri, {"later": True}).clean_up()
+    clean_as_application(uri)
+    keep(uri, "CLEANUP", **LONGER)
+    assert 4 not in versions(uri)
+    assert keep(uri, "VERIFY")["message"].startswith("found no damage")
+
+
+def test_a_cleanup_undoes_only_what_another_has_left_whole_meanwhile(uri):
+    def answers():
+        clean_as_application(uri)
+        yield {"error": "a catalog cannot be read"}
+
+    with_replaced_index(uri)
+    leader = Leader(uri)
+    leader.answers = answers()
+    leader.clean_up()
+    assert 4 not in versions(uri)
+
+
+@pytest.mark.parametrize("layout", ["plain", "adopted", "unmanaged"])
+def test_no_version_comes_back_without_its_blobs(tmp_path, layout):
+    if layout == "unmanaged":
+        ds = lance.write_dataset(blob_rows(0, layout="adopted"), tmp_path)
+        ds.insert(blob_rows(1, layout="adopted"))
+    else:
+        ds = blob_table(tmp_path, layout)
+    ds.delete("id = 0")
+    Leader(ds.uri, {"later": True}).clean_up()
+    next(file for file in Path(ds.uri).rglob("*.blob") if not any(file.read_bytes())).unlink()
+    keep(ds.uri, "CLEANUP", **LONGER)
+    assert min(versions(ds.uri)) == ds.version
+
+
+@pytest.mark.parametrize("layout", ["plain", "adopted"])
+def test_versions_with_their_blobs_come_back(tmp_path, layout):
+    ds = blob_table(tmp_path, layout)
+    ds.delete("id = 0")
+    before = versions(ds.uri)
+    Leader(ds.uri, {"later": True}).clean_up()
+    keep(ds.uri, "CLEANUP", **LONGER)
+    assert versions(ds.uri)[: len(before)] == before
