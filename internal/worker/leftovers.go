@@ -8,7 +8,7 @@ import (
 // leftovers are what a killed process has left in its table. A new process removes them, or else a later cleanup.
 type leftovers struct {
 	Checkpoint bool     `json:"abandon,omitempty"`
-	Drafts     []string `json:"drafts,omitempty"`
+	Drafts     []string `json:"drafts,omitempty"` // lists in the table; see engine/safety/drafts.py
 }
 
 // abandon removes the checkpoint of a cancelled build.

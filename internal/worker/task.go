@@ -45,7 +45,7 @@ type task struct {
 	objects objectstore.Client // downloads object versions
 
 	checkpointed bool      // its build keeps a checkpoint in the table
-	drafts       []string  // files of its process that no commit can name
+	drafts       []string  // the lists of its process's uncommitted files
 	removes      leftovers // in place of the job
 
 	mu         sync.Mutex

@@ -10,6 +10,7 @@ import contextlib
 import functools
 import tempfile
 import time
+import uuid
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, replace
 from enum import Enum, auto
@@ -21,13 +22,14 @@ from lance.commit import CommitConflictError
 from lance.optimize import Compaction, RewriteResult
 
 from engine.job import ROUNDS, Job
-from engine.lancelib import conflicts, disk, manifest, recommit, remap, successors, transactions
+from engine.lancelib import conflicts, derived, disk, errors, manifest, recommit, remap, successors, transactions
 from engine.lancelib.conflicts import Conflicts
 from engine.lancelib.manifest import Flags, ManifestFile
 from engine.lancelib.successors import Successor
 from engine.message import Reason
 from engine.outcome import Failure, Outcome, Refusal
 from engine.safety import autocleanup, flags, formats, memwal, owner, readers, store
+from engine.safety.discard import ERRORS, discard, named
 from engine.safety.liveness import Liveness
 from engine.safety.permit import Permit
 
@@ -182,69 +184,112 @@ class Race:
     Unlike Lance's commit, it is rebased on nothing unseen, a loss is certain, and it takes only four round trips.
     """
 
-    def __init__(self, job: Job, guard: Callable[[LanceDataset], None], needs: Collection[str] = ()) -> None:
-        """`needs` are the uncommitted files that it names, the oldest first. A cleanup by others may take them."""
-        self.in_doubt = False  # after an error: the version may be there all the same
+    def __init__(
+        self, job: Job, guard: Callable[[LanceDataset], None], needs: Collection[str] = (), claim: str = ""
+    ) -> None:
+        """`needs` are the uncommitted files that it names, the oldest first. A cleanup by others may take them.
+
+        `claim` is that of their Drafts.
+        """
+        self.landed: ManifestFile | None = None  # also after an error
+        self.in_doubt = False  # after an error: the version may be there, or still come
         self._job, self._table = job, job.table
         self._guard = guard
         self._needs = list(needs)
+        self._watched = [*self._needs[:1], *filter(None, [claim])]
+        self._spent: dict[str, int] = {}  # the files of the rounds that were lost, with their versions
 
     def run(self, make: Callable[[ManifestFile], Successor]) -> ManifestFile | None:
-        """Return the new version, or None if others have left no gap."""
-        table = self._table
-        owner.check_creates(table.uri)
-        guarded, took = None, 0.0
-        with table.synced():  # the slow sync comes before the race
-            for _ in range(RACES):
-                if not guarded:
-                    ds = table.open()
-                    path, head = manifest.stored(table, ds.version)
-                    formats.check_manifest(path, head)
-                    self._guard(ds)
-                    list(table.files.each(self._needs, self._require))
-                    guarded = successors.shape(head)
-                permit = Permit(self._job, lambda: self._guard(table.open()))
-                permit.require()
-                newest = ds.latest_version
-                # A writer's gap is longest right after its commit.
-                if after := successors.await_next(table.files, path, newest, min(2 * took, LULL)):
-                    head = after
-                elif head.version != newest:
-                    path, head = manifest.stored(table, newest)
-                began = time.monotonic()
-                if successors.shape(head) != guarded:
-                    guarded = None
-                elif self._put(ds, path, made := make(head), permit):
-                    successors.advance_hint(table.files, made.stored.version)
-                    return made.stored
-                took = time.monotonic() - began
-        return None
+        """Return the new version, or None if others have left no gap. Raise ObstacleError if Lance has to commit."""
+        owner.check_creates(self._table.uri)
+        try:
+            with self._table.synced():  # the slow sync comes before the race
+                self._race(make)
+        except OSError as error:
+            if not self.landed:
+                raise
+            why = f"version {self.landed.version} is committed, but may not survive a power cut: {errors.brief(error)}"
+            raise Failure(Outcome.FAILED, why, retry=True) from error
+        finally:
+            discard(self._table, self._spent, min(self._spent.values(), default=0))
+        return self.landed
 
-    def _put(self, ds: LanceDataset, like: str, made: Successor, permit: Permit) -> bool:
+    def _race(self, make: Callable[[ManifestFile], Successor]) -> None:
+        table = self._table
+        guarded, took = None, 0.0
+        for _ in range(RACES):
+            if not guarded:
+                ds = table.open()
+                path, head = manifest.stored(table, ds.version)
+                formats.check_manifest(path, head)
+                self._guard(ds)
+                derived.check_copy(table, ds, head)
+                list(table.files.each(self._needs, self._require))
+                guarded = successors.shape(head)
+            permit = Permit(self._job, lambda: self._guard(table.open()))
+            permit.require()
+            newest = ds.latest_version
+            # A writer's gap is longest right after its commit.
+            if after := successors.await_next(table.files, path, newest, min(2 * took, LULL)):
+                head = after
+            elif head.version != newest or took:  # after a loss, the manifests may have other names
+                path, head = manifest.stored(table, newest)
+            began = time.monotonic()
+            if successors.shape(head) != guarded:
+                guarded = None
+            else:
+                self._put(ds, path, make(head), permit)
+            if self.landed:
+                successors.advance_hint(table.files, self.landed.version)
+                return
+            took = time.monotonic() - began
+
+    def _put(self, ds: LanceDataset, like: str, made: Successor, permit: Permit) -> None:
         files, version = self._table.files, made.stored.version
 
         def check_free() -> None:
             if ds.latest_version != version - 1:  # the put alone would also succeed in the gap that a cleanup has left
                 raise FileExistsError
 
+        def check_name() -> None:
+            if not files.contains(manifest.path_like(like, version - 1)):  # a table with both schemes does not open
+                raise FileExistsError
+
         steps: list[Callable[[], None]] = [functools.partial(files.write, *file) for file in made.files().items()]
-        steps += [functools.partial(self._require, path) for path in self._needs[:1]]
+        steps += [functools.partial(self._require, path) for path in self._watched]
         try:
-            with self._table.synced():
-                list(files.each([*steps, check_free], lambda step: step()))
+            with contextlib.suppress(FileExistsError), self._table.synced():
+                list(files.each([*steps, check_name, check_free], lambda step: step()))
                 if not permit.is_fresh():
                     permit.require()
+                    check_name()
                     check_free()
-                self.in_doubt = True
-                files.create(manifest.path_like(like, version), made.stored.content)
+                self._create(manifest.path_like(like, version), made)
+        finally:
+            if not self.landed and not self.in_doubt:
+                self._spent |= dict.fromkeys(made.files(), version)
+
+    def _create(self, path: str, made: Successor) -> None:
+        """After an error, the versions tell whether it has landed. Others may have built on it, and removed it."""
+        self.in_doubt = True
+        try:
+            self._table.files.create(path, made.stored.content)
         except FileExistsError:
             self.in_doubt = False
-            return False
-        finally:
-            if not self.in_doubt:
-                with contextlib.suppress(OSError, ValueError):  # what stays goes with a later cleanup
-                    files.remove_all(list(made.files()))
-        return True
+            raise
+        except (Failure, OSError) as error:
+            if not self._is_named([*made.files(), *self._needs], made.stored.version):
+                if errors.says(error, errors.DENIED, errors.FULL):
+                    raise
+                failure = error if isinstance(error, Failure) else Failure(Outcome.FAILED, errors.brief(error), True)
+                raise failure.within(f"it is not known whether version {made.stored.version} is committed") from error
+        self.landed = made.stored
+        self.in_doubt = False
+
+    def _is_named(self, paths: list[str], since: int) -> bool:
+        with contextlib.suppress(*ERRORS):
+            return bool(named(self._table, paths, since))
+        return False
 
     def _require(self, path: str) -> None:
         if not self._table.files.contains(path):
@@ -255,8 +300,18 @@ def barrier(job: Job, needed: Conflicts) -> bool:
     """Commit a version that equals the newest one and has some conflicts. Say whether others have left a gap."""
     if job.table.through_dynamodb:
         return any(barrier_through_dynamodb(job, job.table.open(), needed) for _ in range(ROUNDS))
-    race = Race(job, lambda newest: check_cleanup(job, newest))
-    return bool(race.run(lambda head: Successor(*conflicts.barrier(head, needed))))
+    for _ in range(ROUNDS):
+        race = Race(job, lambda newest: check_cleanup(job, newest))
+        with contextlib.suppress(derived.ObstacleError):
+            return bool(race.run(lambda head: Successor(*conflicts.barrier(head, needed))))
+        complete(job, job.table.open())
+    return False
+
+
+def complete(job: Job, ds: LanceDataset) -> LanceDataset:
+    """Have Lance commit nothing but what it derives from a version; see lancelib/derived.py."""
+    nothing = Transaction(ds.version, transactions.no_change(), uuid=transactions.derive(str(uuid.uuid4()), "complete"))
+    return transaction(job, ds, nothing, indexes_of=ds)
 
 
 def barrier_through_dynamodb(job: Job, ds: LanceDataset, needed: Conflicts) -> bool:

@@ -25,7 +25,6 @@ from engine.outcome import Failure, Outcome
 from engine.report import Report
 
 PROGRESS_PAUSE = 0.2  # seconds between two reports on the same stage
-MOST_DRAFTS = 5000  # paths that fit into a line; see maxEvent in internal/worker/child.go
 
 
 class Request(TypedDict, total=False):
@@ -83,7 +82,7 @@ class Request(TypedDict, total=False):
     hidden_variables: list[str]  # conflict with the storage options; in upper case
     probed: bool  # the store has passed the probe lately
     abandon: bool  # the build was cancelled, so only remove its checkpoint
-    drafts: list[str]  # the job's process was killed, so only delete these; see Supervisor.drafts
+    drafts: list[str]  # the job's process was killed, so only delete the files on these lists
     selftest: bool  # in place of a job
     read_only: bool  # with selftest: the worker will change no table
     only_cleanup: bool  # with selftest: the worker will only delete files
@@ -252,11 +251,8 @@ class Supervisor:
     def permit(self) -> None: ...
     def again(self) -> None: ...
 
-    def drafts(self, paths: list[str]) -> None:
-        """Name all that is to be deleted if this process is killed. A folder ends with a slash.
-
-        No commit may name one of them before a later call without it has returned.
-        """
+    def drafts(self, names: list[str]) -> None:
+        """Name the lists of the files that are to be deleted if this process is killed; see safety/drafts.py."""
 
     def lent_versions(self, question: Retired) -> Lent:
         return {"error": "no leader can search for clones"}
@@ -329,8 +325,8 @@ class Pipes(Supervisor):
     def again(self) -> None:
         self._tell("again")
 
-    def drafts(self, paths: list[str]) -> None:
-        self._tell("drafts", drafts=paths[:MOST_DRAFTS])
+    def drafts(self, names: list[str]) -> None:
+        self._tell("drafts", drafts=names)
         self._lines.get()
 
     def object_version(self, uri: str, skip: int, to: str) -> Download:

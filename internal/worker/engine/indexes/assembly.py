@@ -16,6 +16,7 @@ from engine.job import Job
 from engine.lancelib import disk, errors, fieldpaths, pages
 from engine.lancelib.errors import brief
 from engine.outcome import Failure, Outcome
+from engine.safety.discard import NEVER_OFFERED, discard
 
 # Lance chooses the ids of these parts itself, so their files are known only when a part is finished.
 OWN_IDS = ("BTREE", "NGRAM", "LABEL_LIST")
@@ -109,7 +110,7 @@ class Assembly:
         try:
             self._check_parts()
         except Failure:
-            self.job.table.files.discard(f"_indices/{whole.uuid}")
+            discard(self.job.table, [f"_indices/{whole.uuid}"], NEVER_OFFERED)
             raise
         return whole
 

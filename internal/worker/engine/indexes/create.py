@@ -19,6 +19,7 @@ from engine.lancelib.transactions import added, kind, removed, stub
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Measurement, Result
 from engine.quality import vectors
+from engine.safety.discard import NEVER_OFFERED, discard
 
 # A finished index can be committed after these. After others it could give wrong answers.
 HARMLESS = {"Append", "Delete", "CreateIndex", "Barrier"}
@@ -70,7 +71,7 @@ def rounds(job: Job) -> Result:
             send = commit.prepare(job, ds, tx, indexes_of=ds if repairs_search(job) else None)
         except Failure:
             if not offered:
-                job.table.files.discard(f"_indices/{segment.uuid}")
+                discard(job.table, [f"_indices/{segment.uuid}"], NEVER_OFFERED)
             raise
         finally:
             attempts.check_history(job.table.open())

@@ -18,6 +18,7 @@ from engine.commit import Change, Race
 from engine.job import ROUNDS, Job
 from engine.lancelib import descriptions, fields, manifest, protobuf, recommit, successors, transactions
 from engine.lancelib.coverage import NEW_SEGMENTS, REMOVED_SEGMENTS, Coverage
+from engine.lancelib.derived import ObstacleError
 from engine.lancelib.manifest import ManifestFile, StoredSegment
 from engine.lancelib.private import encoded_bitmap
 from engine.lancelib.protobuf import delimited
@@ -59,7 +60,10 @@ class Extension:
                 self.commit_through_lance()
                 return
             self.on_version(job.table.open())  # the history is read before the race
-            Race(job, lambda newest: commit.check(job, newest, Change(commits=0))).run(self.on)
+            try:
+                Race(job, lambda newest: commit.check(job, newest, Change(commits=0))).run(self.on)
+            except ObstacleError:
+                self.commit_through_lance()
 
     def commit_through_lance(self) -> None:
         """Lance may rebase each commit on further updates."""

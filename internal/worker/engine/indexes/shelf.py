@@ -22,6 +22,7 @@ from engine.indexes.sources import digest
 from engine.job import Job
 from engine.lancelib import disk
 from engine.lancelib.table import Table
+from engine.safety.discard import NEVER_OFFERED, discard
 from engine.safety.permit import Permit
 
 PLAN, PART, MERGED = "plan", "part", "merged"
@@ -74,8 +75,8 @@ class Shelf:
         self.store.remove(self._path(kind, name))
 
     def discard(self, kind: str, name: str) -> None:
-        """Remove a segment, and then its note."""
-        self.table.files.discard(f"_indices/{name}")
+        """Remove a segment, and then its note. A copy of a table can keep the note of one that was committed."""
+        discard(self.table, [f"_indices/{name}"], 0 if kind == MERGED else NEVER_OFFERED)
         self.forget(kind, name)
 
     def take_over(self, plans: dict[str, Note]) -> None:
@@ -101,7 +102,7 @@ class Shelf:
     def remove(self) -> None:
         with contextlib.suppress(OSError, RuntimeError, ValueError):  # what stays goes with a later cleanup
             self.empty()
-            self.table.files.discard(self._folder)
+            self.table.files.remove_folder(self._folder)
 
     def size(self) -> int:
         folders = [self._folder, *(f"_indices/{name}" for name in self.names(PART) + self.names(MERGED))]

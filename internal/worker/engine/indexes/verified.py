@@ -28,6 +28,7 @@ from engine.quality import limits, options, preview, scores, vectors
 from engine.quality.exam import Exam
 from engine.quality.space import Space
 from engine.quality.vectors import DEFAULT_TARGET
+from engine.safety.drafts import Drafts
 
 DOUBLED = 2
 LEAST_ERROR = 0.01  # that the comparison with the old index allows for; two builds of one recipe differ by as much
@@ -50,9 +51,11 @@ class Verifier:
         for recipe in itertools.islice(self.recipes(), BUILDS):
             trial.require(self.job, self.ds, recipe.arguments())
             faults.check_build(self.job, self.ds, recipe.type)
-            with contextlib.ExitStack() as unless_passed:
-                segment = build(self.job, self.ds, recipe, self.checkpoint)
-                unless_passed.callback(self.job.table.files.discard, f"_indices/{segment.uuid}")
+            # Only an erasure cannot leave a killed build's files to a cleanup, and it resumes none.
+            with contextlib.closing(Drafts(self.job, listed=self.job.erasure is not None)) as drafts:
+                with drafts.watching():
+                    segment = build(self.job, self.ds, recipe, self.checkpoint)
+                drafts.add([f"_indices/{segment.uuid}"])
                 check_files(self.job, segment)
                 with self.checkpoint.verifying(segment):
                     found = self.measure(recipe, segment)
@@ -60,7 +63,7 @@ class Verifier:
                 against = self.objection(recipe, found)
                 if not against:
                     trial.confirm(self.job, self.ds, recipe.arguments())
-                    unless_passed.pop_all()
+                    drafts.release([f"_indices/{segment.uuid}"])
                     return segment
                 objection = against
             if "wrong" in found and self.job.resumed:  # a part may have been damaged while it waited

@@ -47,6 +47,9 @@ class Within(Supervisor):
     def permit(self) -> None:
         self._supervisor.permit()
 
+    def drafts(self, names: list[str]) -> None:
+        self._supervisor.drafts(names)
+
 
 @dataclass(frozen=True)
 class Damaged:

@@ -223,7 +223,7 @@ def mend_files(job: Job, plan: Plan, record: Record) -> None:
         if own.contains(path):
             own.remove(path)
     for folder in plan.foreign:  # LanceDB takes an empty one for an index
-        own.discard(folder)
+        own.remove_folder(folder)
     writes = {file: replacement.put for file, replacement in plan.replacements.items()} | placeholders
     for file in [file for file in writes if file.kind != "manifest"]:
         writes.pop(file)()

@@ -31,7 +31,7 @@ def cloned(table: Table, ds: LanceDataset, cache: int, folder: str = "") -> Iter
     with contextlib.ExitStack() as stack:
         clone = clone_to(folder or f"memory://{name}", {})
         if not folder and lacks_indexes(clone, ds):
-            stack.callback(table.files.discard, f"_indices/{name}")
+            stack.callback(table.files.remove_folder, f"_indices/{name}")
             clone = clone_to(f"{table.uri}/_indices/{name}", table.options)
         if inherited := [key for key in clone.config() if key.startswith("lance.auto_cleanup.")]:
             clone.delete_config_keys(inherited)  # its commits must not set off a cleanup

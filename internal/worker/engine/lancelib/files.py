@@ -40,6 +40,8 @@ LARGEST = 1 << 40  # bytes of a file
 LARGEST_WHOLE = 1 << 31
 UNDER_WAY = 10  # seconds within which a put that has made ours fail is expected to end
 THREADS = 32  # for an object store
+# What file systems without hard links answer, unless they deny them.
+NO_LINKS = (errno.EXDEV, errno.EMLINK, errno.EOPNOTSUPP, *durability.UNSUPPORTED)
 
 # Of statx(2).
 AT_FDCWD = -100
@@ -192,7 +194,27 @@ class Store:
             self.put(path, Path(file.name))
 
     def create(self, path: str, content: bytes) -> None:
-        """Write a new file, or raise FileExistsError. The worker sends the conditional put, which pylance lacks."""
+        """Write a new file. Raise FileExistsError only if another's is there; after any other error, ours may come.
+
+        A put or a link can land and still report an error, so the content decides. The caller syncs a local table.
+        """
+        try:
+            self._create(path, content)
+        except FileExistsError:
+            found = self._await(path)
+            if found != content:
+                raise
+        except (Failure, OSError) as error:
+            found = None
+            with contextlib.suppress(OSError, RuntimeError, ValueError):  # the first error tells more
+                found = self.content(path)
+            if found is None:
+                raise
+            if found != content:
+                raise FileExistsError(path) from error
+
+    def _create(self, path: str, content: bytes) -> None:
+        """The worker sends the conditional put, which pylance lacks."""
         if not self._upload:
             raise NotImplementedError("only the table of a job has a conditional put")
         with tempfile.NamedTemporaryFile() as file:
@@ -202,17 +224,22 @@ class Store:
         if error := answer.get("error"):
             why = f"{path} could not be written: {error}"
             raise disk.NoSpace(why) if errors.is_full(why) else Failure(Outcome.UNREACHABLE, why, retry=True)
-        if not answer.get("created") and self._await(path) != content:  # a put is repeated if its answer is lost
+        if not answer.get("created"):
             raise FileExistsError(path)
 
     def _await(self, path: str) -> bytes:
         """A store also refuses a put while another is under way, and that may be our own first one."""
         deadline = time.monotonic() + UNDER_WAY
-        while (content := self.content(path)) is None:
+        while True:
+            try:
+                if (content := self.content(path)) is not None:
+                    return content
+                why = "does not have it"
+            except (OSError, RuntimeError, ValueError) as error:
+                why = f"cannot read it: {errors.brief(error)}"
             if time.monotonic() > deadline:
-                raise Failure(Outcome.UNREACHABLE, f"the store has refused {path}, but does not have it", retry=True)
+                raise Failure(Outcome.UNREACHABLE, f"the store has refused {path}, but {why}", retry=True)
             time.sleep(UNDER_WAY / 100)
-        return content
 
     def adopt(self, folder: str, source: Path) -> None:
         """Take over the files of a local folder. For a local table, that is on the same disk."""
@@ -254,8 +281,8 @@ class Store:
         session, inner = self._at(path)
         session.delete_file(inner)
 
-    def discard(self, folder: str) -> None:
-        """Remove a folder that no commit has named. What stays goes with a later cleanup."""
+    def remove_folder(self, folder: str) -> None:
+        """Remove a folder that was never meant for a commit; see safety/discard.py. What stays goes with a cleanup."""
         with contextlib.suppress(OSError, ValueError):
             for path in self.under(folder):
                 self.remove(path)
@@ -383,16 +410,18 @@ class LocalStore(Store):
         with self._replacing(path) as temporary:
             temporary.write_bytes(content)
 
-    def create(self, path: str, content: bytes) -> None:
+    def _create(self, path: str, content: bytes) -> None:
         temporary = str(Path(path).with_name(f".tmp{uuid.uuid4().hex}"))
         self.write(temporary, content)
         try:
             os.link(self.folder / temporary, self.folder / path)
-        except OSError:  # it exists, or the file system has no hard links
-            os.close(os.open(self.folder / path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o666))  # this takes the name
-            (self.folder / temporary).replace(self.folder / path)
+        except OSError as error:
+            if error.errno not in NO_LINKS and not isinstance(error, PermissionError):  # the link may be made
+                raise
+            claim_and_replace(self.folder / temporary, self.folder / path)
         finally:
-            self.remove(temporary)
+            with contextlib.suppress(OSError):  # a cleanup takes it
+                (self.folder / temporary).unlink()
 
     def duplicate(self, path: str, to: str) -> None:
         with self._replacing(to) as temporary:
@@ -429,7 +458,7 @@ class LocalStore(Store):
         (self.folder / path).unlink(missing_ok=True)
         sync((self.folder / path).parent)
 
-    def discard(self, folder: str) -> None:
+    def remove_folder(self, folder: str) -> None:
         shutil.rmtree(self.folder / folder, ignore_errors=True)
 
     @contextlib.contextmanager
@@ -445,6 +474,17 @@ class LocalStore(Store):
             temporary.unlink(missing_ok=True)
         for parent in Path(path).parents:
             sync(self.folder / parent)
+
+
+def claim_and_replace(source: Path, target: Path) -> None:
+    """Rename a file to a name that must be free. An empty file takes the name first."""
+    os.close(os.open(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o666))
+    try:
+        source.replace(target)
+    except OSError:
+        if source.exists():  # or the rename was made all the same
+            target.unlink()
+        raise
 
 
 def sync(path: Path) -> None:

@@ -105,6 +105,11 @@ def ordered(message: bytes) -> bytes:
     return b"".join(raw for _, raw in sorted(pieces(message), key=operator.itemgetter(0)))
 
 
+def canonical(message: bytes) -> bytes:
+    """Sort the fields and the entries of maps, for a comparison."""
+    return b"".join(raw for _, raw in sorted(pieces(message)))
+
+
 def pieces(message: bytes) -> Iterator[tuple[int, bytes]]:
     """Yield the number of each field, and all of its bytes."""
     start = 0

@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import shutil
 import uuid
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -16,11 +16,12 @@ import lance
 from lance import LanceDataset
 from lance.optimize import Compaction, RewriteResult
 
-from engine.lancelib import deletions, disk, errors, manifest, protobuf, remap, successors, transactions
+from engine.lancelib import deletions, derived, disk, errors, manifest, protobuf, remap, successors, transactions
 from engine.lancelib.clone import lacks_indexes, previewed
 from engine.lancelib.conflicts import fragment_id
+from engine.lancelib.derived import ObstacleError
 from engine.lancelib.manifest import Flags, ManifestFile, StoredSegment
-from engine.lancelib.private import encoded_bitmap
+from engine.lancelib.private import encoded_bitmap, serialized_manifest
 from engine.lancelib.protobuf import delimited, repeated
 from engine.lancelib.sources import Sources, fragments_in, rows_in
 from engine.lancelib.staging import Staged, last_fragment
@@ -34,10 +35,6 @@ OLD, NEW = 1, 2
 LEGACY_FILE = "index.idx"
 OF_THE_CLONE = manifest.BASE_PATHS | manifest.HAS_CONFIG
 OLD_WRITER = "the table has files or indexes of a very old Lance"
-
-
-class ObstacleError(Exception):
-    """Says why Lance itself has to commit to the table."""
 
 
 class OutdatedError(Exception):
@@ -59,6 +56,16 @@ def obstacle(table: Table, ds: LanceDataset) -> str:
 
 
 @dataclass(frozen=True)
+class Plan:
+    """What a commit is rehearsed on."""
+
+    ds: LanceDataset  # from which the rows were read
+    sources: Sources
+    newest: LanceDataset  # for its settings, from which Lance may derive something
+    first_id: int  # of those that are reserved for the new fragments
+
+
+@dataclass(frozen=True)
 class Group:
     old: list[int]  # in the order of their rows
     new: list[bytes]
@@ -69,6 +76,8 @@ class Rehearsal:
 
     def __init__(self, sources: Sources, made: ManifestFile, transaction: bytes) -> None:
         _, operation = transactions.operation_of(transaction)
+        if dict(protobuf.fields(operation)).keys() - {GROUPS, REWRITTEN_INDEXES}:
+            raise ObstacleError("Lance's transaction has more than fragments and indexes")
         fragments = fragments_in(made.message)
         self.groups = [
             Group([*map(fragment_id, repeated(group, OLD))], [fragments[fragment_id(f)] for f in repeated(group, NEW)])
@@ -87,7 +96,7 @@ class Rehearsal:
         # The segments that have new files, by the ids of those that they replace.
         self.remapped = {old: StoredSegment.parse(entries[new]) for old, new in renamed.items() if old != new}
 
-    def on(self, head: ManifestFile, *, carrying: bool) -> Successor:
+    def on(self, head: ManifestFile, uid: str, *, carrying: bool) -> Successor:
         """Return the version in which the new fragments replace their sources as `head` has them."""
         now = fragments_in(head.message)
         if changed := self._sources.changed(head, self.old, carrying=carrying):
@@ -109,7 +118,7 @@ class Rehearsal:
         entries = [self._entry(entry, self.old & now.keys()) for entry in head.index_entries()]
         made = head.with_fragments(fragments).with_flags(flags).with_index_entries(entries)
         carried = transactions.rows_of_property(self._sources.rows_of) if files else b""
-        return replace(successors.of(made, carried + delimited(Operation.REWRITE, operation)), deletions=files)
+        return replace(successors.of(made, carried + delimited(Operation.REWRITE, operation), uid), deletions=files)
 
     def _flags(self, head: ManifestFile, fragments: dict[int, bytes]) -> Flags:
         """A flag that Lance has dropped may be needed by what others have written since. Their next commit tells."""
@@ -157,17 +166,21 @@ def segment_id(rewritten: bytes, field: int) -> str:
     return str(uuid.UUID(bytes=repeated(repeated(rewritten, field)[0], 1)[0]))
 
 
-def rehearse(table: Table, ds: LanceDataset, sources: Sources, results: list[RewriteResult], first: int) -> Rehearsal:
-    """Write the remapped segments into the table, for new fragments whose ids are reserved from `first` on."""
+def rehearse(
+    table: Table, plan: Plan, results: list[RewriteResult], announce: Callable[[list[str]], None]
+) -> Rehearsal:
+    """Write the remapped segments into the table. `announce` hears of each folder before it is made."""
+    ds, sources, first = plan.ds, plan.sources, plan.first_id
     old = {f.id for result in results for f in result.original_fragments}
-    stored = as_read(sources, old, first, compact=remap.is_large(ds, results))
+    stored = as_read(plan, old, compact=remap.is_large(ds, results))
     staged, clone = cloned(table, stored)
     if lacks_indexes(clone, ds):
-        staged, clone = cloned(table, with_details(table, ds, stored))
+        stored = with_details(table, ds, stored)
+        staged, clone = cloned(table, stored)
     if lacks_indexes(clone, ds):
         raise ObstacleError(OLD_WRITER)
     scratch = Table(staged.address, None)
-    with index_folder(table, Path(staged.address, "_indices"), remap.Affected(ds).segments(old)) as folder:
+    with index_folder(table, Path(staged.address, "_indices"), remap.Affected(ds).segments(old), announce) as folder:
         fetch_legacy_segments(table, sources.planned, old, folder)
         try:
             Compaction.commit(clone, results, {"defer_index_remap": False})
@@ -179,11 +192,10 @@ def rehearse(table: Table, ds: LanceDataset, sources: Sources, results: list[Rew
         rehearsal = Rehearsal(sources, made, manifest.transaction(scratch.files, made))
         if rehearsal.new != set(range(first, first + len(rehearsal.new))):
             raise ValueError("Lance has given the new fragments other ids than the reserved ones")
-        with contextlib.ExitStack() as undo:
-            for segment in rehearsal.remapped.values():
-                undo.callback(table.files.discard, f"_indices/{segment.id}")
-                table.files.adopt(f"_indices/{segment.id}", folder / segment.id)
-            undo.pop_all()
+        derived.check_rewrite(stored, made, rehearsal.old, rehearsal.new)
+        announce([f"_indices/{segment.id}" for segment in rehearsal.remapped.values()])
+        for segment in rehearsal.remapped.values():
+            table.files.adopt(f"_indices/{segment.id}", folder / segment.id)
     return rehearsal
 
 
@@ -215,19 +227,22 @@ def with_details(table: Table, ds: LanceDataset, stored: ManifestFile) -> Manife
     return stored.with_index_entries([*map(completed, stored.index_entries())])
 
 
-def as_read(sources: Sources, old: set[int], first: int, *, compact: bool) -> ManifestFile:
+def as_read(plan: Plan, old: set[int], *, compact: bool) -> ManifestFile:
     """Return the manifest of the clone. Its commits must not set off a cleanup."""
-    planned = sources.planned
-    fragments = fragments_in(planned.message) | {number: sources.read[number] for number in old}
-    config = [entry for entry in repeated(planned.message, manifest.CONFIG) if b"lance.auto_cleanup." not in entry]
-    bare = planned.without_transaction().with_fields({manifest.LAST_FRAGMENT: first - 1, manifest.CONFIG: None})
+    planned = plan.sources.planned
+    planned = planned.with_message(derived.with_copied(planned.message, serialized_manifest(plan.newest)))
+    fragments = fragments_in(planned.message) | {number: plan.sources.read[number] for number in old}
+    config = [entry for entry in repeated(planned.message, manifest.CONFIG) if derived.AUTO_CLEANUP not in entry]
+    bare = planned.without_transaction().with_fields({manifest.LAST_FRAGMENT: plan.first_id - 1, manifest.CONFIG: None})
     settings = b"".join(delimited(manifest.CONFIG, entry) for entry in config)
     settings += manifest.setting(remap.MODE, "compact") if compact else b""
     return bare.with_message(bare.message + settings).with_fragments(fragments)
 
 
 @contextlib.contextmanager
-def index_folder(table: Table, own: Path, sizes: Collection[int | None]) -> Iterator[Path]:
+def index_folder(
+    table: Table, own: Path, sizes: Collection[int | None], announce: Callable[[list[str]], None]
+) -> Iterator[Path]:
     """Yield where the clone writes segments: on the disk of a local table, in what looks like an uncommitted index."""
     root = disk.local(table.uri)
     if not root or not sizes:
@@ -239,9 +254,10 @@ def index_folder(table: Table, own: Path, sizes: Collection[int | None]) -> Iter
         yield own
         return
     name = f"_indices/{uuid.uuid4()}"
+    announce([name])
     (root / name).mkdir(parents=True)
     try:
         own.symlink_to((root / name).absolute())
         yield root / name
     finally:
-        table.files.discard(name)
+        table.files.remove_folder(name)

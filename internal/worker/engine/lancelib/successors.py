@@ -10,10 +10,10 @@ from dataclasses import dataclass, field
 
 import lance
 
-from engine.lancelib import manifest, protobuf, staging, transactions
+from engine.lancelib import derived, manifest, protobuf, staging, transactions
 from engine.lancelib.files import Store
 from engine.lancelib.manifest import LENGTH, ManifestFile
-from engine.lancelib.protobuf import delimited, numeric, repeated
+from engine.lancelib.protobuf import delimited, numeric
 from engine.lancelib.transactions import Operation
 
 POLL = 0.001  # seconds
@@ -49,14 +49,13 @@ def of(changed: ManifestFile, operation: bytes, uid: str = "") -> Successor:
     return Successor(manifest.assembled(sections, message, changed.content[-8:]), transaction)
 
 
-def reservation(head: ManifestFile, ids: int) -> Successor:
-    return of(staging.reserving(head, ids), delimited(Operation.RESERVE_FRAGMENTS, numeric(1, ids)))
+def reservation(head: ManifestFile, ids: int, uid: str) -> Successor:
+    return of(staging.reserving(head, ids), delimited(Operation.RESERVE_FRAGMENTS, numeric(1, ids)), uid)
 
 
 def shape(stored: ManifestFile) -> object:
     """Return what the guards of a commit look at. Appends, updates and deletes leave it as it is."""
-    settings = [sorted(repeated(stored.message, number)) for number in (manifest.CONFIG, manifest.BASES)]
-    return stored.flags - manifest.DELETION_FILES, stored.columns(), settings, stored.index_paths()
+    return stored.flags - manifest.DELETION_FILES, derived.settings(stored.message), stored.index_paths()
 
 
 def await_next(files: Store, path: str, version: int, patience: float) -> ManifestFile | None:

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from lance import LanceDataset
 from lance.fragment import FragmentMetadata
 
-from engine.lancelib.fields import holds_blobs
+from engine.lancelib.fields import is_blob
 from engine.lancelib.files import BLOBS
 from engine.lancelib.table import Table
 
@@ -19,7 +19,7 @@ from engine.lancelib.table import Table
 class Blobs:
     def __init__(self, table: Table, ds: LanceDataset) -> None:
         self._table = table
-        self.possible = any(map(holds_blobs, ds.lance_schema.fields()))
+        self.possible = any(map(is_blob, ds.lance_schema.fields()))  # a compaction may change the older encoding
         self._bytes: dict[str, int] = {}  # by folder
         if self.possible:
             self._bytes = self._list(ds)

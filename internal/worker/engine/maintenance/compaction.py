@@ -264,7 +264,7 @@ class Run:
             if landing.results and not self.yields(self.job.table.open()):
                 landing.commit()
         finally:
-            landing.discard(landing.results)
+            landing.close()
         self.take(tally.removed | tally.busy | tally.gone)
         if tally.outraced:  # so would the other commits be
             self.leave_out(set().union(*self.groups))
@@ -351,14 +351,17 @@ class Run:
         try:
             if not self.tally.obstacle:
                 landing.sources.remember(ids)
-            result = pages.compact(job.table, ds, task)
+            with landing.drafts.watching():
+                result = pages.compact(job.table, ds, task)
         except BaseException as error:
             if not is_conflict(error):
                 raise
             self.leave_out(ids)
             return
         if self.finish:
-            result = self.finish(result)
+            landing.drafts.add(figures.data(result.new_fragments))
+            with landing.drafts.watching():
+                result = self.finish(result)
         landing.add(result)
         self.writers.own.update(figures.data(result.new_fragments))
         if job.request.get("reclaim") and job.erasure is None and self.grows(landing, result):

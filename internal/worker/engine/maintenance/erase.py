@@ -24,7 +24,7 @@ from engine.message import Message, Reason, note
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result, done_result
 from engine.report import counted
-from engine.safety import readers
+from engine.safety import drafts, readers
 from engine.safety.writers import Writers
 
 IDLE = note(Reason.NOT_WORTHWHILE, "the newest version has no removed values")
@@ -32,8 +32,11 @@ TINY = 256 << 10  # bytes of a fragment that cost less to rewrite than a commit 
 
 
 def compact(job: Job) -> Result:
-    """Do a compaction of either kind."""
-    return Erasure(job).run() if job.erasure is not None else compaction.compact(job)
+    """Do a compaction of either kind, and delete the files of those that were killed."""
+    drafts.sweep(job)
+    result = Erasure(job).run() if job.erasure is not None else compaction.compact(job)
+    drafts.sweep(job)  # its commits rule out those that the others had offered
+    return result
 
 
 class Erasure:

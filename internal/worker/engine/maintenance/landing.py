@@ -6,7 +6,6 @@ The data and the indexes are written once. A lost race repeats only the mapping 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
 from lance import LanceDataset
@@ -16,16 +15,20 @@ from lance.optimize import RewriteResult
 from engine import budget, commit, figures
 from engine.commit import Change, Race
 from engine.job import ROUNDS, Job
-from engine.lancelib import manifest, references, rehearsal, remap, rowids, staging, successors
+from engine.lancelib import derived, manifest, references, rehearsal, remap, rowids, staging, successors
+from engine.lancelib.derived import ObstacleError
 from engine.lancelib.errors import is_conflict
 from engine.lancelib.manifest import ManifestFile
-from engine.lancelib.rehearsal import ObstacleError, OutdatedError, Rehearsal
+from engine.lancelib.private import serialized_manifest
+from engine.lancelib.rehearsal import OutdatedError, Plan, Rehearsal
 from engine.lancelib.sources import Sources
 from engine.lancelib.successors import Successor
-from engine.maintenance.blobs import Blobs, folder_of
+from engine.maintenance.blobs import Blobs
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
-from engine.safety import compatibility, readers
+from engine.safety import compatibility, drafts, readers
+from engine.safety.discard import ERRORS, named
+from engine.safety.drafts import Drafts
 
 
 @dataclass
@@ -61,17 +64,16 @@ class Landing:
         self.job, self.ds, self.blobs, self.tally = job, ds, blobs, tally
         self.sources = Sources(job.table, ds, rows_of)
         self.results: list[RewriteResult] = []  # that no version can name yet
+        self.drafts = Drafts(job)
         self._first_id = 0  # of those that are reserved
 
     def add(self, result: RewriteResult) -> None:
         self.results.append(result)
-        self._name_drafts()
+        self.drafts.add(own_files(result))
 
-    def _name_drafts(self, segments: Iterable[str] = ()) -> None:
-        data = [path for result in self.results for path in own_files(result)]
-        folders = [folder_of(path.removeprefix("data/")) for path in data if self.blobs.possible]
-        folders += [f"_indices/{segment}" for segment in segments]
-        self.job.supervisor.drafts(data + [f"{folder}/" for folder in folders])
+    def close(self) -> None:
+        self.discard(self.results)
+        self.drafts.close()
 
     def sift(self) -> LanceDataset:
         """Give up the results whose fragments others have changed, or put into an unsafe index."""
@@ -100,7 +102,7 @@ class Landing:
                 if self.tally.obstacle:
                     self._through_lance(newest)
                 else:
-                    self._rehearsed()
+                    self._rehearsed(newest)
             except ObstacleError as error:
                 self.tally.obstacle = self.tally.caution = str(error)
             except OutdatedError as error:
@@ -110,32 +112,35 @@ class Landing:
                 return
         self.give_up(ids_of(self.results))
 
-    def _rehearsed(self) -> None:
+    def _rehearsed(self, newest: LanceDataset) -> None:
         job, results = self.job, self.results
         self._first_id = self._first_id or self._reserve()
         job.supervisor.progress("updating indexes")
         budget.release()
-        made = rehearsal.rehearse(job.table, self.ds, self.sources, self._for_reader(), self._first_id)
-        unused = {segment.id for segment in made.remapped.values()}
-        self._name_drafts(unused)
-        race = Race(job, lambda ds: self._guard(ds, made), needs=self._new_files(made))
+        plan = Plan(self.ds, self.sources, newest, self._first_id)
+        made = rehearsal.rehearse(job.table, plan, self._for_reader(), self.drafts.add)
+        race = Race(job, lambda ds: self._guard(ds, plan, made), self._new_files(made), self.drafts.claim)
+        self._offer(newest)
         try:
-            landed = self._won(race.run(lambda head: self._successor(made, head)))
-        except BaseException:
-            if race.in_doubt:
-                unused = set()
-                self._abandon(results)
-            raise
-        else:
-            self.results = []
-            unused -= {segment.id for segment in landed.segments()}
+            self._won(race.run(lambda head: self._successor(made, head)))
         finally:
-            for segment in unused:
-                job.table.files.discard(f"_indices/{segment}")
-        remapped = {old: new for old, new in made.remapped.items() if new.id not in unused}
+            if race.landed:
+                self._count_rehearsed(made, race.landed)
+            elif race.in_doubt:
+                self._abandon(results)
+            else:
+                self.drafts.settle()
+                self.drafts.discard([f"_indices/{segment.id}" for segment in made.remapped.values()])
+
+    def _offer(self, read: LanceDataset) -> None:
+        self.drafts.offer(read.version, [sorted(ids_of([result])) for result in self.results])
+
+    def _count_rehearsed(self, made: Rehearsal, landed: ManifestFile) -> None:
+        used = {segment.id for segment in landed.segments()}  # others may have dropped an index
+        remapped = {old: new for old, new in made.remapped.items() if new.id in used}
         before = {path: size for path, size in figures.segments(self.ds).items() if path.split("/")[1] in remapped}
         self.tally.carried += made.carried_in(landed)
-        self._count(results, before, {f"_indices/{new.id}": sum(new.files.values()) for new in remapped.values()})
+        self._count(before, {f"_indices/{new.id}": sum(new.files.values()) for new in remapped.values()})
 
     def _reserve(self) -> int:
         """Return the first id for the new fragments. The remapped segments have these in their addresses."""
@@ -145,7 +150,9 @@ class Landing:
             job, lambda ds: commit.check(job, ds, replace(commit.any_compaction(job, ds), commits=0, size=size))
         )
         try:
-            reserved = self._won(race.run(lambda head: successors.reservation(head, count)))
+            reserved = self._won(
+                race.run(lambda head: successors.reservation(head, count, self.drafts.transaction_id()))
+            )
         except Failure as failure:
             if race.in_doubt and failure.outcome == Outcome.UNREACHABLE:  # pylance may have other credentials
                 raise ObstacleError(f"the worker's own commit has failed: {failure}") from failure
@@ -158,7 +165,9 @@ class Landing:
         newest = job.table.open() if self.ds.has_stable_row_ids else self.ds
         return rowids.for_reader(newest, self.results, compatibility.reader(job.request))
 
-    def _guard(self, ds: LanceDataset, made: Rehearsal) -> None:
+    def _guard(self, ds: LanceDataset, plan: Plan, made: Rehearsal) -> None:
+        if derived.settings(serialized_manifest(ds)) != derived.settings(serialized_manifest(plan.newest)):
+            raise OutdatedError(set())  # only the rehearsal is
         change = Change(commits=0, foreign_harm=commit.MOVES_ROWS, added_flags=lambda: made.added_flags)
         commit.check(self.job, ds, change)
         if spared := readers.spared_fragments(self.job.request, ds) & made.old:
@@ -169,9 +178,8 @@ class Landing:
         return [*data, *(f"_indices/{s.id}/{name}" for s in made.remapped.values() for name in s.files)]
 
     def _successor(self, made: Rehearsal, head: ManifestFile) -> Successor:
-        successor = made.on(head, carrying=not self.tally.caution)
+        successor = made.on(head, self.drafts.transaction_id(), carrying=not self.tally.caution)
         self.job.supervisor.progress("committing")
-        self.job.supervisor.drafts([])
         return successor
 
     def _won(self, landed: ManifestFile | None) -> ManifestFile:
@@ -182,37 +190,56 @@ class Landing:
 
     def _through_lance(self, ds: LanceDataset) -> None:
         job, read, segments = self.job, ds.version, figures.segments(ds)
-        results = self.results
         send = commit.prepare_compaction(job, ds, self._for_reader())
         job.supervisor.progress("updating indexes")
         budget.release()
-        self._forget(results)
+        self._offer(ds)
         try:
             landed = send()
         except BaseException as error:
-            if not is_conflict(error):
-                raise
-            # Lance rewrites the segments before it tries to commit, and does not tell their ids.
-            job.count(bytes_wasted=figures.total(job.table, figures.segments_over(ds, ids_of(results))))
-            _, head = manifest.stored(job.table, job.table.open().version)
-            changed = self.sources.changed(head, ids_of(results), carrying=False)
-            if changed and self._has_lost(results, read):
-                self.results += results
-                raise OutdatedError(changed) from error
-            self.tally.busy |= ids_of(results)
-            self._abandon(results)
-        else:
-            self._count(results, figures.segments_before(landed, segments), figures.segments(landed))
+            found = self._committed(read)
+            if not found:
+                self._lose(ds, read, error)
+                return
+            landed = found
+        self._count(figures.segments_before(landed, segments), figures.segments(landed))
+
+    def _committed(self, read: int) -> LanceDataset | None:
+        """Return the version that has the results. Lance can report any error, or a conflict with its own commit."""
+        with contextlib.suppress(*ERRORS):
+            if versions := named(self.job.table, files_of(self.results), read).values():
+                return self.job.table.open().checkout_version(min(versions))
+        return None
+
+    def _lose(self, ds: LanceDataset, read: int, error: BaseException) -> None:
+        """Handle the error of a commit by Lance that the table does not show."""
+        job, results = self.job, self.results
+        self._forget(results)
+        if not is_conflict(error):
+            raise error
+        # Lance rewrites the segments before it tries to commit, and does not tell their ids.
+        job.count(bytes_wasted=figures.total(job.table, figures.segments_over(ds, ids_of(results))))
+        _, head = manifest.stored(job.table, job.table.open().version)
+        changed = self.sources.changed(head, ids_of(results), carrying=False)
+        if changed and self._has_lost(results, read):
+            self.drafts.settle()
+            self.results += results
+            raise OutdatedError(changed) from error
+        self.tally.busy |= ids_of(results)
+        self._abandon(results)
 
     def _has_lost(self, results: list[RewriteResult], read: int) -> bool:
         """After a timeout of the store, Lance can report a conflict with its own commit. Only the history tells."""
         ds = self.job.table.open()
-        new = {path for result in results for path in own_files(result)}
+        new = files_of(results)
         lost = references.unnamed(self.job.table, ds, new) == new
         return lost and {ref["version"] for ref in ds.version_refs()}.issuperset(range(read, ds.version))
 
-    def _count(self, results: list[RewriteResult], before: figures.Sizes, after: figures.Sizes) -> None:
-        """`before` and `after` have the index segments."""
+    def _count(self, before: figures.Sizes, after: figures.Sizes) -> None:
+        """Note that the results are committed. `before` and `after` have the index segments."""
+        results = self.results
+        self.results = []
+        self.drafts.settle({*files_of(results), *after})
         old = [f for result in results for f in result.original_fragments]
         new = [f for result in results for f in result.new_fragments]
         self.tally.removed |= ids_of(results)
@@ -229,7 +256,6 @@ class Landing:
     def _forget(self, results: list[RewriteResult]) -> None:
         ids = ids_of(results)
         self.results = [result for result in self.results if not ids_of([result]) & ids]
-        self._name_drafts()
 
     def _abandon(self, results: list[RewriteResult]) -> None:
         """Leave the files of a commit that may have landed."""
@@ -239,24 +265,20 @@ class Landing:
     def discard(self, results: list[RewriteResult]) -> None:
         """Delete the files of results that no version names. A cleanup would keep them for 7 days."""
         self._forget(results)
-        for result in results:
-            for path, size in own_files(result).items():
-                if self.blobs.possible:
-                    self.job.table.files.discard(folder_of(path.removeprefix("data/")))
-                try:
-                    self.job.table.files.remove(path)
-                except (OSError, ValueError):
-                    self.job.count(bytes_wasted=size or 0)
+        sizes = figures.data(f for result in results for f in result.new_fragments)
+        if left := self.drafts.discard(sizes):
+            self.job.count(bytes_wasted=sum(sizes[path] or 0 for path in left))
 
 
 def discard_drafts(job: Job) -> Result:
-    """Delete what a killed process has written, and has not offered to the table."""
-    for path in job.request["drafts"]:
-        if path.endswith("/"):
-            job.table.files.discard(path.removesuffix("/"))
-        else:
-            job.table.files.remove_all([path])
+    """Delete what a killed process has written, unless it has offered that to the table."""
+    for name in job.request["drafts"]:
+        drafts.take(job, name)
     return {"outcome": Outcome.DONE, "message": "deleted the drafts"}
+
+
+def files_of(results: list[RewriteResult]) -> set[str]:
+    return {path for result in results for path in own_files(result)}
 
 
 def ids_of(results: list[RewriteResult]) -> set[int]:

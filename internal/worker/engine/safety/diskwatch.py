@@ -6,17 +6,16 @@ import contextlib
 import fcntl
 import os
 import resource
-import shutil
 import stat
 import threading
 import time
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-import lance
-
 from engine.lancelib import disk, errors
+from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
+from engine.safety.discard import discard
 
 POLL, SLOW_POLL = 0.01, 0.05  # seconds
 LONG_JOB = 10  # seconds, after which it is polled slowly: the polls took a tenth of its CPU
@@ -41,7 +40,7 @@ def watched(uri: str, since: int) -> Iterator[None]:
             raise
         if table := disk.local(uri):
             with contextlib.suppress(OSError, ValueError):  # then a cleanup removes them after 7 days
-                discard(table, since, set(watch.written))
+                discard(Table(uri, None), drafts_in(table, set(watch.written)), since)
         raise disk.full(uri) from error
     finally:
         for fd in watch.written.values():
@@ -127,20 +126,10 @@ def inode(file: os.stat_result) -> Inode:
     return file.st_dev, file.st_ino
 
 
-def discard(table: Path, since: int, written: set[Inode]) -> None:
-    """Remove the data files, blobs and index segments that this process wrote and that no version has."""
+def drafts_in(table: Path, written: set[Inode]) -> set[str]:
+    """Return the data files and index segments of which this process has written a part."""
     files = {file.name for file in table.glob("data/*.lance") if inode(file.stat()) in written}
     # A data file that ran out of space is gone, and its blobs are not.
     files |= {f"{file.parent.name}.lance" for file in table.glob("data/*/*.blob") if inode(file.stat()) in written}
     segments = {file.parent.name for file in table.glob("_indices/*/[!.]*") if inode(file.stat()) in written}
-    ds = lance.dataset(table)
-    for ref in ds.version_refs():
-        if (files or segments) and ref["version"] >= min(since, ds.version):
-            version = ds.checkout_version(ref["version"])
-            files -= {file.path for fragment in version.get_fragments() for file in fragment.data_files()}
-            segments -= {segment.uuid for index in version.describe_indices() for segment in index.segments}
-    for name in files:
-        (table / "data" / name).unlink(missing_ok=True)
-        shutil.rmtree(table / "data" / name.removesuffix(".lance"), ignore_errors=True)
-    for name in segments:
-        shutil.rmtree(table / "_indices" / name)
+    return {f"data/{name}" for name in files} | {f"_indices/{name}" for name in segments}

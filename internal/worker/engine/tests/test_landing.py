@@ -12,7 +12,7 @@ import pyarrow as pa
 import pytest
 
 from engine import commit, operations
-from engine.lancelib import files, manifest, recommit, rehearsal
+from engine.lancelib import files, manifest, recommit
 from engine.lancelib.files import LocalStore, Store
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
@@ -100,36 +100,6 @@ def test_random_writes_at_each_stage_cost_no_second_rewrite(worn, seed):
     assert [others.stages.count(stage) for stage in STAGES[1:]] == [1, 4]
     assert (rows(worn), others.leftovers()) == (others.rows, set())
     check_indexes(worn)
-
-
-class Killed(Supervisor):
-    """Copies the table whenever the drafts change, as a kill just before and just after would leave it."""
-
-    def __init__(self, uri: str) -> None:
-        self.uri, self.last, self.copies = uri, [], []
-
-    def drafts(self, paths: list[str]) -> None:
-        for noted in filter(None, (self.last, paths)):
-            self.copies.append((shutil.copytree(self.uri, f"{self.uri}-{len(self.copies)}"), noted))
-        self.last = paths
-
-
-@pytest.mark.sampled
-@pytest.mark.parametrize("obstacle", ["", "Lance commits"])
-def test_the_drafts_of_a_killed_compaction_are_its_new_files_until_the_commit(worn, obstacle, monkeypatch):
-    def contents(uri):
-        return {path.relative_to(uri) for path in written(uri) if path.parent.name != "_transactions"}
-
-    monkeypatch.setattr(rehearsal, "obstacle", lambda *_: obstacle)
-    before, killed = (rows(worn), contents(worn)), Killed(worn)
-    assert operations.run(request(worn, "COMPACT", index_name=""), killed)["outcome"] == Outcome.DONE
-    assert not killed.last
-    for copy, drafts in killed.copies:
-        assert contents(copy) > before[1]
-        ended = operations.run(request(copy, "COMPACT", index_name="", drafts=drafts), Supervisor())
-        assert (ended["outcome"], rows(copy)) == (Outcome.DONE, before[0])
-        check_indexes(copy)
-    assert contents(killed.copies[0][0]) == contents(killed.copies[-1][0]) == before[1]
 
 
 CARRIED = {"append", "delete", "delete of nothing", "update", "upsert", "config", "schema metadata", "drop an index"}

@@ -205,7 +205,7 @@ def test_after_a_lack_of_memory_parts_get_one_more_try_before_a_new_choice(uri, 
 
 def test_a_kill_during_the_test_of_the_index_loses_no_part_and_leaves_no_copy(uri, monkeypatch):
     with monkeypatch.context() as killed:
-        killed.setattr(LocalStore, "discard", lambda *_: None)
+        killed.setattr(LocalStore, "remove_folder", lambda *_: None)
         assert operations.run(request(uri), Watcher("verifying"))["retry"]
     before = folders(uri)
     interrupt(uri)
