@@ -113,6 +113,9 @@ class Plan:
         copy = self.survey.backups.copy
         by_origin = defaultdict(list)
         for file, replacement in self.replacements.items():
+            if replacement.step:
+                found.append(Step("restore_file", replacement.step))
+                continue
             by_origin[replacement.origin, "" if self._is_taken_back(file) else replacement.doubt].append(file.path)
         for (origin, doubt), paths in by_origin.items():
             text = f"restore {some(paths, 2)} from {origin}"

@@ -9,12 +9,14 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from engine import commit
 from engine.damage import refs
 from engine.damage.reading import check_file
 from engine.damage.structure import File, inspect
+from engine.damage.versions import Version
 from engine.integrity.backups import Backup
 from engine.integrity.relatives import whole_manifest
-from engine.integrity.survey import Survey
+from engine.integrity.survey import Survey, of
 from engine.lancelib.files import Store
 from engine.lancelib.manifest import FOOTER, format_of
 
@@ -25,6 +27,7 @@ class Replacement:
     paths: list[str]  # that it writes
     put: Callable[[], None]
     doubt: str = ""  # why it may differ from the original
+    step: str = ""  # what is done, if the file itself stays
 
 
 def find(survey: Survey) -> dict[File, Replacement]:
@@ -51,12 +54,22 @@ def find(survey: Survey) -> dict[File, Replacement]:
 
 
 def of_manifest(survey: Survey, file: File) -> Replacement | None:
+    if head := survey.incomplete.get(file):
+        return completing(survey, head)
     use = survey.uses[file]
     manifests = survey.manifests.get(use.history)
     new = manifests.rewritten.get(use.version) if manifests else None
     if not manifests or not new or new.transaction or use.version in manifests.vacated:
         return None
     return Replacement(new.origin, [file.path], lambda: manifests.write(new), new.doubt)
+
+
+def completing(survey: Survey, head: Version) -> Replacement:
+    def put() -> None:
+        commit.complete(survey.job.on(head.history.table), head.ds)
+
+    step = f"commit a version{of(head.history)} with the same rows, and the schema that Lance derives from their files"
+    return Replacement("Lance", [], put, step=step)
 
 
 def of_segment(survey: Survey, folder: File) -> Replacement | None:

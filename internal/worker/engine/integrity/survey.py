@@ -12,7 +12,7 @@ from engine.damage import refs
 from engine.damage.reading import Reader, check_file
 from engine.damage.structure import CorruptError, Damage, File, inspect, unlisted_files
 from engine.damage.versions import History, Roots, Segment, Version, is_newer
-from engine.integrity import lockout
+from engine.integrity import layouts, lockout
 from engine.integrity.backups import Backups
 from engine.integrity.manifests import Manifests
 from engine.integrity.probes import probe
@@ -64,6 +64,7 @@ class Survey:
         self.relatives = Relatives(self.histories, self.refs, job.request.get("keep_versions", []))
         self.past = Past.of(self.roots.own)
         self.manifests: dict[History, Manifests] = {}
+        self.incomplete: dict[File, Version] = {}  # newest versions that any commit of Lance mends, by their manifests
         self.emptied: list[str] = []  # ids of index segments
         self.newer_writer = False  # it may have used encodings that this pylance lacks
         self.bytes_read = self.bytes_in_all = self.read_next = self._wanted = 0
@@ -88,6 +89,7 @@ class Survey:
         self._check_refs()
         self._check(self.uses, "checking files")
         for head in self.heads.values():
+            self._check_layouts(head)
             self._check_blobs(head)
             self._note_emptied(head)
             self._query_doubtful(head)
@@ -272,6 +274,18 @@ class Survey:
             if damage:
                 self.damages[ref.file] = damage
 
+    def _check_layouts(self, head: Version) -> None:
+        if head.number in head.history.staged:
+            return
+        failed = layouts.unreadable(head, self._readable(head))
+        if failed and layouts.lacks_change(head):
+            file = head.history.manifests[head.number]
+            self.damages[file] = Damage("corrupt", layouts.SYMPTOM, decoded=True)
+            self.incomplete[file] = head
+            return
+        for fragment in failed:
+            self.damages |= Reader(head).check_part(fragment, 0, 0)
+
     def _check_blobs(self, head: Version) -> None:
         reader = self._readers[head.history] = Reader(head, self._count)
         if not any(map(holds_blobs, head.ds.lance_schema.fields())):
@@ -314,6 +328,8 @@ class Survey:
         self._probe(head, {s.name for s in head.segments if new or s.folder in unlisted or s.id in self.past.wrong})
 
     def _readable(self, head: Version) -> list[FragmentMetadata]:
+        if head in self.incomplete.values():
+            return []
         return [f for f in head.fragments.values() if not self.damaged(self.files_of(head, f))]
 
     def _probe(self, head: Version, indexes: set[str]) -> None:
