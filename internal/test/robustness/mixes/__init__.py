@@ -42,7 +42,7 @@ MIXES = {
         done(optimize=20, compact=50, cleanup=35, verify=50, repair=25, undo=5) | {CARRIED: 25},
         random=True,
     ),
-    "twins": Mix(scenarios.twins, done(create=10, optimize=50, compact=50, cleanup=50), at_once=8),
+    "twins": Mix(scenarios.twins, done(create=15, replace=8, optimize=20, compact=30, cleanup=30), at_once=8),
     "repairs": Mix(scenarios.repairs, done(verify=100, repair=50), at_once=3),
     "pinned": Mix(pinned, done(replace=1, drop=1, compact=10, cleanup=10, verify=30, repair=20, undo=3)),
 }

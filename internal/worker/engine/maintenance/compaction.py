@@ -56,7 +56,7 @@ Finish = Callable[[RewriteResult], RewriteResult]  # may change the new files be
 
 
 def what_pays(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment]) -> list[tiers.Group]:
-    """Choose by the size tiers. For a person, add the fragments with many dead bytes."""
+    """Choose by the size tiers, and add the fragments that hide rows. For a person, add those with many dead bytes."""
     floor = job.request.get("merge_floor_bytes", tiers.FLOOR)
     if room := job.request.get("merge_room_bytes"):
         group = tiers.bulk(fragments)
@@ -67,9 +67,8 @@ def what_pays(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment]) -> li
     else:
         tiered = tiers.compaction(fragments, floor, all_worn=job.request.get("all_worn", False))
     groups = [part for group in tiered for part in tiers.bounded(group)]
-    if not job.request.get("merge_only"):
-        hiding = MovedRows(job, ds).hidden_in() - tiers.ids(groups)
-        groups += [[f] for f in fragments if f.id in hiding and not f.placed]
+    hiding = MovedRows(job, ds).hidden_in({f.id for f in fragments if not f.placed} - tiers.ids(groups))
+    groups += [[f] for f in fragments if f.id in hiding]
     if not removes_waste(job):
         return groups
     others = {f.id for f in fragments if not f.placed} - tiers.ids(groups)
@@ -279,7 +278,7 @@ class Run:
         """Plan the groups that have some of these fragments."""
         stored = metadata(ds)
         moved = MovedRows(self.job, ds)
-        wasteful = self.wasteful(ds) | moved.hidden_in()
+        wasteful = self.wasteful(ds) | moved.hidden_in(reach)
         for group in [group for group in self.groups if group & reach]:
             options = self.options(ds, [stored[number] for number in group & stored.keys()])
             if group & wasteful:  # a copy of pages could keep dead values

@@ -27,11 +27,13 @@ class MovedRows:
         self._at_risk = ds.has_stable_row_ids and compatibility.reader(job.request) < rowids.READS_OVERLAPS
         self._live = rowids.LiveIds(ds)
 
-    def hidden_in(self) -> set[int]:
-        """Return the fragments that hide rows already. Our rewrite of one brings them back."""
+    def hidden_in(self, ids: set[int]) -> set[int]:
+        """Return those of the fragments that hide rows already. Our rewrite of one brings them back."""
         if not self._at_risk:
             return set()
-        return {f.fragment_id for f in self._ds.get_fragments() if rowids.hides_rows(f.metadata)}
+        return {
+            f.fragment_id for f in self._ds.get_fragments() if f.fragment_id in ids and rowids.hides_rows(f.metadata)
+        }
 
     def in_halves(self, task: CompactionTask, required: set[int]) -> CompactionTask | None:
         """Have a task with such rows write two fragments. Return None if it would then gain nothing.

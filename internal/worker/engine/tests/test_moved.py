@@ -72,12 +72,13 @@ def test_new_rows_and_tables_without_an_index_get_one_fragment(tmp_path, keys, i
 
 @pytest.mark.long
 @pytest.mark.parametrize(("reader", "outcome"), [(OLD, Outcome.DONE), ("9.0.0", Outcome.NOTHING_TO_DO)])
-def test_a_compaction_brings_hidden_rows_back(tmp_path, reader, outcome):
+@pytest.mark.parametrize("kind", [{}, MERGE])
+def test_a_compaction_brings_hidden_rows_back(tmp_path, kind, reader, outcome):
     uri = upserted(tmp_path)
     keep(uri, "COMPACT", **MERGE)
     optimize_twice(uri)
     before = lance.dataset(uri).to_table(with_row_id=True)
-    assert keep(uri, "COMPACT", oldest_reader=reader, merge_floor_bytes=0)["outcome"] == outcome
+    assert keep(uri, "COMPACT", oldest_reader=reader, **kind)["outcome"] == outcome
     assert any(map(hidden, sequences(uri))) == (outcome != Outcome.DONE)
     assert lance.dataset(uri).to_table(with_row_id=True) == before
     assert keep(uri, "COMPACT", oldest_reader=reader)["outcome"] == Outcome.NOTHING_TO_DO
