@@ -33,9 +33,7 @@ def repair(table: Table, mode: str) -> None:
         return
     table.log.append(f"    plan: {json.dumps({key: plan.get(key) for key in ('automatic', 'loss', 'obstacle')})}")
     if plan.get("obstacle") and mode != UNATTENDED:
-        is_anonymous = set(table.files()) <= set(of_kind(incident.files, "manifest"))  # nothing ties a copy to it
-        restorable = mode == "copy" and not incident.touched and not is_anonymous
-        require(not restorable, "a whole copy does not repair the table", plan["obstacle"])
+        require(mode != "copy" or incident.touched, "a whole copy does not repair the table", plan["obstacle"])
         return
     if mode == UNATTENDED and table.driver.master and all(one["scope"] != "current" for one in report["findings"]):
         return  # a rule repairs only what the newest version needs

@@ -127,7 +127,7 @@ class Manifests:
                 stored = ManifestFile(backup.store.content(backup.path) or b"")
                 name = transactions.parse_name(stored.transaction_file)
                 is_named = name is not None and name[1].encode() in remains
-                if stored.version != number or staging.is_placeholder(stored):
+                if stored.version != number or (staging.is_placeholder(stored) and not self._is_last_resort(stored)):
                     continue
                 if transactions.has_id(remains) and not is_named:
                     continue
@@ -142,6 +142,10 @@ class Manifests:
                 if follows or self.history.manifests[number] in self.backups.vouched:
                     return self.adopt(Rewritten(stored, backup.origin, doubt))
         return None
+
+    def _is_last_resort(self, placeholder: ManifestFile) -> bool:
+        """A cleanup may have left only the version with which a repair ended. Its id is the same in every table."""
+        return len(self.history.manifests) == 1 and (self._has(placeholder) or not placeholder.fragment_ids())
 
     def _from_fork(self, number: int, maker: Orphan | None) -> Rewritten | None:
         """The first manifest of a branch or a clone is a copy of its source's, so either gives the other back."""
