@@ -39,7 +39,7 @@ def test_chosen_histories_need_no_jobs():
 
 def test_the_demands_grow_with_the_run():
     least = dict(MIXES["histories"].least)
-    assert not judged("histories", {"VERIFY done": 1, "CLEANUP done": 1}, played=1)
+    assert not judged("histories", {}, played=1)
     assert judged("histories", least, played=600).count("too little") == len(least)
 
 

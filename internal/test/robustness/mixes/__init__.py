@@ -33,7 +33,7 @@ def done(**jobs: int) -> dict[str, int]:
 MIXES = {
     "histories": Mix(
         drawn.histories,
-        done(create=2, replace=1, drop=3, optimize=3, compact=30, cleanup=90, verify=120, repair=50, undo=10),
+        done(create=3, replace=2, drop=4, optimize=5, compact=30, cleanup=90, verify=120, repair=50, undo=10),
         random=True,
     ),
     "erasures": Mix(drawn.erasures, done(optimize=2, compact=25, cleanup=50) | {"erased markers": 20}, random=True),
@@ -44,5 +44,5 @@ MIXES = {
     ),
     "twins": Mix(scenarios.twins, done(create=15, replace=8, optimize=20, compact=30, cleanup=30), at_once=8),
     "repairs": Mix(scenarios.repairs, done(verify=100, repair=50), at_once=3),
-    "pinned": Mix(pinned, done(replace=1, drop=1, compact=10, cleanup=10, verify=30, repair=20, undo=3)),
+    "pinned": Mix(pinned, done(replace=2, drop=2, optimize=2, compact=10, cleanup=10, verify=30, repair=20, undo=3)),
 }
