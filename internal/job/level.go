@@ -20,7 +20,7 @@ import (
 
 const (
 	// CurrentLevel is the highest feature level of a normal build.
-	CurrentLevel int32 = 6
+	CurrentLevel int32 = 7
 	// NextLevel is that of the build tag nextlevel. Its fields are tagged level:"next".
 	NextLevel = CurrentLevel + 1
 	// RoutineLevel is the first with Spec.Routine and Quality.ChosenRows.
