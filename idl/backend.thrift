@@ -151,6 +151,8 @@ struct TLanceIndexJobDispatch {
   20037: optional string calls_json
   /** With choose: an HNSW graph of the whole table has missed this target before, so build none. */
   20040: optional bool skip_graphs
+  /** A JSON object that names the job and its journal. If the job changes the table, keep it in _lancemaster/jobs.json. */
+  20041: optional string mark_json
 }
 
 /**

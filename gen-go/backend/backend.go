@@ -110,6 +110,7 @@ var _ = shared.GoUnusedProtection__
 //
 // one of them uses the index and none gets worse, build nothing, and report nothing_to_do.
 //   - SkipGraphs: With choose: an HNSW graph of the whole table has missed this target before, so build none.
+//   - MarkJSON: A JSON object that names the job and its journal. If the job changes the table, keep it in _lancemaster/jobs.json.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -169,7 +170,8 @@ type TLanceIndexJobDispatch struct {
 	FilteredPercent      *int32            `thrift:"filtered_percent,20036" db:"filtered_percent" json:"filtered_percent,omitempty"`
 	CallsJSON            *string           `thrift:"calls_json,20037" db:"calls_json" json:"calls_json,omitempty"`
 	// unused fields # 20038 to 20039
-	SkipGraphs *bool `thrift:"skip_graphs,20040" db:"skip_graphs" json:"skip_graphs,omitempty"`
+	SkipGraphs *bool   `thrift:"skip_graphs,20040" db:"skip_graphs" json:"skip_graphs,omitempty"`
+	MarkJSON   *string `thrift:"mark_json,20041" db:"mark_json" json:"mark_json,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -613,6 +615,15 @@ func (p *TLanceIndexJobDispatch) GetSkipGraphs() bool {
 	}
 	return *p.SkipGraphs
 }
+
+var TLanceIndexJobDispatch_MarkJSON_DEFAULT string
+
+func (p *TLanceIndexJobDispatch) GetMarkJSON() string {
+	if !p.IsSetMarkJSON() {
+		return TLanceIndexJobDispatch_MarkJSON_DEFAULT
+	}
+	return *p.MarkJSON
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -791,6 +802,10 @@ func (p *TLanceIndexJobDispatch) IsSetCallsJSON() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetSkipGraphs() bool {
 	return p.SkipGraphs != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetMarkJSON() bool {
+	return p.MarkJSON != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1395,6 +1410,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20040:
 			if fieldTypeId == thrift.BOOL {
 				if err := p.ReadField20040(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20041:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20041(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -2044,6 +2069,15 @@ func (p *TLanceIndexJobDispatch) ReadField20040(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20041(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20041: ", err)
+	} else {
+		p.MarkJSON = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -2218,6 +2252,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20040(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20041(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -3107,6 +3144,21 @@ func (p *TLanceIndexJobDispatch) writeField20040(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20041(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetMarkJSON() {
+		if err := oprot.WriteFieldBegin(ctx, "mark_json", thrift.STRING, 20041); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20041:mark_json: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.MarkJSON)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.mark_json (20041) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20041:mark_json: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -3511,6 +3563,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.SkipGraphs) != (*other.SkipGraphs) {
+			return false
+		}
+	}
+	if p.MarkJSON != other.MarkJSON {
+		if p.MarkJSON == nil || other.MarkJSON == nil {
+			return false
+		}
+		if (*p.MarkJSON) != (*other.MarkJSON) {
 			return false
 		}
 	}

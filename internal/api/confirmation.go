@@ -36,7 +36,7 @@ func (s *Server) previewDeletions(ctx context.Context, _ *struct{}) (out Deletio
 	out.ID = out.Hold.Preview()
 	stored, _ := s.listRules(ctx, nil) // it cannot fail
 	out.Rules = stored.Rules
-	plan, err := s.cfg.Upkeep.PlanCatchUp(ctx, out.Rules)
+	plan, err := s.cfg.Upkeep.PlanCatchUp(ctx, out.Rules, nil)
 	out.More = plan.More
 	out.Cleanups = plan.Cleanups
 	out.Unknown = slices.Concat(plan.Failed, plan.Blocked)

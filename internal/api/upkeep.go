@@ -132,12 +132,13 @@ type PlanBody struct {
 	Rules []rule.Rule `json:"rules"`
 	Prune bool        `json:"prune,omitzero" doc:"also say which indexes no rule names"`
 	// CatchUp excludes Prune.
-	CatchUp bool `json:"catch_up,omitzero" doc:"say which jobs a catch-up would run"`
+	CatchUp bool         `json:"catch_up,omitzero" doc:"say which jobs a catch-up would run"`
+	Asked   []rule.Asked `json:"asked,omitzero" doc:"as in that catch-up"`
 }
 
 func (s *Server) planRules(ctx context.Context, in *struct{ Body PlanBody }) (report.Plan, error) {
 	if in.Body.CatchUp && !in.Body.Prune {
-		return s.cfg.Upkeep.PlanCatchUp(ctx, in.Body.Rules)
+		return s.cfg.Upkeep.PlanCatchUp(ctx, in.Body.Rules, in.Body.Asked)
 	}
 	return s.cfg.Upkeep.Plan(ctx, in.Body.Rules, in.Body.Prune)
 }

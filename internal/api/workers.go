@@ -20,7 +20,9 @@ func (s *Server) registerWorker(ctx context.Context, in *struct{ Body job.Addres
 	var old *job.Backend
 	var restoredAt times.Millis // 0 once a person has confirmed the restored state
 	s.cfg.State.Read(func(l *job.Live) {
-		restoredAt = l.Cluster().Hold.Since
+		if hold := l.Cluster().Hold; !hold.Found {
+			restoredAt = hold.Since
+		}
 		if l.Cluster().Level >= job.CredentialLevel {
 			add.Credential = who.Credential()
 		}

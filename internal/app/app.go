@@ -86,8 +86,10 @@ type App struct {
 	members    *members.Cluster
 	known      atomic.Pointer[members.Cluster] // members, for connections that come while it is made
 	guard      atomic.Pointer[spare.Guard]
-	reports    atomic.Pointer[rpc.Reports]  // nil until it is there, as the next
-	api        atomic.Pointer[http.Handler] // as other masters call it
+	standsIn   bool                              // its journal is a temporary copy
+	admitting  atomic.Pointer[admission.Service] // for the report service, which starts first
+	reports    atomic.Pointer[rpc.Reports]       // nil until it is there, as the next
+	api        atomic.Pointer[http.Handler]      // as other masters call it
 	disk       *raftnode.DiskWatch
 	machine    *fsm.Machine
 	node       *raftnode.Node
@@ -168,9 +170,6 @@ func (a *App) open() (err error) {
 	if err := a.checkClusterID(); err != nil {
 		return err
 	}
-	if err := a.noteCopy(); err != nil {
-		return err
-	}
 	if err := a.openCertificates(); err != nil {
 		return err
 	}
@@ -194,7 +193,6 @@ func (a *App) open() (err error) {
 	}
 	a.onStop("raft", a.node.Shutdown)
 	a.journal = newJournalWriter(a.node, a.log, a.registry, a.applied)
-	a.journal.rulesChanged = a.outdateCopies
 	a.journal.level = func() int32 { return a.formed().Level }
 	a.journal.validate = validator{a.machine.DryRun, a.readBarrier}.validate
 	if err := a.knowMembers(); err != nil {
@@ -256,7 +254,8 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		Proposer: a.journal, Reader: a.machine, Sender: sender{client}, Liveness: a.monitor, Term: a.node, Barrier: barrier{a},
 		Membership: a.members, ClockAgreement: a.members, Resolver: references, Unauthorized: a.unauthorized,
 		Refreshers: registry, Sends: sends, Logger: a.log.With("part", "dispatch"), Registerer: a.registry,
-		Clock: a.bootClock(), WallOffset: a.wallOffset, Spare: guard.Spare, Referenced: guard.Referenced, ForWorker: a.tables.ForWorker,
+		Clock: a.bootClock(), WallOffset: a.wallOffset, Spare: a.spare, Referenced: guard.Referenced, ForWorker: a.tables.ForWorker,
+		Unmarked: a.standsIn,
 	})
 	if err != nil {
 		return err
@@ -277,6 +276,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		return 0
 	}
 	a.admission.Repeats = func(sub intake.Submission) (*job.Record, error) { return compat.RepeatedRequest(a.machine, sub) }
+	a.admitting.Store(a.admission)
 	a.registry.MustRegister(a.admission.Collector())
 	a.upkeep, err = upkeep.New(upkeep.Config{
 		State: a.machine, Tables: a.tables, Submit: a.admission.Submit, Heartbeats: a.monitor.Status, Now: a.now,

@@ -36,8 +36,6 @@ type journalWriter struct {
 	observe  func(*fsm.Result) // told of each applied command; must not block
 	duration *prometheus.HistogramVec
 	jobs     *metrics.Jobs
-
-	rulesChanged func() // or a catalog; called before that is acknowledged
 }
 
 func newJournalWriter(node proposer, log *slog.Logger, r prometheus.Registerer, observe func(*fsm.Result)) *journalWriter {
@@ -50,7 +48,6 @@ func newJournalWriter(node proposer, log *slog.Logger, r prometheus.Registerer, 
 		j.duration.WithLabelValues(result)
 	}
 	j.validate = func(context.Context, job.Command) error { return nil }
-	j.rulesChanged = func() {}
 	r.MustRegister(j.duration)
 	j.jobs = metrics.NewJobs(r)
 	return j
@@ -104,9 +101,6 @@ func (j *journalWriter) propose(ctx context.Context, c job.Command) (string, job
 	j.logTransitions(ctx, result)
 	j.jobs.Applied(result.Changes)
 	j.observe(result)
-	if len(result.Changes.Rules) > 0 || result.Changes.Catalog != nil {
-		j.rulesChanged()
-	}
 	return "applied", result.Answer, nil
 }
 

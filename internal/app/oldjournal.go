@@ -2,50 +2,58 @@ package app
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"os"
 
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-// noteCopy remembers that the data directory is a copy. It runs before the log or the identity is written, which would hide that.
-func (a *App) noteCopy() error {
-	if !datadir.IsCopy(os.DirFS(a.cfg.DataDir)) {
-		a.outdateCopies() // an earlier release has left no stamp
-		return nil
-	}
-	return a.identity.change(func(id *datadir.Identity) { id.Copied = true })
-}
+// causeCopied is that of the holds which release 0.7.0 began for a data directory with new file times.
+const causeCopied = "copied, or restored from a backup of its files"
 
-// outdateCopies gives the identity a new stamp. Then each earlier backup shows as a copy, also if it is written over these files.
-func (a *App) outdateCopies() {
-	if err := a.identity.change(func(*datadir.Identity) {}); err != nil {
-		a.log.Warn("a backup that is written over the data directory may go unnoticed", "error", err.Error())
-	}
-}
-
-// holdDeletions journals the hold that a restored, recovered or copied data directory owes. Such a master is alone, so it has
-// raised the feature level. The debt is cleared last, and so survives a crash.
+// holdDeletions journals the hold that a restored or recovered data directory owes. Such a master is alone, so it has raised
+// the feature level. The debt is cleared last, and so survives a crash.
 func (a *App) holdDeletions(ctx context.Context) error {
-	var cause string
-	switch id := a.identity.get(); {
-	case id.Pending != nil:
-		cause = id.Pending.Cause
-	case !id.Copied:
+	owed := a.identity.get().Pending
+	if owed == nil {
+		return a.liftHoldOfCopy(ctx)
+	}
+	answer, err := a.journal.Propose(ctx, job.HoldDeletions{Header: a.header(), Cause: owed.Cause})
+	if err != nil {
+		return fmt.Errorf("cannot journal the hold on deletions: %w", err)
+	}
+	a.log.Info("the rules delete nothing until an operator runs: lancemaster rule confirm", "cause", owed.Cause, "cancelled_jobs", answer.Count)
+	return a.identity.change(func(id *datadir.Identity) { id.Pending = nil })
+}
+
+// liftHoldOfCopy ends a hold that rests on file times alone. In a cluster that was ever restored, it may have taken the place
+// of that restore's hold, and so stays.
+func (a *App) liftHoldOfCopy(ctx context.Context) error {
+	cluster := a.formed()
+	if cluster.Hold.Cause != causeCopied || cluster.Incarnation > 1 {
 		return nil
-	case a.members.Members() == 1: // else the others have elected it, so it lacks nothing that they know
-		cause = "copied, or restored from a backup of its files"
 	}
-	if cause != "" {
-		answer, err := a.journal.Propose(ctx, job.HoldDeletions{Header: a.header(), Cause: cause})
-		if err != nil {
-			return fmt.Errorf("cannot journal the hold on deletions: %w", err)
-		}
-		a.log.Info("nothing is deleted until an operator runs: lancemaster rule confirm", "cause", cause, "cancelled_jobs", answer.Count)
+	if _, err := a.journal.Propose(ctx, job.ConfirmRules{Header: a.header(), Preview: cluster.Hold.Preview()}); err != nil {
+		return fmt.Errorf("cannot end the hold on deletions: %w", err)
 	}
-	return a.identity.change(func(id *datadir.Identity) {
-		id.Pending = nil
-		id.Copied = false
-	})
+	a.log.Info("deletions resume, which were held only because the journal had been copied")
+	return nil
+}
+
+// holdIfBehind has a worker ask again while this master is still starting.
+func (a *App) holdIfBehind(ctx context.Context, table job.Target) error {
+	service := a.admitting.Load()
+	if service == nil {
+		return errors.New("the master is still starting")
+	}
+	return service.HoldIfBehind(ctx, table)
+}
+
+// spare prepares a cleanup for its dispatch. It may be an open job of an old journal, and a person's asks for no permit.
+func (a *App) spare(ctx context.Context, rec *job.Record, recheck bool) (job.Spared, error) {
+	if err := a.holdIfBehind(ctx, rec.Target); err != nil && !rec.Spec.Asked {
+		return job.Spared{}, err
+	}
+	return a.guard.Load().Spare(ctx, rec, recheck)
 }

@@ -48,7 +48,8 @@ func (a *App) startReports(ctx context.Context, sends *dispatch.Sends) error {
 	}
 	reports := rpc.NewReports(rpc.ReportConfig{
 		Journal: servingJournal{leading{a}, a.journal}, State: a.machine, Leadership: leading{a}, Latches: latches{sends},
-		Lent: a.lent, Forward: a.forwardReport, Now: a.now, Logger: a.log.With("part", "report"), Metrics: m,
+		Lent: a.lent, HoldIfBehind: a.holdIfBehind,
+		Forward: a.forwardReport, Now: a.now, Logger: a.log.With("part", "report"), Metrics: m,
 	})
 	a.reports.Store(reports)
 	options := tlsconf.ServerOptions{Clients: clientsOf(a.cfg.ReportTLS)}

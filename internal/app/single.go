@@ -39,7 +39,7 @@ type SingleOptions struct {
 	OfTables bool
 	// Stays keeps the journal from taking Tables for its folder merely because that one is gone.
 	Stays bool
-	// Muted turns the webhook off for good, in a copy of a journal.
+	// Muted is for a temporary copy of a journal. It turns the webhook off for good, and its jobs leave no marks.
 	Muted bool
 	// Idle makes it only answer questions: it calls no backend, refresher or webhook.
 	Idle bool
@@ -115,6 +115,7 @@ func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
 	s.app.settingUp.Store(true)
 	s.app.onDemand = o.OnDemand
 	s.app.idle = o.Idle
+	s.app.standsIn = o.Muted
 	starting, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	s.app.beforeServing = sync.OnceValue(func() error { // a later term must not remove this start's backend

@@ -121,8 +121,8 @@ func (a *cli) ruleConfirmCmd() *cobra.Command {
 	var yes bool
 	cmd := dataFlag(a.leaf(&cobra.Command{
 		Use: "confirm [DIR|URI]", Short: "After a restore, show what the rules would delete, and let deletions resume",
-		Long: `A journal that was restored, recovered or copied may lack protections that were added since. So cleanups, erasures
-and unattended repairs wait until you confirm its rules. Repeat the lost changes first.
+		Long: `A journal that was restored or recovered, or that a table shows to be behind, may lack protections that were added
+since. So the cleanups, erasures and repairs of its rules wait until you confirm them. Repeat the lost changes first.
 
 This shows the rules and what they would delete from each table, and asks. The confirmation is refused if a rule or a
 catalog has changed since the preview. With a folder, it uses that folder's journal, and needs no master.`,
@@ -135,6 +135,7 @@ catalog has changed since the preview. With a folder, it uses that folder's jour
 		}
 		shown := &view.Confirmation{Console: a.Console, Session: s.Session, Yes: yes || o.Preview != ""}
 		o.Confirm = shown.Confirm
+		o.Unseen = yes && o.Preview == ""
 		result, err := flow.ConfirmRules(ctx, s, args, o)
 		if err != nil {
 			return err

@@ -9,13 +9,15 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-// DeletionHold follows the return of an old journal, whose rules may lack protections that were acknowledged since. Nothing
-// is deleted until a person has confirmed them. The zero value holds nothing.
+// DeletionHold follows the return of an old journal, whose rules may lack protections that were acknowledged since. Those
+// rules delete nothing until a person has confirmed them. The zero value holds nothing.
 type DeletionHold struct {
 	Since times.Millis `cbor:"1,keyasint" json:"since"`
 	Cause string       `cbor:"2,keyasint" json:"cause"`
 	// Changes counts those of rules and catalogs since. Each outdates all previews.
 	Changes int64 `cbor:"3,keyasint,omitzero" json:"-"`
+	// Found says that a mark in a table has begun it, which any writer of that table could have made, and not an operator.
+	Found bool `cbor:"4,keyasint,omitzero" json:"-" level:"7"`
 }
 
 // Active reports whether deletions wait.
@@ -29,15 +31,30 @@ func (h DeletionHold) Why() reason.Reason {
 	return reason.DeletionsHeld.With("cleanups, erasures and unattended repairs wait, since the rules may be outdated: the journal was " + h.Cause)
 }
 
-// Stops reports whether a new job must wait. That includes a person's cleanup, which relies on the rules' protections, and on
-// the catalogs to find clones. A person's repair relies on neither.
+// Stops reports whether a new job must wait, unless a command has asked for it.
 func (h DeletionHold) Stops(actor string, kind mutation.Kind, erase bool) bool {
-	return h.Active() && (kind == mutation.Cleanup || erase || kind == mutation.Repair && actor == ActorSystem)
+	return h.Active() && MayBeHeld(actor, kind, erase)
+}
+
+// MayBeHeld reports whether a hold is about such a job. A person's repair relies on no rule.
+func MayBeHeld(actor string, kind mutation.Kind, erase bool) bool {
+	return kind == mutation.Cleanup || erase || kind == mutation.Repair && actor == ActorSystem
+}
+
+// Destructive reports whether a job can take versions, rows or an index from its table.
+func (s *Spec) Destructive() bool {
+	switch s.Mutation {
+	case mutation.Cleanup, mutation.Repair, mutation.Undo, mutation.Drop:
+		return true
+	default:
+		autoCleanup := s.KeepSince != 0 || s.Mandate != nil && s.Mandate.AutoCleanup // any commit may set that off
+		return s.Erase || autoCleanup && s.KeepSince != KeepAll
+	}
 }
 
 // Check refuses a new job that must wait.
 func (h DeletionHold) Check(actor string, spec Spec) *refuse.Refusal {
-	if !h.Stops(actor, spec.Mutation, spec.Erase) {
+	if spec.Asked || !h.Stops(actor, spec.Mutation, spec.Erase) {
 		return nil
 	}
 	why := h.Why()
@@ -48,12 +65,14 @@ func (h DeletionHold) Check(actor string, spec Spec) *refuse.Refusal {
 type HoldDeletions struct {
 	Header `level:"6"`
 	Cause  string `cbor:"3,keyasint"`
+	// InTerm says that the leader has found out by itself. What commands have asked of this leader then goes on.
+	InTerm bool `cbor:"4,keyasint,omitzero" level:"7"`
 }
 
 // Name is the journal's name of the command.
 func (HoldDeletions) Name() string { return "HOLD_DELETIONS" }
 
-// ConfirmRules ends a DeletionHold.
+// ConfirmRules ends a DeletionHold. Without one, it keeps the marks that tables have now from beginning one.
 type ConfirmRules struct {
 	Header  `level:"6"`
 	Preview string `cbor:"3,keyasint"` // that the person has seen

@@ -114,6 +114,9 @@ type Spec struct {
 	MetricSource indextype.MetricSource `cbor:"25,keyasint,omitzero" json:"metric_source,omitzero" level:"5" enum:"request,rule,queries,index,application,unknown" doc:"of the build of a vector index: the evidence for its metric"`
 
 	Mandate *Mandate `cbor:"28,keyasint,omitzero" json:"-" level:"6"`
+
+	// Asked says that a command has asked for what the job deletes, so that it does not rest on the stored rules alone.
+	Asked bool `cbor:"30,keyasint,omitzero" json:"-" level:"7"`
 }
 
 // mergesNewRows reports whether a compaction takes only unindexed fragments, for which the space budget is not asked.

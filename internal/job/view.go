@@ -175,6 +175,10 @@ type Cluster struct {
 	Told uint64 `cbor:"14,keyasint,omitzero" json:"told,omitzero"`
 
 	Hold DeletionHold `cbor:"15,keyasint,omitzero" json:"deletion_hold,omitzero" level:"6"`
+	// ConfirmedAt is when a person last confirmed the rules. That covers all that the journal had lost until then.
+	ConfirmedAt times.Millis `cbor:"16,keyasint,omitzero" json:"-" level:"7"`
+	// Terms are the newest ones with jobs, the oldest first. The list is replaced, never changed.
+	Terms []Term `cbor:"17,keyasint,omitzero" json:"-" level:"7"`
 }
 
 // Bounds on the registry of members.

@@ -32,7 +32,7 @@ func Copy(from fs.FS, to string) error {
 			err = errors.Join(err, copyFile(from, name, filepath.Join(to, name)))
 		}
 		if after, _ := journalFiles(from); maps.Equal(before, after) {
-			return errors.Join(err, restamp(from, to))
+			return err
 		}
 		for name := range before {
 			_ = os.Remove(filepath.Join(to, name)) // it may not have been made

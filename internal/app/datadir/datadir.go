@@ -35,8 +35,6 @@ type Identity struct {
 	// Pending is owed by a node whose directory was restored or recovered. When it first leads, it journals this before
 	// anything else, and then clears it.
 	Pending *Quarantine `json:"pending_quarantine,omitempty"`
-	// Copied says that the files are copies, and so may be outdated. It is cleared like Pending.
-	Copied bool `json:"copied,omitempty"`
 }
 
 // Quarantine is one that still has to be journaled, until the state has reached its incarnation. Each incarnation on the
@@ -166,11 +164,15 @@ func Write(dir string, id Identity) (err error) {
 			err = fmt.Errorf("cannot write the node's identity: %w", err)
 		}
 	}()
+	raw, err := json.Marshal(id)
+	if err != nil {
+		return err
+	}
 	f, err := os.CreateTemp(dir, IdentityFile+".tmp-*") // mode 0600
 	if err != nil {
 		return err
 	}
-	err = json.NewEncoder(f).Encode(stamped{Identity: id, Born: birthTime(f)})
+	_, err = f.Write(append(raw, '\n'))
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
 		err = os.Rename(f.Name(), filepath.Join(dir, IdentityFile))
 	}

@@ -6,11 +6,13 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/job"
 )
 
 // ConfirmOptions are the flags of rule confirm.
 type ConfirmOptions struct {
 	DryRun  bool
+	Unseen  bool   // the rules are confirmed also if nothing is held yet
 	Preview string // of an earlier call; empty: the one that this call shows
 	// Confirm is called with the preview, before deletions resume.
 	Confirm func(context.Context, api.DeletionPreview) error
@@ -24,10 +26,13 @@ type ConfirmResult struct {
 
 // ConfirmRules ends the hold on deletions that follows a restore, in the journal of a folder if one is given.
 func ConfirmRules(ctx context.Context, s *Session, folder []string, o ConfirmOptions) (ConfirmResult, error) {
-	return withJournal(ctx, s, folder, func(ctx context.Context) (res ConfirmResult, err error) {
+	confirmed, err := withJournal(ctx, s, folder, func(ctx context.Context) (res ConfirmResult, err error) {
 		res.DeletionPreview, err = s.Master.PreviewDeletions(ctx)
-		if err != nil || o.DryRun || !res.Hold.Active() {
+		if err != nil || o.DryRun {
 			return res, err
+		}
+		if !res.Hold.Active() {
+			return res, confirmAhead(ctx, s, o)
 		}
 		if err := o.Confirm(ctx, res.DeletionPreview); err != nil {
 			return res, err
@@ -39,21 +44,35 @@ func ConfirmRules(ctx context.Context, s *Session, folder []string, o ConfirmOpt
 		res.Confirmed = err == nil
 		return res, err
 	})
+	if s.NoJournal { // as before the first run of a script that always confirms
+		return ConfirmResult{}, nil
+	}
+	return confirmed, err
 }
 
-// checkHold ends a reclaim before its question while deletions are held. A journal without room cannot take a confirmation,
-// so there --ignore-rules confirms its temporary copy.
+// confirmAhead keeps the next job from beginning a hold for what the journal has lost until now.
+func confirmAhead(ctx context.Context, s *Session, o ConfirmOptions) error {
+	if !o.Unseen {
+		return nil
+	}
+	level, err := s.Master.FeatureLevel(ctx)
+	if err != nil || level < job.MarkLevel {
+		return err
+	}
+	return s.Master.ConfirmRules(ctx, "")
+}
+
+// checkHold ends a reclaim before its question while deletions are held, if only the stored rules say what it keeps.
 func (r *reclaimer) checkHold(ctx context.Context) error {
 	cluster, err := r.Master.Cluster(ctx)
 	if err != nil || !cluster.Node.Hold.Active() {
 		return err
 	}
-	if r.Copied && r.IgnoreRules {
-		preview, err := r.Master.PreviewDeletions(ctx)
-		if err != nil {
+	if asks := r.IgnoreRules || r.OlderThan > 0 || r.Erase; asks {
+		level, err := r.Master.FeatureLevel(ctx)
+		if err != nil || level >= job.MarkLevel {
 			return err
 		}
-		return r.Master.ConfirmRules(ctx, preview.ID)
 	}
 	failure := &exit.Error{Status: exit.NeedsAttention, Why: r.Locate(cluster.Node.Hold.Why(), "", "")}
 	if r.Copied {

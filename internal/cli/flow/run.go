@@ -80,9 +80,10 @@ type runner struct {
 	RunOptions
 	observer RunObserver
 
-	edits     []rule.Edit // that the flags and the file ask for
-	allTables string      // the pattern of the folder
-	first     bool        // no rule was about the folder before
+	edits     []rule.Edit  // that the flags and the file ask for
+	asked     []rule.Asked // what they say of deletions
+	allTables string       // the pattern of the folder
+	first     bool         // no rule was about the folder before
 	ask       report.CatchUp
 	ended     map[job.ID]bool
 	result    RunResult
@@ -121,7 +122,7 @@ func Run(ctx context.Context, s *Session, o RunOptions, observer RunObserver) (r
 
 // catchUp has the master do what is pending.
 func (r *runner) catchUp(ctx context.Context) error {
-	r.ask = report.CatchUp{Folder: string(r.Folder)}
+	r.ask = report.CatchUp{Folder: string(r.Folder), Asked: r.asked}
 	defer r.Open()
 	moving := r.Now()
 	for {

@@ -85,6 +85,7 @@ func (s *Session) startOwn(ctx context.Context, root Folder, data string, first 
 	case first && s.Need == OldJournal:
 		return exit.With(exit.Failed, "%s has no journal, and no master serves it", s.Folder).Next(OtherJournal)
 	case s.Need == ReadJournal && !s.hasJournal(data):
+		s.NoJournal = true
 		return exit.With(exit.Failed, "%s has no journal, and no master serves it", s.Folder).
 			Next("name its journal with --data, or see its tables with", remedy.Lancemaster("scan", s.Folder.String())...)
 	case s.Need <= PreviewJournal && (first || !isWritable(data) && !s.root.isMoving()):

@@ -67,6 +67,7 @@ type Session struct {
 	Own       *app.Single   // nil: another process is the master
 	Data      string        // the journal of the session's own master
 	Temporary bool          // that journal is removed at the end
+	NoJournal bool          // it has failed because the folder has none to read
 	Copied    bool          // it stands in for one that has no room
 	Inbox     inbox.Folder  // of the folder's journal; empty if the master has another one
 	Taken     inbox.Receipt // of what the session's own master has found there

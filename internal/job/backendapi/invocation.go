@@ -22,8 +22,9 @@ type Invocation struct {
 	ProcessEpoch     int64
 	DeadlineAt       times.Millis
 	StorageOptions   map[string]string
-	Secret           string     // 32 hexadecimal digits
-	Spared           job.Spared // by a CLEANUP; a VERIFY and a REPAIR have only Versions
+	Secret           string          // 32 hexadecimal digits
+	Spared           job.Spared      // by a CLEANUP; a VERIFY and a REPAIR have only Versions
+	Mark             *job.AuthorMark // nil: the job leaves none
 }
 
 // String names the invocation without its secrets.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -56,7 +57,7 @@ func TestRequestHash(t *testing.T) {
 			t.Fatalf("no way to change %s", name)
 		}
 		got := intake.RequestHash(changed)
-		if name == "Actor" || name == "Access" || name == "Origin" || name == "Mandate" || name == "Routine" || name == "MetricSource" || name == "RequestID" || name == "DryRun" {
+		if slices.Contains([]string{"Actor", "Access", "Origin", "Mandate", "Asked", "Routine", "MetricSource", "RequestID", "DryRun"}, name) {
 			if got != hash {
 				t.Errorf("%s counts", name)
 			}

@@ -26,6 +26,7 @@ type Submission struct {
 	Access  authz.Access `json:"-"`
 	Origin  job.Origin   `json:"-"`
 	Mandate job.Mandate  `json:"-"` // of a rule's job: the whole rule of its plan, and AnyHour
+	Asked   bool         `json:"-"` // of a rule's job; see job.Spec.Asked
 
 	MetricSource    indextype.MetricSource `json:"-"` // of a rule's build
 	RequestID       string                 `json:"request_id,omitempty" doc:"makes it safe to send the request again: the same id gives the same job"`

@@ -130,7 +130,7 @@ var (
 	ReadBudget   = define("READ_BUDGET", "checks have spent the table's budget of reads", "")
 	FirstCleanup = define("FIRST_CLEANUP", "the first cleanup waits for a day",
 		"to start it now, give the rule --keep-versions")
-	DeletionsHeld = define("DELETIONS_HELD", "after a restore, nothing is deleted until the rules are confirmed",
+	DeletionsHeld = define("DELETIONS_HELD", "the journal was restored or is behind, so its rules delete nothing until they are confirmed",
 		"repeat the lost changes of rules, then see what would be deleted", "rule", "confirm")
 	Interval       = define("INTERVAL", "the same work was done a short while ago", "")
 	TableBusy      = define("TABLE_BUSY", "the work waits until the table is quiet", "")

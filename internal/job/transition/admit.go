@@ -82,6 +82,7 @@ func keepFrom(v job.View, c job.Admit) job.Snapshot {
 
 func admitted(v job.View, p job.Position, c job.Admit) job.Change {
 	cluster := v.Cluster()
+	cluster.NoteAdmission(c.At)
 	r := &job.Record{
 		ID: cluster.NextJob, Creator: c.Actor, CreatedAt: c.At, UpdatedAt: c.At,
 		Target: c.Target, Spec: c.Spec, Snapshot: c.Snapshot,

@@ -2,7 +2,6 @@ package transition
 
 import (
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -13,11 +12,14 @@ func holdDeletions(v job.View, p job.Position, c job.HoldDeletions) (job.Change,
 		return job.Change{}, refusal
 	}
 	cluster := v.Cluster()
-	cluster.Hold = job.DeletionHold{Since: c.At, Cause: c.Cause}
+	cluster.Hold = job.DeletionHold{Since: c.At, Cause: c.Cause, Found: c.InTerm}
 	change := job.Change{Cluster: &cluster}
 	for _, id := range v.OpenJobs() {
 		r := v.Job(id)
-		if r == nil || r.State.Terminal() || !destructive(&r.Spec) {
+		if r == nil || r.State.Terminal() || !r.Spec.Destructive() {
+			continue
+		}
+		if c.InTerm && r.Spec.Asked && id >= cluster.FirstJobOfTerm() {
 			continue
 		}
 		// Only a DROP that was sent is refused. It names its index by id, and deletes no file.
@@ -28,27 +30,20 @@ func holdDeletions(v job.View, p job.Position, c job.HoldDeletions) (job.Change,
 	return change, nil
 }
 
-// destructive reports whether a job can take versions, rows or an index from its table.
-func destructive(s *job.Spec) bool {
-	switch s.Mutation {
-	case mutation.Cleanup, mutation.Repair, mutation.Undo, mutation.Drop:
-		return true
-	default:
-		autoCleanup := s.KeepSince != 0 || s.Mandate != nil && s.Mandate.AutoCleanup // any commit may set that off
-		return s.Erase || autoCleanup && s.KeepSince != job.KeepAll
-	}
-}
-
 func confirmRules(v job.View, c job.ConfirmRules) (job.Change, *refuse.Refusal) {
 	cluster := v.Cluster()
-	if !cluster.Hold.Active() {
+	byPerson := cluster.Level >= job.MarkLevel && c.Actor != job.ActorSystem
+	if !cluster.Hold.Active() && !byPerson {
 		return job.Change{Answer: job.Answer{Existing: true}}, nil
 	}
-	if c.Preview != cluster.Hold.Preview() {
+	if cluster.Hold.Active() && c.Preview != cluster.Hold.Preview() {
 		return job.Change{}, refuse.New(refuse.CodeRevisionMismatch,
 			"nothing was confirmed: the preview is not that of the present rules and catalogs", cluster.Hold.Why().Step)
 	}
 	cluster.Hold = job.DeletionHold{}
+	if byPerson {
+		cluster.ConfirmedAt = c.At
+	}
 	return job.Change{Cluster: &cluster}, nil
 }
 

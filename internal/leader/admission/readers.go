@@ -26,6 +26,9 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 	if p.onlyOthers && !p.spec.Mutation.Upkeep() {
 		return nil
 	}
+	if err := s.noteHold(ctx, p); err != nil {
+		return err
+	}
 	rule := s.ruleOf(p)
 	var writers []job.Writer
 	if p.snapshot.Source == job.SnapshotManifest {
@@ -112,7 +115,7 @@ func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, rule *rule.Rule
 	if p.level >= 2 && lastWrite != 0 && (rule == nil || !rule.FreshHandles) { // an open handle may be at that version
 		p.spec.KeepSince = min(cmp.Or(p.spec.KeepSince, lastWrite), lastWrite)
 	}
-	if p.hold.Active() {
+	if p.hold.Active() && !p.sub.Asked {
 		p.spec.KeepSince = job.KeepAll
 	}
 	return s.clones.CheckCommit(ctx, p.target, p.spec.Mutation != mutation.Create)

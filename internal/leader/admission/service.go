@@ -42,6 +42,7 @@ type Tables interface {
 	Find(ctx context.Context, table, in string) (tables.Found, error)
 	Open(context.Context, job.Target) (*lance.Dataset, error)
 	History(context.Context, job.Target) (inspect.History, error)
+	Marks(context.Context, job.Target) ([]job.AuthorMark, error)
 	FindCopy(ctx context.Context, table job.Target, backup string) (string, error)
 	CheckUnmanaged(context.Context, job.Target) error
 }
@@ -178,6 +179,7 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (intake.
 	if refusal := p.takeMandate(); refusal != nil {
 		return intake.SubmissionOutcome{}, refusal
 	}
+	p.spec.Asked = p.spec.Destructive() && p.isAsked()
 	limits := s.limits(p)
 	if !p.onlyOthers {
 		limits = append(limits, p.spec.CheckProtocol(p.level))

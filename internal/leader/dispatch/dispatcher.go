@@ -100,6 +100,9 @@ type Config struct {
 	// ForWorker completes a catalog's storage options for a worker, and ends within seconds; nil: they are sent as they are.
 	ForWorker func(ctx context.Context, locator string, options map[string]string, sameMachine bool) map[string]string
 
+	// Unmarked is for a temporary copy of a journal. The marks of its jobs would show the original to be behind.
+	Unmarked bool
+
 	// Unauthorized says why a worker's credential is no longer valid, or nothing; nil: all are valid.
 	Unauthorized func(*job.Backend) string
 

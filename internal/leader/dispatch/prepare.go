@@ -181,8 +181,18 @@ func (a *attempt) build() (*backendapi.Invocation, error) {
 	return &backendapi.Invocation{
 		Record: a.rec, DispatchRevision: a.rec.Revision + 1, InvocationID: job.UUID([16]byte(random[16:])), ProcessEpoch: a.epoch,
 		DeadlineAt:     times.Millis(nowMillis(a.run.d.wall(time.Now())) + a.time.Milliseconds()),
-		StorageOptions: options, Secret: hex.EncodeToString(random[:16]), Spared: a.spared,
+		StorageOptions: options, Secret: hex.EncodeToString(random[:16]), Spared: a.spared, Mark: a.mark(),
 	}, nil
+}
+
+// mark returns what the worker is to leave in the table, or nil.
+func (a *attempt) mark() *job.AuthorMark {
+	if a.run.d.cfg.Unmarked || !a.backend.Worker || a.rec.Spec.Mutation.Def().ReadOnly {
+		return nil
+	}
+	var cluster job.Cluster
+	a.run.d.cfg.Reader.Read(func(l *job.Live) { cluster = l.Cluster() })
+	return cluster.MarkOf(a.rec)
 }
 
 // storageOptions are the catalog's. A worker also gets what this master has found out of the store, if there is room.

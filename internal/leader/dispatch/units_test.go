@@ -250,7 +250,7 @@ func TestReferences(t *testing.T) {
 
 func TestInvocationsDiffer(t *testing.T) {
 	w := newWorld(t)
-	a := &attempt{run: &run{d: w.node("a").d}, rec: &job.Record{ID: 1}}
+	a := &attempt{run: &run{d: w.node("a").d}, rec: &job.Record{ID: 1}, backend: &job.Backend{}}
 	seen := map[string]bool{}
 	for range 100 {
 		i, err := a.build()

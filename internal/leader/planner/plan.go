@@ -65,6 +65,8 @@ type Evidence struct {
 	NoVerify bool
 	// CatchUp is when somebody asked for all that is pending, or zero. Then each task that only waits for its turn is due, once.
 	CatchUp time.Time
+	// Asked is what that caller itself says of deletions.
+	Asked rule.Asked
 }
 
 // Plan is how a table is, and what it needs.
@@ -275,7 +277,8 @@ func (p *planner) schedule(c *Chore) {
 	if c.Due(p.Now) && !c.Wrong && !c.Refused {
 		c.WaitFor(reason.Reason{})
 	}
-	if p.Hold.Stops(job.ActorSystem, c.Mutation, c.Options.Erase) {
+	c.asked = p.Asked.Covers(p.Rule, c.Mutation, c.Options.Erase)
+	if !c.asked && p.Hold.Stops(job.ActorSystem, c.Mutation, c.Options.Erase) {
 		c.Suspend(reason.DeletionsHeld.With(""))
 	}
 }

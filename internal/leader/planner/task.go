@@ -41,6 +41,7 @@ type Chore struct {
 	AnyHour bool        `json:"-"` // it may begin outside of the rule's hours
 
 	exclusive bool // no other task begins while it is due
+	asked     bool // see job.Spec.Asked
 
 	build  *rule.Index    // the definition of what it builds
 	kind   indextype.Type // that a new index gets
@@ -61,6 +62,11 @@ const (
 
 // Due reports whether the task can begin.
 func (c *Chore) Due(now time.Time) bool { return !c.Stuck && c.At <= times.MillisOf(now) }
+
+// Held reports whether the task would be due if deletions were not held.
+func (c *Chore) Held(now time.Time) bool {
+	return c.Why.Code == reason.DeletionsHeld && c.At <= times.MillisOf(now)
+}
 
 // Refusal says what is not done and why, or nothing if the task is not refused. Older masters set only Wrong and Waits.
 func (c *Chore) Refusal() reason.Reason {
@@ -147,6 +153,7 @@ func (c *Chore) Submission(table job.Target, rule *rule.Rule) intake.Submission 
 	s := intake.Submission{
 		Actor: job.ActorSystem, Table: table.Locator, Catalog: table.Catalog, Mutation: c.Mutation, IndexName: c.Index, Options: c.Options,
 		Origin: job.Origin{Rule: rule.Tables, Reason: safetext.SanitizeMessage(c.Reason)}, Mandate: job.Mandate{Rule: *rule, AnyHour: c.AnyHour},
+		Asked: c.asked,
 	}
 	if c.scope == joinedOnly {
 		s.IndexName = ""
@@ -179,6 +186,7 @@ func Candidates(tasks []Chore, now time.Time) []Chore {
 		}
 		if reasons = append(reasons, c.Reason); first < 0 {
 			first, all.Options.Routine = i, c.Options.Routine
+			all.asked = c.asked
 		}
 		all.Options.Routine.MergeOnly = all.Options.Routine.MergeOnly && c.Options.Routine.MergeOnly
 		all.Options.Routine.MergeRoom = max(all.Options.Routine.MergeRoom, c.Options.Routine.MergeRoom)

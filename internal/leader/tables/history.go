@@ -50,6 +50,15 @@ func (r *Reader) History(ctx context.Context, table job.Target) (inspect.History
 	return h, err
 }
 
+// Marks returns the jobs that have last changed a table; see [inspect.Reader.Marks].
+func (r *Reader) Marks(ctx context.Context, table job.Target) ([]job.AuthorMark, error) {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return nil, err
+	}
+	return r.whole.Marks(ctx, table.Locator, options)
+}
+
 // Writes says how the application deletes and upserts; see [inspect.Reader.Writes].
 func (r *Reader) Writes(ctx context.Context, table job.Target, d *lance.Dataset) (inspect.Writes, error) {
 	_, options, err := r.options(ctx, table)

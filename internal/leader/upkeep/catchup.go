@@ -10,8 +10,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -35,6 +37,7 @@ type catchUpKey struct {
 type catchUp struct {
 	catchUpKey
 	began, heard time.Time // at this leader
+	asked        []rule.Asked
 	// open are the jobs whose end the loop has not heard of. The state knows it a moment sooner, before anything that follows
 	// from it is planned.
 	open  map[job.ID]string // their locators
@@ -66,9 +69,6 @@ func (s *Service) CatchUp(ask report.CatchUp) (report.Backlog, error) {
 		}
 		left.Skipped = slices.DeleteFunc(skipped, func(s report.Skipped) bool { return !uri.Within(s.Locator, ask.Folder) })
 		left.Skipped = append(left.Skipped, r.emptyFolders(ask.Folder)...)
-		if hold := r.placesNow().hold; hold.Active() { // a cron job has no other alert
-			left.Attention = append(left.Attention, report.Unread("all tables", "", hold.Why()))
-		}
 		left.Finish()
 	}
 	return out, err
@@ -85,7 +85,7 @@ func (r *run) catchUp(ask report.CatchUp) (report.Backlog, error) {
 		if len(r.catchUps) >= maxCatchUps {
 			return report.Backlog{}, &refuse.Refusal{Code: refuse.CodeQuotaGlobal, Message: "too many runs go on at once", Step: remedy.Do("try again when one has ended")}
 		}
-		c = r.beginCatchUp(key, now)
+		c = r.beginCatchUp(key, ask.Asked, now)
 	}
 	c.heard = now
 	c.ended = slices.DeleteFunc(c.ended, func(rec *job.Record) bool { return slices.Contains(ask.Seen, rec.ID) })
@@ -100,8 +100,8 @@ func (r *run) catchUp(ask report.CatchUp) (report.Backlog, error) {
 }
 
 // beginCatchUp has the folder listed, and its tables planned again.
-func (r *run) beginCatchUp(key catchUpKey, now time.Time) *catchUp {
-	c := &catchUp{catchUpKey: key, began: now, open: map[job.ID]string{}}
+func (r *run) beginCatchUp(key catchUpKey, asked []rule.Asked, now time.Time) *catchUp {
+	c := &catchUp{catchUpKey: key, began: now, asked: asked, open: map[job.ID]string{}}
 	put(&r.catchUps, key, c)
 	r.adopt(r.placesNow(), now) // a rule may have changed just now
 	r.listAgain(c.folder, r.places.folders(r.places.rules))
@@ -129,11 +129,25 @@ func (r *run) concerns(c *catchUp, rec *job.Record) bool {
 // catchingUp returns since when a catch-up is about a table, or zero.
 func (r *run) catchingUp(t *table) (since time.Time) {
 	for _, c := range r.catchUps {
-		if c.covers(t) && t.caughtUp.Before(c.began) && r.cfg.Now().Sub(c.heard) <= catchUpLease {
+		if c.worksOn(t, r.cfg.Now()) {
 			since = times.Later(since, c.since.Time())
 		}
 	}
 	return since
+}
+
+// askedOf returns what the callers of the catch-ups that are about a table ask for.
+func (r *run) askedOf(t *table) (asked []rule.Asked) {
+	for _, c := range r.catchUps {
+		if c.worksOn(t, r.cfg.Now()) {
+			asked = append(asked, c.asked...)
+		}
+	}
+	return asked
+}
+
+func (c *catchUp) worksOn(t *table, now time.Time) bool {
+	return c.covers(t) && t.caughtUp.Before(c.began) && now.Sub(c.heard) <= catchUpLease
 }
 
 func (r *run) admitted(rec *job.Record) {
@@ -254,6 +268,7 @@ func (r *run) remainder(c *catchUp, now time.Time) *report.Remainder {
 			}
 		}
 	}
+	r.reportHold(c, out)
 	out.AddSimilar(r.similar(nil, c.covers))
 	for line, tables := range ignored {
 		out.Warn(report.FirstNames(tables), ignoredFor[line])
@@ -262,6 +277,32 @@ func (r *run) remainder(c *catchUp, now time.Time) *report.Remainder {
 		out.Warn("", reason.Column.Withf("there is no column %q to index in %s", column, report.FirstNames(tables)).Then(remedy.Step{}))
 	}
 	return out
+}
+
+// reportHold fails a run only if the hold has kept it from some work. A cron job has no other alert.
+func (r *run) reportHold(c *catchUp, out *report.Remainder) {
+	hold := r.placesNow().hold
+	if !hold.Active() {
+		return
+	}
+	var held []string
+	for _, t := range r.tables {
+		if t.absent || !c.covers(t) {
+			continue
+		}
+		asked := rule.AskedFor(c.asked, t.Name) // a plan from after the table was through has not counted that
+		isHeld := func(task planner.Chore) bool {
+			return task.Held(r.cfg.Now()) && !asked.Covers(t.Rule, task.Mutation, task.Options.Erase)
+		}
+		if slices.ContainsFunc(t.Outlook.Tasks, isHeld) {
+			held = append(held, t.Name)
+		}
+	}
+	if len(held) == 0 {
+		out.Warn("", hold.Why())
+		return
+	}
+	out.Attention = append(out.Attention, report.Unread(report.FirstNames(held), "", hold.Why()))
 }
 
 func (c *catchUp) progress(t *table) report.Progress {

@@ -36,7 +36,8 @@ type visit struct {
 	polled   time.Time
 	before   report.Outlook
 	catchUp  time.Time // see planner.Evidence
-	wasDue   bool      // a task has been waiting for its turn
+	asked    []rule.Asked
+	wasDue   bool // a task has been waiting for its turn
 	unused   int64
 	volatile *job.PlannerStatus
 
@@ -59,6 +60,7 @@ func (r *run) visit(t *table) *visit {
 	v.fleet = r.fleet
 	v.tables = len(r.tables)
 	v.catchUp = r.catchingUp(t)
+	v.asked = r.askedOf(t)
 	return v
 }
 
@@ -202,6 +204,7 @@ func (v *visit) planInput() planner.Input {
 	v.input.Evidence = v.Evidence
 	v.input.Now = v.read
 	v.input.CatchUp = v.catchUp
+	v.input.Asked = rule.AskedFor(v.asked, v.input.Table)
 	return v.input
 }
 

@@ -38,13 +38,14 @@ func (s *Service) Plan(ctx context.Context, rules []rule.Rule, prune bool) (repo
 }
 
 // PlanCatchUp is Plan for rules that a CatchUp follows.
-func (s *Service) PlanCatchUp(ctx context.Context, rules []rule.Rule) (report.Plan, error) {
-	return s.plan(ctx, rules, asking{catchUp: s.cfg.Now()})
+func (s *Service) PlanCatchUp(ctx context.Context, rules []rule.Rule, asked []rule.Asked) (report.Plan, error) {
+	return s.plan(ctx, rules, asking{catchUp: s.cfg.Now(), asked: asked})
 }
 
 type asking struct {
 	prune   bool
 	catchUp time.Time
+	asked   []rule.Asked
 }
 
 func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (report.Plan, error) {
@@ -59,9 +60,6 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 	})
 	if refusal != nil {
 		return out, refusal
-	}
-	if p.hold.Active() {
-		out.Warn(p.hold.Why())
 	}
 	before := p
 	var given []*rule.Rule
@@ -88,6 +86,9 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 	}
 	for _, u := range out.Unknown {
 		out.Warn(noColumn(u))
+	}
+	if p.hold.Active() {
+		out.Warn(p.hold.Why())
 	}
 	out.GroupUnindexed()
 	out.Lost = lostProtections(before, p, found)
@@ -186,6 +187,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, a
 		reading.Go(func() error {
 			v := s.newVisit(ctx, p, target, rule)
 			v.catchUp = ask.catchUp
+			v.asked = ask.asked
 			plan, err := v.preview(len(found) <= fewTables)
 			if err == nil && ask.prune {
 				plan.Tasks = append(plan.Tasks, s.drops(v, plan)...)

@@ -316,6 +316,9 @@ func (w *world) History(ctx context.Context, t job.Target) (h inspect.History, _
 	return h, w.request(ctx, t.Locator, objectstore.List, objectstore.Get)
 }
 
+// Marks finds none, since no worker is real.
+func (w *world) Marks(context.Context, job.Target) ([]job.AuthorMark, error) { return nil, nil }
+
 // Missing says which files the tables have lost.
 func (w *world) Missing(ctx context.Context, t job.Target) (l inspect.Loss, _ error) {
 	w.locked(func() { l = w.loss })

@@ -350,7 +350,7 @@ func TestTablesComeBack(t *testing.T) {
 	if got := read(t, w.s, (*Reader).Backends); len(got) != 1 || !reflect.DeepEqual(got[0], backend) {
 		t.Errorf("backends are %+v", got)
 	}
-	if got := read(t, w.s, (*Reader).Cluster); got != *cluster {
+	if got := read(t, w.s, (*Reader).Cluster); !reflect.DeepEqual(got, *cluster) {
 		t.Errorf("cluster is %+v", got)
 	}
 	check(t, w.s)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/test/await"
@@ -101,8 +100,8 @@ func TestNothingIsDeletedAfterARestore(t *testing.T) {
 			for _, report := range []string{"status", "doctor", "table show local/kept"} {
 				tb.answers(0, report, "lancemaster rule confirm")
 			}
-			tb.answers(1, "table cleanup local/kept --older-than 1s", "lancemaster rule confirm")
-			tb.answers(3, "reclaim local/kept --erase --yes", "lancemaster rule confirm")
+			tb.answers(3, "reclaim local/kept --yes", "lancemaster rule confirm")
+			tb.answers(0, "table cleanup local/kept --older-than 1d --wait")
 			tb.answers(2, "rule confirm", "local/kept now", "local/spare now", "no terminal")
 			outdated := tb.preview("")
 			tb.answers(0, protect)
@@ -116,61 +115,146 @@ func TestNothingIsDeletedAfterARestore(t *testing.T) {
 	}
 }
 
-func TestNothingIsDeletedUnderACopyOfAFoldersJournal(t *testing.T) {
+// backedUp is a folder whose rule keeps versions for a second, with a backup of its journal. Its tables come after the backup.
+type backedUp struct {
+	*table
+	t                    *testing.T
+	journal, backup, run string
+}
+
+func newBackedUp(t *testing.T) *backedUp {
+	t.Helper()
+	tb := newTable(t, 100, nil)
+	b := &backedUp{table: tb, t: t, journal: tb.folder + "/.lancemaster", backup: t.TempDir(), run: "run " + tb.folder + " --python " + python}
+	b.answers(0, b.run+" --keep-versions 1s --fresh-handles")
+	must(t, os.CopyFS(b.backup, os.DirFS(b.journal)))
+	b.writeHistories()
+	return b
+}
+
+func (b *backedUp) putBack() {
+	b.t.Helper()
+	must(b.t, os.RemoveAll(b.journal))
+	must(b.t, os.CopyFS(b.journal, os.DirFS(b.backup)))
+}
+
+// fallBehind has the journal lose a protection, and the builds that ran under it.
+func (b *backedUp) fallBehind() {
+	b.t.Helper()
+	b.answers(0, b.run+" --never cleanup --index id", "built id_idx")
+	b.putBack()
+}
+
+func (b *backedUp) expectHistories(kept, spare bool) {
+	b.t.Helper()
+	if got := [2]bool{b.hasHistory("kept"), b.hasHistory("spare")}; got != [2]bool{kept, spare} {
+		b.t.Fatalf("kept and spare have their first versions: %v, want %t and %t", got, kept, spare)
+	}
+}
+
+func TestACopyOfAJournalCleansUp(t *testing.T) {
+	t.Parallel()
+	b := newBackedUp(t)
+	b.putBack()
+
+	b.answers(0, b.run)
+
+	b.expectHistories(false, false)
+}
+
+func TestAJournalGoesOnBesideAnotherOne(t *testing.T) {
+	t.Parallel()
+	b := newBackedUp(t)
+	b.answers(0, b.run+" --never cleanup --index id --data "+t.TempDir(), "built id_idx")
+
+	b.answers(0, b.run)
+
+	b.expectHistories(false, false)
+}
+
+func TestNothingIsDeletedUnderAJournalThatIsBehind(t *testing.T) {
+	t.Parallel()
+	b := newBackedUp(t)
+	b.fallBehind()
+
+	confirm := "lancemaster rule confirm " + b.folder
+	b.answers(3, "reclaim --yes "+b.folder, confirm)
+	b.putBack()
+	b.answers(3, b.run+" --quiet", confirm)
+	b.answers(0, b.run+" --dry-run", confirm, "Before the rules are confirmed")
+	b.answers(0, "status "+b.folder, confirm)
+	b.answers(3, b.run+" --tables kept --never cleanup")
+	b.expectHistories(true, true)
+
+	b.answers(0, "rule confirm "+b.folder+" --preview "+b.preview(b.folder), "does not know job", "local/spare now", "deletions resume")
+	b.answers(0, b.run)
+	b.expectHistories(true, false)
+}
+
+func TestWhatACommandAsksForIsNotHeld(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		command     string
+		status      int
+		kept, spare bool
+	}{
+		"no cleanup":      {"RUN --never cleanup", 0, true, true},
+		"a retention":     {"RUN --keep-versions 1s", 0, false, false},
+		"for one table":   {"RUN --tables spare --keep-versions 1s", 3, true, false},
+		"a file":          {"RUN --rules FILE", 0, false, false},
+		"another flag":    {"RUN --lag 1m", 3, true, true},
+		"a reclaim's age": {"reclaim FOLDER --older-than 1s --yes --python " + python, 0, false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b, file := newBackedUp(t), t.TempDir()+"/rules.yaml"
+			must(t, os.WriteFile(file, []byte("rules: [{tables: '**', keep_versions: 1s, fresh_handles: true}]"), 0o600))
+			b.fallBehind()
+
+			b.answers(c.status, strings.NewReplacer("RUN", b.run, "FILE", file, "FOLDER", b.folder).Replace(c.command))
+
+			b.expectHistories(c.kept, c.spare)
+		})
+	}
+}
+
+func TestAScriptMayAlwaysConfirm(t *testing.T) {
+	t.Parallel()
+	b := newBackedUp(t)
+	b.answers(0, "rule confirm --yes "+t.TempDir(), "nothing waits")
+	b.fallBehind()
+
+	b.answers(0, "rule confirm --yes "+b.folder)
+	b.answers(0, b.run)
+
+	b.expectHistories(false, false)
+}
+
+// The cleanup was admitted before the backup, and cancelled after it.
+func TestAnOpenCleanupOfAJournalThatIsBehindDeletesNothing(t *testing.T) {
 	t.Parallel()
 	tb, backup := newTable(t, 100, nil), t.TempDir()
-	journal, run := tb.folder+"/.lancemaster", "run "+tb.folder+" --python "+python
-	tb.answers(0, run+" --keep-versions 1s --fresh-handles")
-	needBirthTimes(t, journal)
-	must(t, os.CopyFS(backup, os.DirFS(journal)))
+	journal := tb.folder + "/.lancemaster"
 	tb.writeHistories()
-	tb.answers(0, run+" --never cleanup")
+	master := tb.up()
+	tb.answers(0, "settings set dispatch.paused=true")
+	tb.answers(0, "table cleanup local/kept --older-than 1s --fresh-handles")
+	master.Terminate()
+	must(t, os.CopyFS(backup, os.DirFS(journal)))
+	master = tb.up()
+	tb.answers(0, "job cancel 1")
+	tb.answers(0, "settings set dispatch.paused=false")
+	tb.answers(0, "index create local/kept id --wait")
+	master.Terminate()
 	must(t, os.RemoveAll(journal))
 	must(t, os.CopyFS(journal, os.DirFS(backup)))
 
-	confirm := "lancemaster rule confirm " + tb.folder
-	tb.answers(3, run+" --quiet", confirm)
-	tb.answers(0, run+" --dry-run", confirm, "Nothing goes before")
-	tb.answers(0, "status "+tb.folder, confirm)
-	tb.answers(3, "reclaim --yes "+tb.folder, confirm)
-	tb.answers(3, run+" --tables kept --never cleanup")
-	if !tb.hasHistory("kept") || !tb.hasHistory("spare") {
-		t.Fatal("versions were deleted before the confirmation")
-	}
-	tb.answers(0, "rule confirm "+tb.folder+" --preview "+tb.preview(tb.folder), "local/spare now", "deletions resume")
-	tb.answers(0, run)
-	if !tb.hasHistory("kept") || tb.hasHistory("spare") {
-		t.Error("only the protected table should have its versions")
-	}
-}
-
-// The files keep their inodes, and the master has not restarted between the backup and the protection.
-func TestNothingIsDeletedUnderABackupThatWasWrittenOverAJournal(t *testing.T) {
-	t.Parallel()
-	tb, backup := newTable(t, 100, nil), t.TempDir()
-	needBirthTimes(t, tb.folder)
-	journal := tb.folder + "/.lancemaster"
-	master := tb.up()
-	tb.answers(0, "keep local/** --keep-versions 1s --fresh-handles")
-	master.Signal(syscall.SIGSTOP)
-	must(t, os.CopyFS(backup, os.DirFS(journal)))
-	master.Signal(syscall.SIGCONT)
-	tb.answers(0, "keep local/** --never cleanup")
-	master.Kill()
-	tb.writeHistories()
-	programs.Run(t, nil, "cp", "-a", backup+"/.", journal)
-
 	tb.up()
+	tb.answers(0, "settings set dispatch.paused=false")
 
-	tb.answers(3, "run "+tb.folder, "lancemaster rule confirm")
+	await.Until(t, patience, "the end of the cleanup", func() bool { return strings.Contains(tb.answers(0, "job show 1"), "COMMITTED") })
+	tb.answers(0, "status", "lancemaster rule confirm")
 	if !tb.hasHistory("kept") {
 		t.Error("versions were deleted before the confirmation")
-	}
-}
-
-func needBirthTimes(t *testing.T, dir string) {
-	t.Helper()
-	if programs.Run(t, nil, "stat", "--printf=%W", dir).Stdout == "0" {
-		t.Skip("the file system keeps no birth times")
 	}
 }

@@ -351,6 +351,9 @@ func dispatchOf(inv *backendapi.Invocation) *backend.TLanceIndexJobDispatch {
 	addGuards(d, inv)
 	addGoal(d, &rec.Spec)
 	addIntegrity(d, &rec.Spec)
+	if inv.Mark != nil {
+		d.MarkJSON = encoded(inv.Mark)
+	}
 	if rec.Spec.UUID != "" {
 		d.JobUUID = &rec.Spec.UUID
 	}

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/lancemaster/lancemaster/gen-go/report"
@@ -54,8 +55,25 @@ func (s *Reports) rulebook() (book job.Rulebook) {
 	return book
 }
 
+// checkMarks is for a job that an old journal had admitted, and for a second copy of the journal that is at work. If the leader
+// cannot read the table, only a job waits that deletes on the strength of the stored rules.
+func (s *Reports) checkMarks(ctx context.Context, rec *job.Record) error {
+	deletes := rec.Spec.Destructive()
+	if s.cfg.HoldIfBehind == nil || rec.Snapshot.Source != job.SnapshotManifest || rec.Permitted && !deletes {
+		return nil
+	}
+	if err := s.cfg.HoldIfBehind(ctx, rec.Target); deletes && !rec.Spec.Asked {
+		return err
+	}
+	return nil
+}
+
 // permit journals only the first permit of a job.
 func (s *Reports) permit(ctx context.Context, e Report, rec *job.Record) (Verdict, bool, error) {
+	if err := s.checkMarks(ctx, rec); err != nil {
+		return Verdict{}, false, err
+	}
+	s.cfg.State.Read(func(l *job.Live) { rec = cmp.Or(l.Job(rec.ID), rec) }) // a hold may have cancelled it
 	if refusal := transition.CheckPermit(s.rulebook(), rec); refusal != nil {
 		return Verdict{Fate: fateStale, Job: rec.ID, Detail: refusal.Message}, false, nil //nolint:nilerr // a denial is an answer
 	}

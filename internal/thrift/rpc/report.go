@@ -53,6 +53,8 @@ type ReportConfig struct {
 	Latches    LatchCloser
 	// Lent searches for the clones of a table whose cleanup has retired versions.
 	Lent func(context.Context, *job.Record, job.Retired) job.Lent
+	// HoldIfBehind stops the jobs that delete if a table shows that the journal is behind; nil: no table is read.
+	HoldIfBehind func(context.Context, job.Target) error
 	// Forward hands a report to the leader, once. The error wraps ErrUnsent where it certainly did not arrive.
 	Forward func(ctx context.Context, leader string, r Report) (Verdict, error)
 	Now     func() time.Time

@@ -17,6 +17,7 @@ from engine.integrity.undo import undo
 from engine.integrity.verify import verify
 from engine.job import Cluster, Job
 from engine.lancelib import disk, manifest
+from engine.maintenance import marks
 from engine.maintenance.cleanup import cleanup
 from engine.maintenance.erase import compact
 from engine.maintenance.landing import discard_drafts
@@ -102,22 +103,30 @@ def perform(job: Job, operation: Operation) -> Result:
     with owner.adopted(job.table.uri, creates=operation.creates_files), job.table.durable():
         if errand := next(filter(job.request.get, ERRANDS), None):
             return ERRANDS[errand](job)
-        if operation.on_damage:
-            with caught_up(job):
-                return operation.run(job)
-        if operation.idempotent:
-            job.table.cache()
-        ds = job.table.open()
-        if operation.run is cleanup:
-            commit.check_cleanup(job, ds)
-        else:
-            commit.check(job, ds, Change(commits=0))
-        readers.check_maintenance(job, ds)
-        with contextlib.ExitStack() as precautions:
-            if not operation.frees_space:
-                precautions.enter_context(diskwatch.watched(job.table.uri, job.admitted))
-                precautions.enter_context(caught_up(job))
+        result = change(job, operation)
+        if result["outcome"] == Outcome.DONE:
+            marks.leave(job)
+        return result
+
+
+def change(job: Job, operation: Operation) -> Result:
+    """Run an operation that changes the table, after the guards that apply to the whole job."""
+    if operation.on_damage:
+        with caught_up(job):
             return operation.run(job)
+    if operation.idempotent:
+        job.table.cache()
+    ds = job.table.open()
+    if operation.run is cleanup:
+        commit.check_cleanup(job, ds)
+    else:
+        commit.check(job, ds, Change(commits=0))
+    readers.check_maintenance(job, ds)
+    with contextlib.ExitStack() as precautions:
+        if not operation.frees_space:
+            precautions.enter_context(diskwatch.watched(job.table.uri, job.admitted))
+            precautions.enter_context(caught_up(job))
+        return operation.run(job)
 
 
 def failed(job: Job, failure: Failure) -> Result:

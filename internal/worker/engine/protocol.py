@@ -77,6 +77,7 @@ class Request(TypedDict, total=False):
     undoes_json: str
     erasure_json: str
     calls_json: str
+    mark_json: str
     rechecks_clones: bool
     files_only: bool
     hidden_variables: list[str]  # conflict with the storage options; in upper case

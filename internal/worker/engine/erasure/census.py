@@ -28,7 +28,7 @@ WITH_VALUES = ("data/", "_indices/")
 WITHOUT_VALUES = re.compile(
     r"""_deletions/([\d-]+\.(arrow|bin)(\#\d+)? | \.tmp[^/]+) | _refs/(tags|branches)/[^/]+\.json
     | _versions/latest_version_hint\.json | \.lance-(reserved|deregistered) | (.*/)?\.DS_Store
-    | _lancemaster/(erasure\.json | drafts-\w+\.(json|claim) | \.tmp\w+ | repairs/[^/]+/record\.json)
+    | _lancemaster/((erasure|jobs)\.json | drafts-\w+\.(json|claim) | \.tmp\w+ | repairs/[^/]+/record\.json)
     | _lancemaster_probe/.+""",
     re.VERBOSE,
 )
