@@ -1,7 +1,7 @@
 ##@ Integration tests
 
 .PHONY: real
-real: build pylance $(BIN)/tools/versitygw ## Masters and workers that build indexes, on disk and on S3
+real: build pylance $(BIN)/tools/versitygw $(foreach release,0.33.0 0.41.0 0.42.1,$(BIN)/twins/lancedb-$(release)/done) ## Masters and workers that build indexes, on disk and on S3
 	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -v -parallel 3 -timeout 35m -skip '^TestKills$$' ./internal/test/real/
 
 .PHONY: lancedb

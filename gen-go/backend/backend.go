@@ -111,6 +111,7 @@ var _ = shared.GoUnusedProtection__
 // one of them uses the index and none gets worse, build nothing, and report nothing_to_do.
 //   - SkipGraphs: With choose: an HNSW graph of the whole table has missed this target before, so build none.
 //   - MarkJSON: A JSON object that names the job and its journal. If the job changes the table, keep it in _lancemaster/jobs.json.
+//   - GuardsKeys: CREATE and CHECK of an index that nobody has named: allow no BTREE or BITMAP on a column that can be the key of upserts.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -172,6 +173,7 @@ type TLanceIndexJobDispatch struct {
 	// unused fields # 20038 to 20039
 	SkipGraphs *bool   `thrift:"skip_graphs,20040" db:"skip_graphs" json:"skip_graphs,omitempty"`
 	MarkJSON   *string `thrift:"mark_json,20041" db:"mark_json" json:"mark_json,omitempty"`
+	GuardsKeys *bool   `thrift:"guards_keys,20042" db:"guards_keys" json:"guards_keys,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -624,6 +626,15 @@ func (p *TLanceIndexJobDispatch) GetMarkJSON() string {
 	}
 	return *p.MarkJSON
 }
+
+var TLanceIndexJobDispatch_GuardsKeys_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetGuardsKeys() bool {
+	if !p.IsSetGuardsKeys() {
+		return TLanceIndexJobDispatch_GuardsKeys_DEFAULT
+	}
+	return *p.GuardsKeys
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -806,6 +817,10 @@ func (p *TLanceIndexJobDispatch) IsSetSkipGraphs() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetMarkJSON() bool {
 	return p.MarkJSON != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetGuardsKeys() bool {
+	return p.GuardsKeys != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1420,6 +1435,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20041:
 			if fieldTypeId == thrift.STRING {
 				if err := p.ReadField20041(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20042:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20042(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -2078,6 +2103,15 @@ func (p *TLanceIndexJobDispatch) ReadField20041(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20042(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20042: ", err)
+	} else {
+		p.GuardsKeys = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -2255,6 +2289,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20041(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20042(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -3159,6 +3196,21 @@ func (p *TLanceIndexJobDispatch) writeField20041(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20042(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetGuardsKeys() {
+		if err := oprot.WriteFieldBegin(ctx, "guards_keys", thrift.BOOL, 20042); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20042:guards_keys: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.GuardsKeys)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.guards_keys (20042) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20042:guards_keys: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -3571,6 +3623,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.MarkJSON) != (*other.MarkJSON) {
+			return false
+		}
+	}
+	if p.GuardsKeys != other.GuardsKeys {
+		if p.GuardsKeys == nil || other.GuardsKeys == nil {
+			return false
+		}
+		if (*p.GuardsKeys) != (*other.GuardsKeys) {
 			return false
 		}
 	}

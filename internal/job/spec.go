@@ -58,8 +58,10 @@ const (
 	RecheckProtocol = 5
 	// TrialProtocol adds the trial of an index on the application's calls.
 	TrialProtocol = 5
+	// KeyGuardProtocol adds Spec.GuardsKeys.
+	KeyGuardProtocol = 6
 	// WorkerProtocol is that of this build.
-	WorkerProtocol = PermitProtocol
+	WorkerProtocol = KeyGuardProtocol
 )
 
 // NeedsProtocol reports whether a worker that announces no protocol could harm the table with this job, or miss its goal.
@@ -139,7 +141,7 @@ func (s *Spec) Judged(snapshot Snapshot) readers.Features {
 	if s.ByName() {
 		have = append(have, readers.ByName)
 	}
-	if s.Goal.Choose {
+	if s.Goal.Choose || s.GuardsKeys {
 		have = append(have, readers.Chosen)
 	}
 	return have

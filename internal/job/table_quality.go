@@ -50,7 +50,19 @@ type Quality struct {
 
 	Unsafe   string `cbor:"14,keyasint,omitzero" level:"6"` // how it harms the application, as a worker has found
 	Accepted bool   `cbor:"15,keyasint,omitzero" level:"6"` // a person has built it with a warning of that
+
+	// Author is kept of the indexes through which upserts can match rows, since the job that tells it is soon removed.
+	Author Author `cbor:"16,keyasint,omitzero" level:"7"`
 }
+
+// Author says who has wanted an index. Empty: nobody has looked yet.
+type Author string
+
+// The authors are stored by name.
+const (
+	AuthorRule  Author = "rule"  // it was built for what was learned, and nobody had named it
+	AuthorOther Author = "other" // a person or the application, or there is no proof
+)
 
 // Sample is the part of a Measurement that a table's status keeps.
 type Sample struct {
@@ -81,6 +93,8 @@ type Sample struct {
 
 	Limits     []int64     `cbor:"22,keyasint,omitzero" json:"-" level:"5"` // of the job's goal, whether or not its worker knew of limits
 	WorstLimit *LimitTrial `cbor:"23,keyasint,omitzero" json:"worst_limit,omitzero" level:"5" doc:"the lowest recall at the limits of the application's queries"`
+
+	GuardedKeys bool `cbor:"24,keyasint,omitzero" json:"-" level:"7"` // see Spec.GuardsKeys
 }
 
 // MeasuredUnder reports whether the sample's job had exactly these filter columns.
@@ -184,6 +198,9 @@ func (q Quality) afterBuild(r *Record) Quality {
 	next.GraphMissed = m.GraphMissed || goal.SkipGraphs
 	next.MetricSource = r.Spec.MetricSource
 	next.Repaired = r.Creator == ActorSystem && (q.wrongRows() || q.Repaired)
+	if r.Creator == ActorSystem && r.Spec.Mutation == mutation.Replace {
+		next.Author = q.Author
+	}
 	if goal.Choose {
 		next.BuiltFor = cmp.Or(goal.Recall, indextype.DefaultRecall)
 	}
@@ -260,7 +277,7 @@ func SampleOf(r *Record, m Measurement) Sample {
 		Version: r.Snapshot.DatasetVersion, Transaction: r.Snapshot.Transaction,
 		FilteredRecall: m.FilteredRecall, FilteredRecallError: m.FilteredRecallError, FilterKey: indextype.FilterKey(r.Spec.Goal.Filters),
 		ColdBytes: m.ColdBytes, FetchesRows: m.FetchesRows, DistanceScale: m.DistanceScale,
-		Limits: r.Spec.Goal.Limits, WorstLimit: m.WorstLimit(),
+		Limits: r.Spec.Goal.Limits, WorstLimit: m.WorstLimit(), GuardedKeys: r.Spec.GuardsKeys,
 	}
 	for _, pair := range m.Set {
 		if name, ok := strings.CutPrefix(safetext.Lower(pair), "metric="); ok {

@@ -2,13 +2,33 @@ package job
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // UnsafeLevel is the first feature level with Quality.Unsafe.
 const UnsafeLevel int32 = 6
+
+// KeyGuardLevel is the first feature level with Spec.GuardsKeys and Quality.Author.
+const KeyGuardLevel int32 = 7
+
+// SafeUpserts is the oldest Lance whose upserts treat NULL keys and primary keys alike with and without an index.
+var SafeUpserts = readers.Lance(15, 0)
+
+// learnedReason is in Origin.Reason of release 0.6.0's builds for what was learned. They have no other sign of that.
+const learnedReason = "the application finds rows by "
+
+// BuiltUnnamed reports whether a rule has ordered the job to create an index that nobody had named. The job may be nil.
+func (r *Record) BuiltUnnamed() bool {
+	if r == nil || r.Creator != ActorSystem || r.Spec.Mutation != mutation.Create {
+		return false
+	}
+	return r.Spec.Goal.Calls != nil || r.Spec.Mandate == nil && strings.HasPrefix(r.Spec.Origin.Reason, learnedReason)
+}
 
 // noteUnsafe keeps which indexes a worker has found to harm the application. It follows After. An optimize reads only the
 // new rows, so only a build or a check can take that back.

@@ -13,3 +13,6 @@ type Calls struct {
 	Text      bool                 `cbor:"3,keyasint,omitzero" json:"text,omitzero" doc:"text searches scan the column"`
 	Filters   []string             `cbor:"4,keyasint,omitzero" json:"filters,omitzero" doc:"the columns by which those prefilter"`
 }
+
+// MatchesKeys reports whether upserts find their rows through an index of this type, once each column of their key has one.
+func (t Type) MatchesKeys() bool { return t == BTree || t == Bitmap }

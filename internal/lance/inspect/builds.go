@@ -1,10 +1,12 @@
 package inspect
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -41,12 +43,32 @@ func (b *buildFinder) skipped(list []Manifest) []Manifest {
 	return near[max(len(near)-most, 0):]
 }
 
+// noteRebuilds adds to a copy of History.Rebuilt. Unlike builds, it counts what may have been the application's optimize.
+func (b *buildFinder) noteRebuilds(known map[string]times.Millis) map[string]times.Millis {
+	rebuilt := maps.Clone(known)
+	for _, o := range b.candidates {
+		if b.isOptimize(o) || !o.Writer.Before(job.SafeUpserts) { // a newer Lance may be a worker's
+			continue
+		}
+		for _, s := range o.Built() {
+			if rebuilt == nil {
+				rebuilt = map[string]times.Millis{}
+			}
+			rebuilt[s.Name] = max(rebuilt[s.Name], o.Millis())
+		}
+	}
+	return rebuilt
+}
+
+func (b *buildFinder) isOptimize(o *lance.Outline) bool {
+	return b.compacted[o.Version-1] || o.OnlyOptimizeCan()
+}
+
 // builds returns those that are the application's, and those that may be an optimize of ours.
 func (b *buildFinder) builds() (certain, doubtful []job.AppBuild) {
-	isOptimize := func(o *lance.Outline) bool { return b.compacted[o.Version-1] || o.OnlyOptimizeCan() }
-	optimizes := slices.ContainsFunc(b.candidates, func(o *lance.Outline) bool { return isOptimize(o) && !o.MayBeOurs() })
+	optimizes := slices.ContainsFunc(b.candidates, func(o *lance.Outline) bool { return b.isOptimize(o) && !o.MayBeOurs() })
 	for _, o := range b.candidates {
-		if isOptimize(o) {
+		if b.isOptimize(o) {
 			continue
 		}
 		for _, s := range o.Built() {

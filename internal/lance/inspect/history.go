@@ -24,9 +24,11 @@ type History struct {
 	AutoCleanup bool          // the table has Lance clean up within commits
 	// Builds are the application's recent builds of indexes. DoubtfulBuilds may be an optimize of ours instead.
 	Builds, DoubtfulBuilds []job.AppBuild
-	Version                int64                // the newest one that was considered
-	marked                 readers.LanceVersion // the oldest reader at the last cleanup, if no version shows a writer
-	through                time.Time            // manifests that were stored earlier have been considered
+	// Rebuilt says when an application whose upserts are unsafe may last have built each index. It is replaced, never changed.
+	Rebuilt map[string]times.Millis
+	Version int64                // the newest one that was considered
+	marked  readers.LanceVersion // the oldest reader at the last cleanup, if no version shows a writer
+	through time.Time            // manifests that were stored earlier have been considered
 }
 
 // LargeRewrite is from how many rows a ColumnRewrite counts.
@@ -82,6 +84,7 @@ func (r *Reader) History(ctx context.Context, locator string, options map[string
 			h.marked, err = MarkedReader(ctx, in)
 		}
 		h.Writers = job.WriterSteps(h.with(nil))
+		h.Rebuilt = finder.noteRebuilds(h.Rebuilt)
 		certain, doubtful := finder.builds()
 		h.Builds = h.recentBuilds(h.Builds, certain)
 		h.DoubtfulBuilds = h.recentBuilds(h.DoubtfulBuilds, doubtful)

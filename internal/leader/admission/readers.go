@@ -31,6 +31,7 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 	}
 	rule := s.ruleOf(p)
 	var writers []job.Writer
+	known := false // the Lance of an application that has written
 	if p.snapshot.Source == job.SnapshotManifest {
 		history, err := s.tables.History(ctx, p.target)
 		if err != nil {
@@ -45,8 +46,12 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 		if writers, err = s.recentWriters(ctx, p, history); err != nil {
 			return err
 		}
+		known = history.LastWrite() != 0
 	}
 	reader := p.oldestReader(job.OldestReader(writers, rule))
+	if err := s.guardKeys(p, reader.Before(job.SafeUpserts) || reader == 0 && !known); err != nil {
+		return err
+	}
 	if refusal := checkFindings(p, d, reader); refusal != nil {
 		return refusal
 	}

@@ -3,6 +3,7 @@ package admission
 import (
 	"slices"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -26,6 +27,23 @@ func (s *Service) takeUse(p *plan, d *lance.Dataset) {
 	case p.sub.Mutation == mutation.Check && d != nil:
 		goal.Limits = checkedLimits(p, d, s.ruleOf(p))
 	}
+}
+
+// guardKeys is for the indexes that nobody has named. mayLoseRows says that the application's Lance is too old to upsert
+// through one, or is not known.
+func (s *Service) guardKeys(p *plan, mayLoseRows bool) error {
+	if !mayLoseRows || p.level < job.KeyGuardLevel || p.sub.Origin.Rule == "" {
+		return nil
+	}
+	if p.sub.Mutation != mutation.Check {
+		p.spec.GuardsKeys = p.spec.Goal.Calls != nil && p.spec.IndexType.MatchesKeys()
+		return nil
+	}
+	stored, err := s.state.TableRecord(p.target.TableKey())
+	if st := stored.PlannerStatus().Clone().Index(p.target.IndexName); st != nil {
+		p.spec.GuardsKeys = st.Quality.Author == job.AuthorRule && !s.ruleOf(p).Names(st.Column)
+	}
+	return err
 }
 
 // checkedLimits returns those of the vector indexes that a check measures if all have the same, since a job has one list.

@@ -23,6 +23,7 @@ type needs struct {
 	filters  bool // job.FilterProtocol
 	erases   bool // job.ErasureProtocol
 	tries    bool // job.TrialProtocol
+	keys     bool // job.KeyGuardProtocol
 	finishes bool // job.RecheckProtocol
 	writes   bool
 	nullable bool
@@ -49,8 +50,9 @@ func needsOf(rec *job.Record) needs {
 	n.goal = spec.Goal.Binding()
 	n.filters = len(spec.Goal.Filters) > 0
 	n.erases = spec.Erase
+	n.keys = spec.GuardsKeys
 	n.finishes = spec.Step == job.StepFiles
-	n.worker = n.worker || n.goal || spec.Extended
+	n.worker = n.worker || n.goal || spec.Extended || n.keys
 	if spec.Mutation.Builds() {
 		n.index, n.engine = spec.IndexType, spec.Engine
 	}
@@ -110,6 +112,8 @@ func (n *needs) unmet(w *backendapi.WorkerInfo, nullable, alone bool) string {
 
 func (n *needs) unmetProtocol(protocol int32) string {
 	switch {
+	case n.keys && protocol < job.KeyGuardProtocol:
+		return "is too old to keep a BTREE off the key of upserts; upgrade it"
 	case n.finishes && protocol < job.RecheckProtocol:
 		return "is too old to delete the files of retired versions; upgrade it"
 	case n.tries && protocol < job.TrialProtocol:

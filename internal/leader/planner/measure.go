@@ -43,6 +43,10 @@ func (p *planner) measure(builds []Chore) (list []Chore) {
 		if st == nil || p.rebuilds(builds, x.Name) || p.coversNothing(x) || p.nameable(x.Name) != nil {
 			continue
 		}
+		if p.needsKeyCheck(x) { // it comes once, and any upsert until then may lose a row
+			list = append(list, Chore{Mutation: mutation.Check, Index: x.Name, Text: "check index " + x.Name, Reason: "upserts could drop rows through it"})
+			continue
+		}
 		c := p.safetyCheck(x)
 		if holdsVectors(p.Manifest, st.Column) {
 			c = p.checkOf(*st)

@@ -30,6 +30,7 @@ func (p *planner) observe() {
 		if x, there := p.health(st.Name); there {
 			p.observeTraining(st, x)
 			p.observeCoverage(st, x)
+			p.observeAuthor(st)
 		} else {
 			*st = job.IndexStatus{Name: st.Name, Column: st.Column, Type: st.Type, Set: st.Set, Quality: st.Quality.Voided()}
 		}

@@ -59,6 +59,8 @@ type Evidence struct {
 	UnsizedRowBytes float64
 	// SparedSince is when the oldest job was admitted for which a cleanup spares versions, or zero.
 	SparedSince time.Time
+	// UnnamedBuilds are those of the jobs that AuthorEvidence names which have built an index that nobody had named.
+	UnnamedBuilds []job.ID
 	// NoChecks says that there are workers, and none of them measures indexes.
 	NoChecks bool
 	// NoVerify is the same for verifying and repairing tables.
@@ -165,7 +167,7 @@ func For(in Input) Plan {
 	out.TooNew = p.novelty.Reason
 	out.NewerWriter = p.newerWriter()
 	out.Warnings = slices.Concat(p.metricWarnings(), p.scaleWarnings(), UnknownColumns(in.Manifest, p.ownUses()), p.guessedMetrics(), p.holderWarnings())
-	out.Warnings = append(out.Warnings, unsafe...)
+	out.Warnings = slices.Concat(out.Warnings, unsafe, p.keyWarnings())
 	for i, q := range out.Quality {
 		out.Quality[i].MetricSource = p.metricOf(p.index(q.Index).Column, q.Index).Source
 	}
@@ -197,6 +199,7 @@ func (p *planner) tasks() []Chore {
 	} else {
 		list = slices.Concat(list, cleanup, p.measure(builds))
 	}
+	list = slices.Concat(p.dropUnsafe(), list)
 	if p.damaged().Code != "" {
 		list = p.despiteDamage(list)
 	}
@@ -224,8 +227,12 @@ func (p *planner) tasks() []Chore {
 
 // judge stops a task that must not be done, and schedules any other.
 func (p *planner) judge(c *Chore) {
-	if !p.Rule.Allows(c.Mutation) {
-		c.Suspend(reason.RuleForbids.With("the rule says never " + strings.ToLower(c.Mutation.String())))
+	kind := c.Mutation
+	if kind == mutation.Drop {
+		kind = mutation.Replace
+	}
+	if !p.Rule.Allows(kind) {
+		c.Suspend(reason.RuleForbids.With("the rule says never " + strings.ToLower(kind.String())))
 		c.Refused = false
 		return
 	}

@@ -42,13 +42,9 @@ func (p *planner) unsafeIndexes() (drops []health.Problem, warnings reason.Notic
 	return drops, warnings
 }
 
-// sameUpserts is the oldest Lance whose upserts treat NULL keys and primary keys alike with and without an index.
-var sameUpserts = readers.Lance(15, 0)
-
 // mayBeUnsafe reports whether some rows would keep the index from being built for the application's present Lance.
 func (p *planner) mayBeUnsafe(x health.IndexHealth) bool {
-	findsKeys := p.typeOf(x) == indextype.BTree || p.typeOf(x) == indextype.Bitmap
-	return findsKeys && p.reader.Before(sameUpserts) || p.mayMeetFinding(x)
+	return p.mayLoseRows(x) || p.mayMeetFinding(x)
 }
 
 func (p *planner) mayMeetFinding(x health.IndexHealth) bool {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/hint"
-	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
@@ -46,7 +45,7 @@ func (p *planner) keyIndexes() (ours []lance.Index) {
 	key := p.Rule.Key()
 	for _, x := range p.Manifest.Indexes {
 		serves := len(key) == 0 && inspect.FindsKeys(p.Manifest, x) ||
-			(x.Type == indextype.BTree || x.Type == indextype.Bitmap) && p.useOf(x).Key
+			x.Type.MatchesKeys() && p.useOf(x).Key
 		isOurs := p.builtByJob(x.Name)
 		if serves && !isOurs && len(key) <= 1 { // the application's own may be the one
 			return nil

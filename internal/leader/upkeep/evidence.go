@@ -32,7 +32,7 @@ func (v *visit) historyDue(plan planner.Plan, due []planner.Chore) bool {
 		_, there, _ := d.FindIndex(c.Key)
 		return !there
 	})
-	builds := slices.ContainsFunc(due, func(c planner.Chore) bool { return c.Mutation.Builds() })
+	builds := slices.ContainsFunc(due, func(c planner.Chore) bool { return c.Mutation.Builds() || c.Mutation == mutation.Drop })
 	waiting := len(due) > 0 || len(plan.AppManaged) > 0 && d.Version != v.History.Version
 	return replaced || vanished || builds || waiting && v.began.Sub(v.inspected) >= inspectEvery || len(due) > 0 && v.indexReplaced()
 }
@@ -81,6 +81,9 @@ func (v *visit) inspect(files, history bool) (err error) {
 func (v *visit) supplement() (err error) {
 	v.readSegments()
 	v.noteSpared()
+	if err := v.noteUnnamedBuilds(); err != nil {
+		return err
+	}
 	if v.input.Record.Last(mutation.Cleanup) != 0 {
 		v.OnlyVersion = false
 		return nil
@@ -94,6 +97,25 @@ func (v *visit) supplement() (err error) {
 	before, err := v.written(v.version - 1)
 	v.OnlyVersion = before.IsZero()
 	return err
+}
+
+// noteUnnamedBuilds reads the jobs that tell who has wanted the table's indexes, until the status has that.
+func (v *visit) noteUnnamedBuilds() error {
+	v.UnnamedBuilds = nil
+	for _, st := range cmp.Or(v.input.Status, &job.PlannerStatus{}).Indexes {
+		id := planner.AuthorEvidence(st)
+		if id == 0 {
+			continue
+		}
+		build, err := v.cfg.State.Job(id)
+		if err != nil {
+			return err
+		}
+		if build.BuiltUnnamed() {
+			v.UnnamedBuilds = append(v.UnnamedBuilds, id)
+		}
+	}
+	return nil
 }
 
 // noteSpared finds the oldest open job that needs an old version. A cleanup may outlast that job, so it still counts in the

@@ -28,6 +28,7 @@ import (
 // State is what is read of the replicated state.
 type State interface {
 	Read(func(*job.Live))
+	Job(job.ID) (*job.Record, error)
 	TableRecord(job.TableKey) (*job.TableRecord, error)
 	TableRecordsAfter(after job.TableKey, limit int) ([]*job.TableRecord, error)
 }

@@ -305,6 +305,9 @@ func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 	if spec.Goal.Calls != nil {
 		d.CallsJSON = encoded(spec.Goal.Calls)
 	}
+	if spec.GuardsKeys {
+		d.GuardsKeys = new(true)
+	}
 	if spec.Queries != "" {
 		d.Queries = &spec.Queries
 	}

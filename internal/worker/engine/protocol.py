@@ -78,6 +78,7 @@ class Request(TypedDict, total=False):
     erasure_json: str
     calls_json: str
     mark_json: str
+    guards_keys: bool
     rechecks_clones: bool
     files_only: bool
     hidden_variables: list[str]  # conflict with the storage options; in upper case

@@ -15,12 +15,11 @@ from engine.calls.history import Writes
 from engine.calls.verdict import Verdict
 from engine.job import Job
 from engine.keys import faults, find
+from engine.keys.possible import NEARLY_ALL
 from engine.lancelib import errors, fieldpaths
 from engine.lancelib.descriptions import Parameters
 from engine.outcome import Failure, Outcome
 from engine.protocol import Calls
-
-NEARLY_ALL = 0.9  # of the values of a possible key are different
 
 
 def require(job: Job, ds: LanceDataset, arguments: Parameters) -> None:
@@ -58,10 +57,15 @@ class Trial:
         return played(lambda: texts.play(*miniature.twins(self.ds, rows, indexes), self.column, prefilters))
 
     def of_values(self) -> Verdict:
-        if fault := faults.of_column(self.job, self.ds, self.column):
+        matches_keys = self.arguments["index_type"] in faults.FIND_KEYS
+        if matches_keys and (fault := faults.of_column(self.job, self.ds, self.column)):
             return Verdict(harm=fault)
         writes = Writes(self.job.table, self.ds)
         reads = self.of_filters(writes.deletes_by(self.root(self.column)))
+        if self.stands_in() and not reads.used:
+            return Verdict(harm=f"a BLOOMFILTER would serve no call, and a BTREE is unsafe: {faults.DROPS}")
+        if not matches_keys:
+            return reads
         known = find.given(self.ds, self.calls.get("key", [])) or find.primary(self.ds)
         key = known["columns"] if known else [self.column]
         flat = {field.name for field in self.ds.schema if not pa.types.is_nested(field.type)}
@@ -71,8 +75,18 @@ class Trial:
             return reads
         return together([reads, self.of_upserts(writes, key)])
 
+    def stands_in(self) -> bool:
+        """Say whether the index is a BLOOMFILTER in the place of one that upserts would use."""
+        return self.arguments["index_type"] == "BLOOMFILTER" and faults.apply_to(self.job)
+
+    def operators(self) -> list[str]:
+        """An application that upserts by a key also looks rows up by it, whether or not a log has shown that."""
+        key = find.given(self.ds, self.calls.get("key", []))
+        is_key = self.stands_in() and key is not None and self.column in key["columns"]
+        return self.calls.get("operators", []) + (["equals"] if is_key else [])
+
     def of_filters(self, deletes: Iterable[str]) -> Verdict:
-        named = dict.fromkeys(filters.drawn(self.ds, self.path, self.calls.get("operators", [])), "a filter")
+        named = dict.fromkeys(filters.drawn(self.ds, self.path, self.operators()), "a filter")
         named |= dict.fromkeys(deletes, "a delete")
         if not named:
             return Verdict()

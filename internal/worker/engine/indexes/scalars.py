@@ -1,6 +1,6 @@
 """Chooses the index of a column that holds no vectors.
 
-Both candidates answer equality and ranges. BLOOMFILTER harms fewer of the older readers, but LanceDB cannot list it.
+BTREE and BITMAP answer equality and ranges. BLOOMFILTER answers only equality, but no upsert loses a row through it.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from lance import LanceDataset
 
 from engine.indexes.parameters import column_of
 from engine.job import Job
+from engine.keys import faults
 from engine.lancelib import fieldpaths, tokenizers
 from engine.message import TABLE, Message, Reason, lancemaster
 from engine.quality import columns
@@ -21,6 +22,16 @@ SAMPLE = 4096
 FEW = 1000  # different values; with more, a bitmap for each is larger and slower to build than a tree
 REPEATS = 10  # rows for each value, below which a column is about to outgrow its bitmaps
 PROSE_WORDS = 8
+# The types of keys that a BLOOMFILTER takes.
+HASHED = (
+    pa.types.is_integer,
+    pa.types.is_string,
+    pa.types.is_large_string,
+    pa.types.is_binary,
+    pa.types.is_large_binary,
+    pa.types.is_date,
+    pa.types.is_timestamp,
+)
 
 
 def choose(job: Job, ds: LanceDataset) -> tuple[str, list[Message]]:
@@ -35,6 +46,8 @@ def choose(job: Job, ds: LanceDataset) -> tuple[str, list[Message]]:
         what = f"{name} holds long texts, and this index finds only whole values"
         command = lancemaster("index", "create", TABLE, name, "--type", "fts", "--name", f"{name}_fts")
         hints.append(Message(Reason.LONG_TEXTS, what, "to search for words", command))
+    if takes_bloom_filter(job, ds):
+        return "BLOOMFILTER", hints
     # Times and measures are filtered by range, and get new values every day.
     ordered = pa.types.is_floating(kind) or pa.types.is_decimal(kind) or pa.types.is_temporal(kind)
     few = pa.types.is_boolean(kind) or (not ordered and has_few(values))
@@ -42,6 +55,15 @@ def choose(job: Job, ds: LanceDataset) -> tuple[str, list[Message]]:
     build = readers.Build(job, ds)
     ranked.sort(key=lambda found: (bool(build.objection(found, {})), not build.flawless(found, {})))
     return ranked[0], hints
+
+
+def takes_bloom_filter(job: Job, ds: LanceDataset) -> bool:
+    """Say whether the column is better off without a BTREE or a BITMAP, and a BLOOMFILTER is safe in their place."""
+    kind = column_of(job, ds).to_arrow().type
+    if not faults.apply_to(job) or not any(is_kind(kind) for is_kind in HASHED):
+        return False
+    is_safe = readers.Build(job, ds).flawless("BLOOMFILTER", {})
+    return is_safe and faults.avoids(job, ds, job.request["column_name"])
 
 
 def has_few(values: pa.ChunkedArray) -> bool:

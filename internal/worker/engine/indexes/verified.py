@@ -77,7 +77,9 @@ class Verifier:
 
     def recipes(self) -> Iterator[Recipe]:
         request = self.job.request
-        if not self.chooses:
+        if not self.chooses and request.get("guards_keys") and scalars.takes_bloom_filter(self.job, self.ds):
+            yield self.checkpoint.resumed(requested(self.job, self.ds, "BLOOMFILTER"))
+        elif not self.chooses:
             yield self.checkpoint.resumed(requested(self.job, self.ds))
         elif not descriptions.is_vector(request["index_type"].upper()):
             name, hints = scalars.choose(self.job, self.ds)

@@ -1,17 +1,18 @@
 """Finds the writes that an older Lance loses once its upserts match rows through an index.
 
 It then inserts no row whose key is NULL, and two upserts that insert the same primary key do not conflict. No trial in
-the worker's Lance shows that.
+the worker's Lance shows that. A column that is NOT NULL is no exception: the row is dropped where it would raise.
 """
 
 from __future__ import annotations
 
+import json
 from typing import TYPE_CHECKING
 
 from lance import LanceDataset, LanceFragment
 
 from engine.job import Job
-from engine.keys import find, inference, upserts
+from engine.keys import find, inference, possible, upserts
 from engine.lancelib import fieldpaths
 from engine.lancelib.descriptions import type_of
 from engine.message import TABLE, Message, Reason, lancemaster
@@ -38,7 +39,31 @@ def completes(ds: LanceDataset, column: str, key: list[str]) -> bool:
 
 
 def apply_to(job: Job) -> bool:
-    return compatibility.reader(job.request) < FIXED_IN
+    return job.request.get("guards_keys", False) or compatibility.reader(job.request) < FIXED_IN
+
+
+def is_key(job: Job, ds: LanceDataset, column: str) -> bool:
+    """Say whether upserts are known to match by a column, and would use an index on it."""
+    learned = find.given(ds, json.loads(job.request.get("calls_json", "{}")).get("key", []))
+    if any(key and completes(ds, column, key["columns"]) for key in (learned, find.primary(ds))):
+        return True
+    if not possible.fits(ds, column) or not Features(ds, column).may_be_key():
+        return False
+    inferred = inference.infer(ds, upserts.recent(job.table, ds))
+    return bool(inferred and completes(ds, column, inferred.get("columns", [])))
+
+
+def avoids(job: Job, ds: LanceDataset, column: str) -> bool:
+    """Say whether a BTREE or a BITMAP on a column is not to be chosen.
+
+    One upsert is enough for a loss. So where nobody has named the index, it counts that the column can be a key.
+    """
+    if not apply_to(job):
+        return False
+    column = fieldpaths.spelled(ds, column)
+    if job.request.get("guards_keys") and possible.completes_key(ds, column, indexed_keys(ds)):
+        return True
+    return is_key(job, ds, column)
 
 
 def of_column(job: Job, ds: LanceDataset, column: str, among: list[LanceFragment] | None = None) -> str:
@@ -48,6 +73,8 @@ def of_column(job: Job, ds: LanceDataset, column: str, among: list[LanceFragment
     column = fieldpaths.spelled(ds, column)
     if (primary := find.primary(ds)) and completes(ds, column, primary["columns"]):
         return DOUBLES
+    if job.request.get("guards_keys"):
+        return DROPS if avoids(job, ds, column) else ""
     features = Features(ds, column)
     features.among = among
     if not features.nulls or not features.may_be_key():

@@ -1,0 +1,114 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+// Before job.SafeUpserts, an upsert that matches its rows through a BTREE or a BITMAP drops those whose key is NULL. So a rule
+// drops such an index if it has built that by itself. The column then gets its index anew, which is a safe one or none.
+
+const dropsNullKeys = "upserts of a lancedb before 0.42 drop the rows whose key is NULL through it"
+
+// AuthorEvidence returns the job that tells who has wanted an index, or 0 if that is known or does not matter.
+func AuthorEvidence(st job.IndexStatus) job.ID {
+	for _, s := range st.Quality.Builds(0) {
+		if s.Version != 0 && st.Quality.Author == "" && indextype.Type(s.Type).MatchesKeys() {
+			return s.Job
+		}
+	}
+	return 0
+}
+
+// observeAuthor notes who has wanted an index. One that the application may have built again since is the application's.
+func (p *planner) observeAuthor(st *job.IndexStatus) {
+	if id := AuthorEvidence(*st); id != 0 && p.Level >= job.KeyGuardLevel {
+		st.Quality.Author = job.AuthorOther
+		if slices.Contains(p.UnnamedBuilds, id) {
+			st.Quality.Author = job.AuthorRule
+		}
+	}
+	if st.Quality.Author != job.AuthorRule {
+		return
+	}
+	since := times.MillisOf(st.TrainedAt.Time().Add(-clockSkew))
+	isLater := func(b job.AppBuild) bool { return b.Key == indextype.NormalizeName(st.Name) && b.At > since }
+	if p.History.Rebuilt[st.Name] > since || slices.ContainsFunc(p.appBuilds(), isLater) {
+		st.Quality.Author = job.AuthorOther
+	}
+}
+
+// unnamed reports whether a rule has built an index by itself, and still nobody names it.
+func (p *planner) unnamed(index string) bool {
+	st := p.index(index)
+	return st.Quality.Author == job.AuthorRule && !p.Rule.Names(st.Column)
+}
+
+// mayLoseRows reports whether the application's upserts would drop rows through an index, if that were on their key.
+func (p *planner) mayLoseRows(x health.IndexHealth) bool {
+	return p.typeOf(x).MatchesKeys() && p.reader.Before(job.SafeUpserts)
+}
+
+// onLearnedKey returns the indexes through which the observed upserts may drop rows. They use none unless each column of their
+// key has one, so one of these has to go. The BTREEs come first, since a BLOOMFILTER can take their place.
+func (p *planner) onLearnedKey() (found []health.IndexHealth) {
+	for _, column := range p.Rule.Key() {
+		before := len(found)
+		for _, x := range p.report.Indexes {
+			if p.mayLoseRows(x) && p.Rule.UseOf(column).IsOf(p.index(x.Name).Column) {
+				found = append(found, x)
+			}
+		}
+		if len(found) == before {
+			return nil
+		}
+	}
+	slices.SortStableFunc(found, func(a, b health.IndexHealth) int { return cmp.Compare(p.typeOf(b), p.typeOf(a)) })
+	return found
+}
+
+// dropUnsafe returns the task that drops an unnamed index which harms the application. The next plan has the next one.
+func (p *planner) dropUnsafe() []Chore {
+	drop := func(index, harm string) []Chore {
+		c := Chore{Mutation: mutation.Drop, Index: index, Text: "drop index " + index + ", as it is unsafe", Reason: harm, exclusive: true}
+		c.HoldBack(p.status)
+		return []Chore{c}
+	}
+	for _, x := range p.onLearnedKey() {
+		if p.unnamed(x.Name) {
+			return drop(x.Name, dropsNullKeys)
+		}
+	}
+	for _, x := range p.report.Indexes {
+		if harm := p.index(x.Name).Quality.Unsafe; harm != "" && p.unnamed(x.Name) && p.mayBeUnsafe(x) {
+			return drop(x.Name, harm)
+		}
+	}
+	return nil
+}
+
+// needsKeyCheck reports whether no worker has yet said if the column of an unnamed index can be a key.
+func (p *planner) needsKeyCheck(x health.IndexHealth) bool {
+	newest := cmp.Or(p.index(x.Name).Quality.Newest(), &job.Sample{})
+	return p.unnamed(x.Name) && p.mayLoseRows(x) && !newest.GuardedKeys
+}
+
+// keyWarnings name the indexes on the learned key that a job has built, and that only a person may drop.
+func (p *planner) keyWarnings() (list reason.Notices) {
+	for _, x := range p.onLearnedKey() {
+		if st := p.index(x.Name); p.builtByJob(x.Name) && st.Quality.Unsafe == "" && !p.Rule.Names(st.Column) {
+			step := remedy.Run("upgrade the application, or run", hint.DropCommand(p.Table, x.Name))
+			list = append(list, reason.IndexUnsafe.With("index "+x.Name+" is unsafe: "+dropsNullKeys).Then(step).As(reason.Warning))
+		}
+	}
+	return list
+}

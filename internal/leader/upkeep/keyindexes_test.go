@@ -1,0 +1,98 @@
+package upkeep
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// buildingBTrees has a worker that builds a BTREE on id, unless it is told to guard the keys.
+func (w *world) buildingBTrees() {
+	w.said = job.OutcomeNothingToDo
+	w.outcome = func(r *job.Record) (job.ResultCode, job.Work) {
+		if r.Spec.Mutation == mutation.Create && r.Spec.GuardsKeys {
+			return job.CodeNativeNotFound, job.Work{}
+		}
+		if r.Spec.Mutation == mutation.Drop {
+			w.edit(func(d *lance.Dataset) { d.Indexes = nil })
+		}
+		return job.CodeNativeOK, job.Work{}
+	}
+	w.amend = func(r *job.Record, end *job.Complete) {
+		if r.Spec.Mutation.Builds() && !r.Spec.GuardsKeys {
+			end.Measurements = []job.Measurement{{Index: "id_idx", Column: "id", Type: "BTREE"}}
+		}
+	}
+}
+
+func TestARuleDropsOnlyTheKeyIndexThatItHasBuiltByItself(t *testing.T) {
+	learned := learnedRule(key)
+	named := learnedRule(key)
+	named.Indexes = []rule.Index{{Column: "id"}}
+	protected := learnedRule(key)
+	protected.Never = []string{"REPLACE"}
+	learn := func(w *world) { w.keep(learned) }
+	for name, c := range map[string]struct {
+		build, later func(*world)
+		dropped      bool
+	}{
+		"its own":            {learn, learn, true},
+		"a person's":         {func(w *world) { w.ask(intake.Submission{Mutation: mutation.Create, Column: "id"}) }, learn, false},
+		"that a rule named":  {func(w *world) { w.keep(named) }, learn, false},
+		"that is named now":  {learn, func(w *world) { w.keep(named) }, false},
+		"with never replace": {learn, func(w *world) { w.keep(protected) }, false},
+		"that a person has rebuilt": {
+			learn, func(w *world) { w.ask(intake.Submission{Mutation: mutation.Replace, Column: "id"}) }, false,
+		},
+		"that the application has rebuilt": {
+			learn, func(w *world) {
+				w.locked(func() { w.history.Rebuilt = map[string]times.Millis{"id_idx": times.MillisOf(time.Now())} })
+			}, false,
+		},
+	} {
+		play(t, func(w *world) {
+			w.largeTable(readers.CurrentLance)
+			w.buildingBTrees()
+			c.build(w)
+			w.wait(day)
+			c.later(w)
+			w.wait(day)
+
+			w.writtenBy(readers.Lance(14, 0))
+			w.write("t", 10)
+			w.wait(2 * day)
+
+			isDrop := func(r *job.Record) bool { return r.Spec.Mutation == mutation.Drop }
+			if indexes := w.show("t").Health.Indexes; slices.ContainsFunc(w.done, isDrop) != c.dropped || (len(indexes) == 0) != c.dropped {
+				t.Errorf("%s: the indexes are %+v", name, indexes)
+			}
+		})
+	}
+}
+
+func TestKeysAreGuardedUnlessTheApplicationIsKnownToBeCurrent(t *testing.T) {
+	for writer, want := range map[readers.LanceVersion]bool{0: true, readers.Lance(14, 0): true, readers.CurrentLance: false} {
+		play(t, func(w *world) {
+			w.largeTable(writer)
+			if writer == 0 {
+				w.locked(func() { w.history.Writers = nil })
+			}
+			w.buildingBTrees()
+			w.keep(learnedRule(key))
+
+			w.wait(day)
+
+			if built := len(w.show("t").Health.Indexes) > 0; built == want {
+				t.Errorf("with the writer %d, a BTREE is built: %t", writer, built)
+			}
+		})
+	}
+}
