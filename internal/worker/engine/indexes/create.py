@@ -19,7 +19,7 @@ from engine.lancelib.transactions import added, kind, removed, stub
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Measurement, Result
 from engine.quality import vectors
-from engine.safety.discard import NEVER_OFFERED, discard
+from engine.safety.drafts import Drafts
 
 # A finished index can be committed after these. After others it could give wrong answers.
 HARMLESS = {"Append", "Delete", "CreateIndex", "Barrier"}
@@ -30,7 +30,8 @@ SHORT, LONG = 10, 300  # seconds
 def create(job: Job) -> Result:
     """Create or replace the index. Its checkpoint stays for as long as another attempt or job could use it."""
     try:
-        result = rounds(job)
+        with contextlib.closing(Drafts.of_build(job)) as drafts:
+            result = rounds(job, drafts)
     except Failure as failure:
         if job.checkpointed and failure.outcome in FINAL:
             checkpoint.end(job)
@@ -45,12 +46,11 @@ def abandon(job: Job) -> Result:
     return {"outcome": Outcome.DONE, "message": "removed the checkpoint"}
 
 
-def rounds(job: Job) -> Result:
+def rounds(job: Job, drafts: Drafts) -> Result:
     """When others win the commit, restart, but build only what has to be built."""
     attempts = Attempts(job)
     segment = None
     built = 0
-    offered = False
     for _ in range(ROUNDS):
         ds = job.table.open()  # before the look at the history: the other order lets two attempts land
         attempts.check_history(ds)
@@ -65,20 +65,17 @@ def rounds(job: Job) -> Result:
             raise Failure(Outcome.STALE, why).then("submit it again")
         commit.check(job, ds, Change())
         if not segment or not fits(attempts, ds, built):
-            segment, built = Verifier(job, ds).build(), ds.version
+            segment, built = Verifier(job, ds).build(drafts), ds.version
         tx = attempt(attempts, ds, segment)
         try:
             send = commit.prepare(job, ds, tx, indexes_of=ds if repairs_search(job) else None)
-        except Failure:
-            if not offered:
-                discard(job.table, [f"_indices/{segment.uuid}"], NEVER_OFFERED)
-            raise
         finally:
             attempts.check_history(job.table.open())
         check_files(job, segment)
-        offered = True  # after a timeout of the store, Lance can report a conflict with its own commit
         job.supervisor.ready()
+        drafts.offer(ds.version, index=job.index)  # it stands after a conflict, which may be with its own commit
         if version := attempts.commit(tx, send):
+            drafts.settle([f"_indices/{segment.uuid}"])
             resumed = f"; resumed at {int(100 * job.resumed)} %" if job.resumed else ""
             return committed(job, ds, summary(job.measurements[0]) + resumed, version, tx)
         job.supervisor.again()

@@ -45,14 +45,13 @@ class Verifier:
         self.checkpoint = Checkpoint(job, ds)
         self._old: dict[str, Measurement] = {}
 
-    def build(self) -> Index:
+    def build(self, passed: Drafts) -> Index:
         """Return a segment that has passed. The job has its measurement, or that of the last one that failed."""
         objection = Message(Reason.INDEX_REJECTED, "")
         for recipe in itertools.islice(self.recipes(), BUILDS):
             trial.require(self.job, self.ds, recipe.arguments())
             faults.check_build(self.job, self.ds, recipe.type)
-            # Only an erasure cannot leave a killed build's files to a cleanup, and it resumes none.
-            with contextlib.closing(Drafts(self.job, listed=self.job.erasure is not None)) as drafts:
+            with contextlib.closing(Drafts.of_build(self.job)) as drafts:
                 with drafts.watching():
                     segment = build(self.job, self.ds, recipe, self.checkpoint)
                 drafts.add([f"_indices/{segment.uuid}"])
@@ -63,6 +62,7 @@ class Verifier:
                 against = self.objection(recipe, found)
                 if not against:
                     trial.confirm(self.job, self.ds, recipe.arguments())
+                    passed.add([f"_indices/{segment.uuid}"])
                     drafts.release([f"_indices/{segment.uuid}"])
                     return segment
                 objection = against

@@ -133,7 +133,7 @@ class Landing:
                 self.drafts.discard([f"_indices/{segment.id}" for segment in made.remapped.values()])
 
     def _offer(self, read: LanceDataset) -> None:
-        self.drafts.offer(read.version, [sorted(ids_of([result])) for result in self.results])
+        self.drafts.offer(read.version, groups=[sorted(ids_of([result])) for result in self.results])
 
     def _count_rehearsed(self, made: Rehearsal, landed: ManifestFile) -> None:
         used = {segment.id for segment in landed.segments()}  # others may have dropped an index

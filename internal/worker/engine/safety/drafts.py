@@ -22,7 +22,8 @@ from pathlib import Path
 from lance import LanceDataset
 
 from engine.job import Job
-from engine.lancelib import disk, transactions
+from engine.lancelib import disk, durability, transactions
+from engine.lancelib.files import birth_time
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
 from engine.safety import diskwatch, links
@@ -46,7 +47,10 @@ class Listing:
     since: int  # no earlier version can name the files
     written: float = 0
     paths: list[str] = field(default_factory=list)
-    offered: list[list[int]] = field(default_factory=list)  # the groups of fragments that a commit is to replace
+    births: list[list[float]] = field(default_factory=list)  # inodes and times of files that Lance is to rename
+    offered: int = 0  # the version that a commit has read, while that may land
+    groups: list[list[int]] = field(default_factory=list)  # of the fragments that it replaces
+    index: str = ""  # or the index
 
 
 class Drafts:
@@ -63,6 +67,11 @@ class Drafts:
         self._held = contextlib.ExitStack()
         self._lock = threading.Lock()
 
+    @classmethod
+    def of_build(cls, job: Job) -> Drafts:
+        """Only an erasure cannot leave the files of a killed build to a cleanup, and it resumes none."""
+        return cls(job, listed=job.erasure is not None)
+
     def transaction_id(self) -> str:
         """Return a new id, by which the files of a commit are known to belong to this list."""
         return mark_of(self._name) + str(uuid.uuid4())[SHARED:]
@@ -71,6 +80,7 @@ class Drafts:
         with self._lock:
             if new := sorted(set(paths).difference(self._listing.paths)):
                 self._listing.paths += new
+                self._listing.births += filter(None, (birth(self._table, path) for path in new if "/.tmp" in path))
                 self._save()
 
     @contextlib.contextmanager
@@ -99,19 +109,26 @@ class Drafts:
             thread.join()
         self._strike(set(self._listing.paths) - known)
 
-    def offer(self, version: int, groups: list[list[int]]) -> None:
-        """Precede a commit that has read a version, and replaces some groups of fragments."""
+    def offer(self, version: int, *, groups: Iterable[list[int]] = (), index: str = "") -> None:
+        """Precede a commit that has read a version, and replaces some groups of fragments or an index."""
         self._first_offer = min(self._first_offer, version)
-        self._listing.offered = groups
-        self._confirm()
+        earlier = self._listing.offered
+        self._listing.offered = version
+        self._listing.groups = list(groups)
+        self._listing.index = index
+        try:
+            self._confirm()
+        except BaseException:
+            self._listing.offered = earlier
+            raise
 
     def settle(self, committed: Collection[str] = ()) -> None:
         """Note that the offered commit has landed with some files, or never will."""
         self._strike(committed)
-        self._listing.offered = []
+        self._listing.offered = 0
 
     def release(self, paths: Collection[str]) -> None:
-        """Precede a commit of some files that nothing could rule out later. They are no drafts any more."""
+        """Give up some files that another list has taken over."""
         self._strike(paths)
         self._confirm()
 
@@ -154,8 +171,21 @@ class Drafts:
     def _confirm(self) -> None:
         self._save()
         if self._listed and not self._table.files.contains(self.claim):
-            self._listing.offered = []
             raise Failure(Outcome.CONFLICT, "another job is deleting the new files of this one", retry=True)
+
+
+def birth(table: Table, path: str) -> list[float]:
+    """Identify a local file under any name. Its inode alone may be used again."""
+    root = disk.local(table.uri)
+    found = durability.status(root / path) if root else None
+    born = birth_time(root / path) if root else 0
+    return [found.st_ino, born] if found and born else []
+
+
+def renamed(table: Table, listing: Listing) -> list[str]:
+    """Return the data files that Lance has finished after they were listed."""
+    paths = filter(DRAFT.fullmatch, table.files.under("data")) if listing.births else ()
+    return [path for path in paths if birth(table, path) in listing.births]
 
 
 def mark_of(name: str) -> str:
@@ -224,9 +254,12 @@ def take(job: Job, name: str) -> None:
     # Through a link, a copy of a table would delete what the original has committed since.
     if listing and (listing.table == table.uri or not links.linked(job)):
         newest = table.open()  # before the versions are read
-        paths = existing(table, list(filter(DRAFT.fullmatch, listing.paths))) + files_of_commits(table, name)
-        left = {path for path in paths if may_land(listing, path, newest)}
-        left |= discard(table, set(paths) - left, listing.since)
+        drafts = {*existing(table, list(filter(DRAFT.fullmatch, listing.paths))), *renamed(table, listing)}
+        paths = drafts.union(files_of_commits(table, name))
+        left = {path for path in paths if is_for_next_version(path, newest)}
+        if drafts and may_land(listing, newest):
+            left |= drafts
+        left |= discard(table, paths - left, listing.since)
         if left - named(table, left, listing.since).keys():
             return
     table.files.remove_all([f"{name}.json"])
@@ -240,15 +273,22 @@ def files_of_commits(table: Table, name: str) -> list[str]:
     return [path for path in paths if mark in path] + temporary
 
 
-def may_land(listing: Listing, path: str, newest: LanceDataset) -> bool:
-    """Say whether a commit that is on its way could still name a file."""
-    if TEMPORARY.fullmatch(path):
+def is_for_next_version(path: str, newest: LanceDataset) -> bool:
+    """A transaction of a list becomes the version after the one that it has read, or none."""
+    name = transactions.parse_name(path)
+    return name is not None and name[0] >= newest.version
+
+
+def may_land(listing: Listing, newest: LanceDataset) -> bool:
+    """Say whether an offered commit could still land. It conflicts with one that has done the same work."""
+    if not listing.offered:
         return False
-    if path.startswith("_transactions/"):  # ours become the version after the one that they have read, or none
-        name = transactions.parse_name(path)
-        return not name or name[0] >= newest.version
+    if listing.index:
+        later = (ref["version"] for ref in newest.version_refs() if listing.offered < ref["version"] <= newest.version)
+        commits = filter(None, (transactions.read(newest, version) for version in later))
+        return not any(index.name == listing.index for tx in commits for index in transactions.added(tx))
     live = {fragment.fragment_id for fragment in newest.get_fragments()}
-    return bool(listing.offered) and all(map(live.intersection, listing.offered))
+    return all(map(live.intersection, listing.groups))
 
 
 def read(table: Table, name: str) -> Listing | None:

@@ -11,9 +11,13 @@ import lance
 import pytest
 
 from engine import operations
+from engine.attempts import Attempts
+from engine.job import Job
 from engine.lancelib import pages, rehearsal
+from engine.lancelib.files import birth_time
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
+from engine.safety import drafts
 from engine.tests import commits
 from engine.tests.test_engine import request
 from engine.tests.test_erasure import DAY, clean, holders, rewrite
@@ -65,12 +69,15 @@ def impatient(monkeypatch) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("stage", ["updating indexes", "committing", "verifying"])
-def test_a_killed_erasure_does_not_hold_the_next(uri, stage):
-    if stage == "verifying":
+@pytest.mark.parametrize("stage", ["updating indexes", "committing", "verifying", "commit of an index"])
+def test_a_killed_erasure_does_not_hold_the_next(uri, stage, monkeypatch):
+    killed, send = Killed(uri, stage), Attempts.commit
+    if stage == "commit of an index":
+        monkeypatch.setattr(Attempts, "commit", lambda *arguments: killed.kill() or send(*arguments))
+    if stage in ("verifying", "commit of an index"):
         lance.dataset(uri).create_scalar_index("score", "BLOOMFILTER")
         lance.dataset(uri).delete("id = 1")
-    copy = Killed(uri, stage).compact(erasure_json="{}")
+    copy = killed.compact(erasure_json="{}")
     assert unnamed(copy)
     assert rewrite(copy)["outcome"] == Outcome.DONE
     assert (unnamed(copy), rows(copy)) == (set(), rows(uri))
@@ -152,3 +159,16 @@ def test_a_copy_deletes_nothing_through_a_link(uri):
     Path(copy, "data").symlink_to(Path(uri, "data"))
     keep(copy, "COMPACT")
     check_indexes(uri)
+
+
+def test_a_file_that_lance_has_renamed_since_goes_too(uri):
+    partial, finished = Path(uri, "data", ".tmpAbc123"), Path(uri, "data", "finished.lance")
+    partial.write_bytes(b"rows")
+    if not birth_time(partial):
+        pytest.skip("the file system does not tell when a file was made")
+    job = Job(request(uri, "COMPACT"), Supervisor())
+    drafts.Drafts(job).add(["data/.tmpAbc123"])
+    partial.rename(finished)
+    Path(uri, "data", "others.lance").write_bytes(b"rows")
+    drafts.take(job, f"_lancemaster/{next(Path(uri).glob('_lancemaster/*.json')).stem}")
+    assert unnamed(uri) == {"data/others.lance"}
