@@ -55,7 +55,7 @@ LESSONS = [
         mcp_local_rag,
         "dot",
         MANY,
-        indexed=("filePath", "id"),
+        indexed=("filePath",),  # id can be a key, and lancedb 0.38 has no safe index for one
         keywords=True,
         mcp=True,
         table="chunks.lance",
