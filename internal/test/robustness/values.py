@@ -14,7 +14,8 @@ import pyarrow as pa
 DIMENSION = 8
 # Only the icu tokenizer finds the words of the last text, and only positions tell the two foxes apart.
 UNSPACED = ("我们", "喜欢", "北京", "的", "天气")  # words that only the tokenizer icu tells apart
-TEXTS = ("blue owl", "red fox", "fox red", "".join(UNSPACED))
+# The word "down" is a stop word only for a newer Lance.
+TEXTS = ("blue owl down", "red fox", "fox red", "".join(UNSPACED))
 WORDS = 1000  # from this key on, texts share so many words, so that new rows bring no new tokens
 LETTERS = str.maketrans("0123456789abcdef", "bcdfghjkmnpqrtvw")  # of which no stemmer changes a word
 BLOB_SIZES = (0, 100, 100, 100, 100, 100, 5000, 30_000, 60_000)  # NULL, inline, packed, and in a file of its own

@@ -1,10 +1,11 @@
 """Each index answers as a scan of the model would."""
 
 from robustness.checks.rows import compare
-from robustness.table import Table
+from robustness.table import Table, release_of
 from robustness.values import DIMENSION, Row, rows_of, value, vector, word
 
 NEIGHBOURS = 40
+LONG_STOP_LIST = (9,)  # the first Lance that has it
 FIRST_KEY = 3  # that the filter on the id selects
 THOROUGH = {"column": "vector", "limit": 1, "nprobes": 10, "refine_factor": 1000, "ef": 1000}
 FILTERS = {  # for the value of one row
@@ -39,6 +40,8 @@ def answers(table: Table) -> None:
             # Deleted rows that the index still has show only when they take the places of real hits.
             for limit in (len(rows) + 1000, max(len(owls), 1)):
                 compare(symptom, table.search(column=column, near="owl", limit=limit), owls)
+            if release_of(table.lance) < LONG_STOP_LIST:
+                compare(symptom, table.search(column=column, near="down", limit=len(rows) + 1000), owls)
             for row in samples(table)[:1]:
                 compare(symptom, table.search(column=column, near=word(row, column), limit=10), [row])
         elif kind in ("IVF_PQ", "IVF_SQ", "IVF_RQ"):

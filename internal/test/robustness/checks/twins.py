@@ -9,6 +9,7 @@ import lance
 import numpy as np
 import pyarrow as pa
 
+from engine.indexes.stop_words import SHORT_LIST
 from robustness import require
 from robustness.meter import Truth, stored
 from robustness.table import Table, of_kind
@@ -131,6 +132,8 @@ def parameters(table: Path) -> dict[str, list]:
             values = {"type": statistics["index_type"], "metric": segment.get("metric_type")}
             values |= segment.get("params", {}) | inner.get("params", {})
             values |= {key: inner.get(key) for key in ("nbits", "num_bits", "num_sub_vectors")}
+            if values.get("custom_stop_words") == SHORT_LIST.split():  # what an older Lance has without a list
+                values["custom_stop_words"] = None
             if values not in distinct:
                 distinct.append(values)
     return found

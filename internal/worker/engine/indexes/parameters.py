@@ -8,7 +8,7 @@ from typing import Any
 import pyarrow as pa
 from lance import LanceDataset
 
-from engine.indexes import definition
+from engine.indexes import definition, stop_words
 from engine.indexes.definition import Definition
 from engine.job import Job
 from engine.lancelib import fieldpaths, tokenizers
@@ -46,7 +46,7 @@ def parameters(job: Job, name: str, ds: LanceDataset, rows: int, old: Definition
     if old:
         found = old.inherited(name, found) | found
     if name == "INVERTED":
-        found = with_tokenizer(job, ds, found)
+        found = stop_words.for_reader(job.request, with_tokenizer(job, ds, found))
     if name == "JSON" and "path" not in found:
         raise Refusal(Reason.INVALID, "a JSON index needs the key whose values it holds", "give it as --set path=KEY")
     if name == "RTREE" and not extension_of(column_of(job, ds).to_arrow()).startswith("geoarrow."):

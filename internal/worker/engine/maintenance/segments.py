@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from lance import LanceDataset
 
 from engine import budget, commit, figures
-from engine.indexes import overtaken
+from engine.indexes import overtaken, stop_words
 from engine.indexes.build import COPIES
 from engine.indexes.candidates import ALWAYS_PROBED
 from engine.job import Job
@@ -19,9 +19,9 @@ from engine.lancelib import errors, widths
 from engine.lancelib.descriptions import parameters_of, stored_type, type_of
 from engine.lancelib.kinds import KINDS, SPLIT_FACTOR
 from engine.lancelib.sizes import of_index
-from engine.maintenance import tiers
+from engine.maintenance import rebuilds, tiers
 from engine.message import Reason
-from engine.outcome import Refusal
+from engine.outcome import Failure, Outcome, Refusal
 from engine.safety import readers
 from engine.safety.features import Features
 
@@ -164,6 +164,11 @@ class Index:
                 ) from error
 
     def optimize(self, count: int | None) -> None:
+        if self.new_rows and stop_words.would_be_lost(self.job, self.ds, self.description):
+            self.rebuild()
+            if not self.new_rows:
+                return
+            count = len(self.segments)
         size = self.need(len(self.segments) if count is None else count)
         read, before, rows = self.ds.version, figures.segments(self.ds), self.description.num_rows_indexed
         with budget.batches(self.row_bytes()):
@@ -171,13 +176,31 @@ class Index:
         self.read()
         if self.ds.version > read + 1:
             before = figures.segments_before(self.ds, before)
-        self.indexed += max(self.description.num_rows_indexed - rows, 0)
-        most = max(self.indexed - self.job.figures.get("rows_indexed", 0), 0)  # the figure is that of one index
-        figures.count(self.job, before, figures.segments(self.ds), rows_indexed=most)
+        figures.count(self.job, before, figures.segments(self.ds), rows_indexed=self.count_indexed(rows))
         if self.ds.version > read + 1 and overtaken.applies(self.job, self.ds):
             overtaken.catch_up(self.job, read)
             self.ds.checkout_latest()
             self.read()
+
+    def rebuild(self) -> None:
+        """Give a full-text index the application's stop words. No optimize can change its parameters."""
+        rows = self.description.num_rows_indexed
+        try:
+            rebuilds.run(self.job, self.name)
+        except rebuilds.ObstacleError as error:
+            used = readers.used_with(self.job.request)
+            why = f"{used}, whose stop words only a rebuild can give to {self.name}, but {error}"
+            raise Refusal(Reason.READER_TOO_OLD, why, readers.UPGRADE) from error
+        except rebuilds.OvertakenError as error:
+            raise Failure(Outcome.CONFLICT, f"others were changing {self.name}", retry=True) from error
+        self.ds.checkout_latest()
+        self.read()
+        self.job.count(rows_indexed=self.count_indexed(rows))
+
+    def count_indexed(self, before: int) -> int:
+        """Note the rows that a commit has added. Return what the job's figure gains, which is that of one index."""
+        self.indexed += max(self.description.num_rows_indexed - before, 0)
+        return max(self.indexed - self.job.figures.get("rows_indexed", 0), 0)
 
     def row_bytes(self) -> int:
         return 1 if self.new_rows <= widths.FEW else widths.of_row(self.ds, self.description.field_names[0])
