@@ -24,6 +24,10 @@ ERRORS = (Failure, OSError, RuntimeError, ValueError)
 MANIFEST = re.compile(r"_versions/(?:retired\.(?P<retired>\d+)|(?P<number>\d+)\.manifest(?:-[^/]+)?)")
 
 
+class NoVersion(Failure):
+    """The table was dropped, or moved away."""
+
+
 def discard(table: Table, paths: Collection[str], since: int) -> set[str]:
     """Delete files and index segments, unless a version names them. Return those that stay.
 
@@ -33,7 +37,8 @@ def discard(table: Table, paths: Collection[str], since: int) -> set[str]:
     with contextlib.suppress(*ERRORS):
         unnamed = set(paths)
         # The manifest of a newer Lance cannot be read, but only a commit of ours could have told it these names.
-        with contextlib.suppress(*([Refusal] if since == NEVER_OFFERED else [])):
+        # And no cleanup would ever come for the rows that a job has written into the folder of a dropped table.
+        with contextlib.suppress(*([Refusal, NoVersion] if since == NEVER_OFFERED else [])):
             unnamed -= named(table, paths, since).keys()
         # Rows refer to a managed blob by name, and may outlive the data file beside which it was written.
         with_blobs = any(map(is_data_file, unnamed)) and not has_managed_blobs(table)
@@ -62,7 +67,7 @@ def read(table: Table, paths: Collection[str], since: int) -> dict[str, int]:
     versions = manifests(table)
     newest = max((version for path, version in versions.items() if path.endswith(".manifest")), default=0)
     if not newest:
-        raise Failure(Outcome.STALE, "the table has no version")
+        raise NoVersion(Outcome.STALE, "the table has no version")
     wanted = sorted((path for path in versions if versions[path] >= min(since, newest)), key=versions.__getitem__)
     found: dict[str, int] = {}
     for file, units in zip(wanted, table.files.each(wanted, lambda file: stored_units(table, file)), strict=True):
@@ -83,4 +88,4 @@ def is_data_file(path: str) -> bool:
 
 
 def has_managed_blobs(table: Table) -> bool:
-    return bool(manifest.flags(table.open()).reader & manifest.MANAGED_BLOBS)
+    return bool(manifests(table) and manifest.flags(table.open()).reader & manifest.MANAGED_BLOBS)

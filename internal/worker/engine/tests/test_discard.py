@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import errno
 import os
+import shutil
 from datetime import timedelta
 from pathlib import Path
 
 import lance
 import pytest
-from lance.optimize import Compaction
+from lance.optimize import Compaction, CompactionTask
 
 from engine import commit, operations
 from engine.job import Job
@@ -17,7 +18,7 @@ from engine.lancelib import durability, files
 from engine.lancelib.files import LocalStore, Store
 from engine.outcome import Failure, Outcome
 from engine.protocol import Supervisor
-from engine.safety import drafts
+from engine.safety import discard, drafts
 from engine.tests import commits
 from engine.tests.test_engine import request
 from engine.tests.test_landing import Others, check_indexes, delete, rows
@@ -208,3 +209,21 @@ def test_a_list_of_drafts_deletes_no_file_of_a_version(uri):
     ds.optimize.compact_files()
     operations.run(request(uri, "COMPACT", drafts=lists), Supervisor())
     assert keep(uri, "VERIFY")["message"].startswith("found no damage")
+
+
+def test_a_compaction_leaves_no_rows_in_the_folder_of_a_dropped_table(uri, monkeypatch):
+    execute = CompactionTask.execute
+
+    def write_after_the_drop(task, ds):
+        result = execute(task, ds)
+        new = {file.path for fragment in result.new_fragments for file in fragment.files}
+        shutil.rmtree(Path(uri, "_versions"))
+        for path in [path for path in Path(uri).glob("*/**/*") if path.is_file() and path.name not in new]:
+            path.unlink()
+        return result
+
+    monkeypatch.setattr(CompactionTask, "execute", write_after_the_drop)
+    monkeypatch.setattr(discard, "PAUSE", 0)
+    ended = operations.run(request(uri, "COMPACT", index_name=""), Supervisor())
+    assert ended["outcome"] == Outcome.STALE
+    assert not [path for path in Path(uri).rglob("*") if path.is_file()]
