@@ -23,7 +23,7 @@ def leave(job: Job) -> None:
     if "mark_json" not in job.request:
         return
     mark = json.loads(job.request["mark_json"])
-    with contextlib.suppress(OSError, ValueError, Failure):
+    with contextlib.suppress(OSError, RuntimeError, ValueError, Failure):
         owner.check_creates(job.table.uri)
         others = [other for other in stored(job) if other.get("journal") != mark["journal"]]
         job.table.open()  # a write would bring back the folder of a table that was dropped or set aside

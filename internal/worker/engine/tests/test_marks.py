@@ -28,3 +28,12 @@ def test_the_table_has_the_last_change_of_each_recent_journal(tmp_path, monkeypa
     assert job(uri, "DROP", "a", 9) == Outcome.NOTHING_TO_DO
 
     assert json.loads(file.read_text()) == [{"journal": "c", "job": 3}, {"journal": "b", "job": 1}]
+
+
+def test_a_job_stays_done_if_the_marks_cannot_be_read(tmp_path, monkeypatch):
+    def unreadable(_):
+        raise RuntimeError("LanceError(IO): Generic S3 error: Error performing HEAD")
+
+    monkeypatch.setattr(marks, "stored", unreadable)
+    uri = lance.write_dataset(pa.table({"id": range(300)}), tmp_path).uri
+    assert job(uri, "CREATE", "a", 1) == Outcome.DONE
