@@ -36,7 +36,7 @@ func (r *Reader) Marks(ctx context.Context, locator string, options map[string]s
 		}
 		var marks []job.AuthorMark
 		if json.Unmarshal(content, &marks) != nil {
-			return nil, nil //nolint:nilerr // the next job replaces it
+			return nil, nil // the next job replaces it
 		}
 		return marks, nil
 	})
