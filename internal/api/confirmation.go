@@ -29,6 +29,9 @@ type Confirmation struct {
 
 // previewDeletions takes the id first, so that a change during the plan outdates it.
 func (s *Server) previewDeletions(ctx context.Context, _ *struct{}) (out DeletionPreview, _ error) {
+	if err := s.cfg.Upkeep.HoldIfBehind(ctx); err != nil {
+		return out, err
+	}
 	s.cfg.State.Read(func(l *job.Live) { out.Hold = l.Cluster().Hold })
 	if !out.Hold.Active() {
 		return out, nil

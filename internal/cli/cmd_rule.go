@@ -135,7 +135,6 @@ catalog has changed since the preview. With a folder, it uses that folder's jour
 		}
 		shown := &view.Confirmation{Console: a.Console, Session: s.Session, Yes: yes || o.Preview != ""}
 		o.Confirm = shown.Confirm
-		o.Unseen = yes && o.Preview == ""
 		result, err := flow.ConfirmRules(ctx, s, args, o)
 		if err != nil {
 			return err

@@ -31,6 +31,11 @@ func (h DeletionHold) Why() reason.Reason {
 	return reason.DeletionsHeld.With("cleanups, erasures and unattended repairs wait, since the rules may be outdated: the journal was " + h.Cause)
 }
 
+// WhyOthersWait is Why for a command that asks for some deletions itself.
+func (h DeletionHold) WhyOthersWait() reason.Reason {
+	return reason.DeletionsHeld.With("only the deletions that this command asks for go on, since the stored rules may be outdated: the journal was " + h.Cause)
+}
+
 // Stops reports whether a new job must wait, unless a command has asked for it.
 func (h DeletionHold) Stops(actor string, kind mutation.Kind, erase bool) bool {
 	return h.Active() && MayBeHeld(actor, kind, erase)
@@ -72,7 +77,7 @@ type HoldDeletions struct {
 // Name is the journal's name of the command.
 func (HoldDeletions) Name() string { return "HOLD_DELETIONS" }
 
-// ConfirmRules ends a DeletionHold. Without one, it keeps the marks that tables have now from beginning one.
+// ConfirmRules ends a DeletionHold. The marks that tables have now then begin no other.
 type ConfirmRules struct {
 	Header  `level:"6"`
 	Preview string `cbor:"3,keyasint"` // that the person has seen

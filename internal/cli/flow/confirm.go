@@ -12,7 +12,6 @@ import (
 // ConfirmOptions are the flags of rule confirm.
 type ConfirmOptions struct {
 	DryRun  bool
-	Unseen  bool   // the rules are confirmed also if nothing is held yet
 	Preview string // of an earlier call; empty: the one that this call shows
 	// Confirm is called with the preview, before deletions resume.
 	Confirm func(context.Context, api.DeletionPreview) error
@@ -28,11 +27,8 @@ type ConfirmResult struct {
 func ConfirmRules(ctx context.Context, s *Session, folder []string, o ConfirmOptions) (ConfirmResult, error) {
 	confirmed, err := withJournal(ctx, s, folder, func(ctx context.Context) (res ConfirmResult, err error) {
 		res.DeletionPreview, err = s.Master.PreviewDeletions(ctx)
-		if err != nil || o.DryRun {
+		if err != nil || o.DryRun || !res.Hold.Active() {
 			return res, err
-		}
-		if !res.Hold.Active() {
-			return res, confirmAhead(ctx, s, o)
 		}
 		if err := o.Confirm(ctx, res.DeletionPreview); err != nil {
 			return res, err
@@ -48,18 +44,6 @@ func ConfirmRules(ctx context.Context, s *Session, folder []string, o ConfirmOpt
 		return ConfirmResult{}, nil
 	}
 	return confirmed, err
-}
-
-// confirmAhead keeps the next job from beginning a hold for what the journal has lost until now.
-func confirmAhead(ctx context.Context, s *Session, o ConfirmOptions) error {
-	if !o.Unseen {
-		return nil
-	}
-	level, err := s.Master.FeatureLevel(ctx)
-	if err != nil || level < job.MarkLevel {
-		return err
-	}
-	return s.Master.ConfirmRules(ctx, "")
 }
 
 // checkHold ends a reclaim before its question while deletions are held, if only the stored rules say what it keeps.

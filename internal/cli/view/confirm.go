@@ -32,6 +32,9 @@ func (c *Confirmation) Result(res flow.ConfirmResult) error {
 		switch {
 		case res.Confirmed:
 			out.Line("confirmed the rules; deletions resume")
+		case c.Session.NoJournal:
+			out.Line("found no journal, so nothing waits for a confirmation")
+			out.Step(remedy.Do("if there is one, name it with --data"))
 		case !res.Hold.Active():
 			out.Line("nothing waits for a confirmation")
 		default:

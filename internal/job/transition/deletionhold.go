@@ -32,16 +32,15 @@ func holdDeletions(v job.View, p job.Position, c job.HoldDeletions) (job.Change,
 
 func confirmRules(v job.View, c job.ConfirmRules) (job.Change, *refuse.Refusal) {
 	cluster := v.Cluster()
-	byPerson := cluster.Level >= job.MarkLevel && c.Actor != job.ActorSystem
-	if !cluster.Hold.Active() && !byPerson {
+	if !cluster.Hold.Active() {
 		return job.Change{Answer: job.Answer{Existing: true}}, nil
 	}
-	if cluster.Hold.Active() && c.Preview != cluster.Hold.Preview() {
+	if c.Preview != cluster.Hold.Preview() {
 		return job.Change{}, refuse.New(refuse.CodeRevisionMismatch,
 			"nothing was confirmed: the preview is not that of the present rules and catalogs", cluster.Hold.Why().Step)
 	}
 	cluster.Hold = job.DeletionHold{}
-	if byPerson {
+	if cluster.Level >= job.MarkLevel && c.Actor != job.ActorSystem {
 		cluster.ConfirmedAt = c.At
 	}
 	return job.Change{Cluster: &cluster}, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
@@ -29,8 +30,8 @@ func (s *Service) HoldIfBehind(ctx context.Context, table job.Target) error {
 	if i < 0 || cluster.Hold.Active() {
 		return nil
 	}
-	cause := fmt.Sprintf("put back to an earlier state, or is used in two places: it does not know job %d, which has changed %s",
-		marks[i].Job, table.Locator)
+	cause := fmt.Sprintf("put back to an earlier state, or is used in two places: it does not know job %d of %s, which has changed %s",
+		marks[i].Job, times.Millis(marks[i].At).Time().UTC().Format(time.RFC3339), table.Locator)
 	header := job.Header{At: times.MillisOf(s.now()), Actor: job.ActorSystem}
 	_, err = s.journal.Propose(ctx, job.HoldDeletions{Header: header, Cause: safetext.SanitizeMessage(cause), InTerm: true})
 	return err

@@ -299,10 +299,17 @@ func (r *run) reportHold(c *catchUp, out *report.Remainder) {
 		}
 	}
 	if len(held) == 0 {
-		out.Warn("", hold.Why())
+		out.Warn("", holdWarning(hold, c.asked))
 		return
 	}
 	out.Attention = append(out.Attention, report.Unread(report.FirstNames(held), "", hold.Why()))
+}
+
+func holdWarning(hold job.DeletionHold, asked []rule.Asked) reason.Reason {
+	if len(asked) > 0 {
+		return hold.WhyOthersWait()
+	}
+	return hold.Why()
 }
 
 func (c *catchUp) progress(t *table) report.Progress {

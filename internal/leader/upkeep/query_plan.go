@@ -80,6 +80,12 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 	}
 	p.rules = append(p.rules, given...)
 	found := s.gather(ctx, p, given, &out)
+	if !ask.catchUp.IsZero() { // its first job would read them, and may begin a hold
+		if err := s.readMarks(ctx, p, found); err != nil {
+			return out, err
+		}
+		s.cfg.State.Read(func(l *job.Live) { p.hold = l.Cluster().Hold })
+	}
 	columns := s.foresee(ctx, p, found, ask, &out)
 	for _, rule := range given {
 		out.Unknown = append(out.Unknown, columns[rule].unknown(rule)...)
@@ -88,7 +94,7 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 		out.Warn(noColumn(u))
 	}
 	if p.hold.Active() {
-		out.Warn(p.hold.Why())
+		out.Warn(holdWarning(p.hold, ask.asked))
 	}
 	out.GroupUnindexed()
 	out.Lost = lostProtections(before, p, found)
@@ -105,6 +111,36 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 		out.More = n - mostWork
 	}
 	return out, ctx.Err()
+}
+
+// HoldIfBehind begins the hold on deletions that the next job on a table under a rule would begin.
+func (s *Service) HoldIfBehind(ctx context.Context) error {
+	var p places
+	s.cfg.State.Read(func(l *job.Live) { p = placesOf(l) })
+	if p.hold.Active() {
+		return nil
+	}
+	return s.readMarks(ctx, p, s.gather(ctx, p, p.rules, &report.Plan{}))
+}
+
+// readMarks skips a table whose marks cannot be read, since no rule deletes from it until they can.
+func (s *Service) readMarks(ctx context.Context, p places, found []tables.Found) error {
+	if s.cfg.HoldIfBehind == nil {
+		return nil
+	}
+	var reading errgroup.Group
+	reading.SetLimit(atOnce)
+	for _, f := range found {
+		target, _, _ := p.ruled(f.Locator, f.Alias)
+		reading.Go(func() error {
+			err := s.cfg.HoldIfBehind(ctx, target)
+			if _, unreadable := refuse.As(err); unreadable {
+				return nil
+			}
+			return err
+		})
+	}
+	return reading.Wait()
 }
 
 // following returns an implied rule as it will count once some others are stored.

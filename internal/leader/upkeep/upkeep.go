@@ -57,6 +57,8 @@ type Config struct {
 	Space      func(context.Context, *job.Record) (liveness.Space, error) // see [spare.Guard.Space]
 	Heartbeats func(job.BackendID) (backends.Status, bool)
 	Now        func() time.Time // the cluster's time
+	// HoldIfBehind begins a hold on deletions if a table shows that the journal is behind; nil: previews read no marks.
+	HoldIfBehind func(context.Context, job.Target) error
 	// OnDemand has jobs ordered only for a catch-up.
 	OnDemand   bool
 	Logger     *slog.Logger

@@ -191,6 +191,21 @@ func TestNothingIsDeletedUnderAJournalThatIsBehind(t *testing.T) {
 	b.expectHistories(true, false)
 }
 
+func TestAPreviewFindsThatAJournalIsBehind(t *testing.T) {
+	t.Parallel()
+	b := newBackedUp(t)
+	b.fallBehind()
+
+	b.answers(2, "rule confirm "+b.folder, "does not know job", " of 20", "local/spare now", "no terminal")
+	b.putBack()
+	b.answers(0, b.run+" --dry-run", "lancemaster rule confirm", "Before the rules are confirmed")
+	b.putBack()
+	b.answers(0, "rule confirm "+b.folder+" --preview "+b.preview(b.folder), "deletions resume")
+	b.expectHistories(true, true)
+	b.putBack()
+	b.answers(0, b.run+" --keep-versions 1s", "only the deletions that this command asks for go on")
+}
+
 func TestWhatACommandAsksForIsNotHeld(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -221,10 +236,12 @@ func TestWhatACommandAsksForIsNotHeld(t *testing.T) {
 func TestAScriptMayAlwaysConfirm(t *testing.T) {
 	t.Parallel()
 	b := newBackedUp(t)
-	b.answers(0, "rule confirm --yes "+t.TempDir(), "nothing waits")
+	b.answers(0, "rule confirm --yes "+t.TempDir(), "found no journal")
+	b.answers(0, "rule confirm --yes "+b.folder+" --data "+t.TempDir()+"/none", "found no journal")
+	b.answers(0, "rule confirm --yes "+b.folder, "nothing waits")
 	b.fallBehind()
 
-	b.answers(0, "rule confirm --yes "+b.folder)
+	b.answers(0, "rule confirm --yes "+b.folder, "local/spare now", "deletions resume")
 	b.answers(0, b.run)
 
 	b.expectHistories(false, false)
