@@ -225,12 +225,14 @@ func (r *runner) countUnruled(ctx context.Context) int {
 
 // FailsRun reports whether a job makes a run fail. A compaction that lost against the application's own writes does not.
 func FailsRun(j api.Job) bool {
-	return j.Failed() && !FoundNoSafeType(j) && (j.Spec.Mutation != mutation.Compact || j.Result.Outcome != job.OutcomeConflict)
+	return j.Failed() && !AwaitsUpgrade(j) && (j.Spec.Mutation != mutation.Compact || j.Result.Outcome != job.OutcomeConflict)
 }
 
-// FoundNoSafeType reports whether a worker has refused every type of a new index. The run lists that with the refused work.
-func FoundNoSafeType(j api.Job) bool {
-	return j.Failed() && j.Spec.Mutation == mutation.Create && j.Spec.Goal.Choose && j.Why.Code == reason.ReaderTooOld
+// AwaitsUpgrade reports whether a worker has refused every type of a new index, or left an index as it is, for the sake of
+// an older application. The run lists that with the refused work.
+func AwaitsUpgrade(j api.Job) bool {
+	noSafeType := j.Spec.Mutation == mutation.Create && j.Spec.Goal.Choose && j.Why.Code == reason.ReaderTooOld
+	return j.Failed() && (noSafeType || j.Why.Code == reason.ExposesBug)
 }
 
 // countFailed leaves out the jobs that met damage which a later one has repaired.

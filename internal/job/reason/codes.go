@@ -42,6 +42,8 @@ var (
 var (
 	ReaderTooOld = define("READER_TOO_OLD", "the application's Lance could not use the result",
 		"upgrade the application, or choose a safe index type")
+	ExposesBug = define("EXPOSES_BUG", "an optimize would expose the application to a bug of its older Lance",
+		"upgrade the application")
 	LanceTooNew = define("LANCE_TOO_NEW", "the table needs a newer Lance than lancemaster has",
 		"upgrade lancemaster, and until then call the application's own optimize()")
 	WorkerOutdated = define("WORKER_OUTDATED", "the worker or its pylance cannot do this safely",

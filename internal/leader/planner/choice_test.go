@@ -142,3 +142,26 @@ func TestWithoutASafeScalarIndexATableIsOnlyDegraded(t *testing.T) {
 		}
 	}
 }
+
+func TestAnIndexThatAwaitsAnUpgradeIsNotTriedInEachRun(t *testing.T) {
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	refused := job.Backoff{
+		Mutation: mutation.Optimize, Index: "text_idx", Cause: job.CauseFailed, Outcome: job.OutcomeRefused, Code: reason.ExposesBug,
+		Message: "partial upserts", Failures: 1, TriedAt: times.MillisOf(now.Add(-time.Minute)), RetryAt: times.MillisOf(now.Add(time.Hour)),
+	}
+	plan := For(Input{
+		Table: "lake/t",
+		Rule:  &rule.Rule{Tables: "lake/t"},
+		Manifest: &lance.Dataset{
+			Version: 3, Rows: 10_000, Fragments: []lance.Fragment{{Rows: 5000}, {ID: 1, Rows: 5000}},
+			Fields:  []lance.Field{{ParentID: -1, Name: "text", LogicalType: "string"}},
+			Indexes: []lance.Index{{Name: "text_idx", Type: indextype.Inverted, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0), DatasetVersion: 1}},
+		},
+		Status:   &job.PlannerStatus{Backoffs: []job.Backoff{refused}},
+		Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now, Evidence: Evidence{CatchUp: now},
+	})
+	left := slices.DeleteFunc(plan.Tasks, func(c Chore) bool { return c.Mutation != mutation.Optimize })
+	if len(left) != 1 || left[0].Due(now) || left[0].Wrong || !left[0].Refused {
+		t.Errorf("the optimizes are %+v", left)
+	}
+}

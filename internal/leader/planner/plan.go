@@ -268,7 +268,7 @@ func (p *planner) schedule(c *Chore) {
 			continue
 		}
 		c.notBefore(p.retryAt(b, *c), b.Why())
-		if c.noTypeIsSafe(b) {
+		if c.noTypeIsSafe(b) || b.Code == reason.ExposesBug {
 			c.Refused = !c.Due(p.Now)
 		} else if needsPerson(b) {
 			c.Wrong = true
@@ -293,6 +293,9 @@ func (p *planner) schedule(c *Chore) {
 // worthRetrying reports whether a catch-up ignores a backoff, since its cause may be gone. A refusal costs little to repeat,
 // except that of a build, which may come at its end. Each run may have another --job-memory.
 func worthRetrying(b job.Backoff) bool {
+	if b.Code == reason.ExposesBug && b.Index != "" { // it lasts for days; that of a job on all indexes holds back others, too
+		return false
+	}
 	cheap := b.Outcome == job.OutcomeRefused && !b.Mutation.Builds()
 	return b.Cause != job.CauseCancelled && (b.Failures < attention || cheap || b.OutOfMemory)
 }

@@ -127,6 +127,7 @@ def compact_from(job: Job, ds: LanceDataset, choice: Choice, finish: Finish | No
     run = Run(job, blobs, groups, finish, tally)
     run.leave_out(changed_since(ds, job.admitted, carrying=not tally.caution) & chosen)
     gates.check_compaction(job, ds, set().union(*run.groups))
+    partial_upserts.remember(job, ds)
     newest = run.rewrite(ds, purge, fixed)
     if run.postponed and not tally.removed:
         raise Failure(Outcome.CONFLICT, run.postponed).after(caught_up)
@@ -153,8 +154,6 @@ def choose(
     job: Job, ds: LanceDataset, fragments: list[tiers.Fragment], held: set[int], choice: Choice
 ) -> list[set[int]]:
     """Return the groups of fragment ids to rewrite, if the held ones must stay as they are."""
-    if job.erasure is None:
-        held = held | partial_upserts.evidence(job.request, ds)
     movable = [replace(f, placed=f.placed or f.id in held) for f in fragments]
     return [{f.id for f in group} for group in choice(job, ds, movable)]
 

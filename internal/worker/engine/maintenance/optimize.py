@@ -14,7 +14,7 @@ from engine.lancelib import errors
 from engine.lancelib.descriptions import spoiled
 from engine.lancelib.errors import is_conflict
 from engine.maintenance.segments import Index
-from engine.message import Message
+from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result, Skipped, done_result, line_of
 from engine.report import counted
@@ -31,7 +31,7 @@ def optimize(job: Job) -> Result:
         raise Failure(Outcome.STALE, f"the table has no index {job.index!r}")
     names = [job.index] if job.index else sorted(there)
     unsafe = spoiled(ds) | formats.unwritable(ds) | readers.unreadable(job.request, ds)
-    unsafe = partial_upserts.not_to_extend(job.request, ds) | unsafe
+    unsafe = partial_upserts.not_to_extend(job, ds) | unsafe
     skipped = [replace(unsafe[name], subject=name) for name in names if name in unsafe]
     names = [name for name in names if name not in unsafe]
     done: list[str] = []
@@ -57,7 +57,7 @@ def optimize(job: Job) -> Result:
         *others, last = sorted(failures, key=lambda failure: failure.retry)  # retry if that helps any index
         raise last.after([*done, *map(str, others)])
     if skipped and not done:
-        first, *more = skipped
+        first, *more = sorted(skipped, key=lambda why: why.code == Reason.EXPOSES_BUG)  # that one fails no run
         raise Failure(Outcome.REFUSED, first).within(f"skipped {first.subject}").after([*map(line_of, more)])
     if not done:
         return {"outcome": Outcome.NOTHING_TO_DO, "message": "no index has unindexed rows"}

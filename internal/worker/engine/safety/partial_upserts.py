@@ -7,6 +7,7 @@ table was created with its rows: without fragments it is not used at all.
 
 from __future__ import annotations
 
+import contextlib
 from typing import TYPE_CHECKING
 
 from lance import LanceDataset
@@ -16,15 +17,16 @@ from engine.lancelib import descriptions, entries, fieldpaths, manifest
 from engine.lancelib.descriptions import Parameters
 from engine.lancelib.kinds import KINDS
 from engine.message import Message, Reason
+from engine.outcome import Failure
 from engine.protocol import Request
-from engine.safety import compatibility, readers
-from engine.safety.features import Features
+from engine.safety import compatibility, owner, readers
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
 FIXED_IN = (6, 0)
 REPLACED = -2  # in the fields of a data file, one that a later file has taken over
+MARKER = "_lancemaster/partial-upserts"  # an empty file
 
 
 def applies(request: Request, index_type: str) -> bool:
@@ -48,33 +50,33 @@ def fragments_to_index(job: Job, ds: LanceDataset, index_type: str, settings: Pa
     return [largest.fragment_id] if can_train else ids
 
 
-def not_to_extend(request: Request, ds: LanceDataset) -> dict[str, Message]:
+def not_to_extend(job: Job, ds: LanceDataset) -> dict[str, Message]:
     """Return the indexes that an optimize must leave alone, each with the reason."""
-    why = (
-        f"{readers.used_with(request)}, which would find rows twice after its next partial upsert of the column; "
-        "that is fixed in Lance 6.0 (lancedb 0.32.0)"
-    )
-    return dict.fromkeys(endangered(request, ds), Message(Reason.READER_TOO_OLD, why, readers.UPGRADE))
-
-
-def evidence(request: Request, ds: LanceDataset) -> set[int]:
-    """Return for each such index the smallest fragment that shows the upserts. A compaction would remove that trace."""
-    rows = {f.fragment_id: f.physical_rows for f in ds.get_fragments()}
-    return {min(fragments, key=rows.__getitem__) for fragments in endangered(request, ds).values()}
-
-
-def endangered(request: Request, ds: LanceDataset) -> dict[str, set[int]]:
-    """Return the indexes that have survived partial upserts so far, each with the fragments that those have written."""
-    if compatibility.reader(request) >= FIXED_IN or len(ds.get_fragments()) <= 1:
+    if compatibility.reader(job.request) >= FIXED_IN:
         return {}
-    patched = {f.fragment_id for f in ds.get_fragments() if any(REPLACED in file.fields for file in f.data_files())}
-    found = {}
-    for index in ds.describe_indices() if patched else []:
-        if applies(request, descriptions.type_of(index)):
-            fragments = patched & Features.of(ds, index).rewritten_fragments
-            if fragments and is_harmless(ds, index):
-                found[index.name] = fragments
-    return found
+    with contextlib.suppress(OSError, ValueError, Failure):  # this job removes no trace, but the application may
+        remember(job, ds)
+    if len(ds.get_fragments()) <= 1 or not (has_traces(ds) or job.table.files.contains(MARKER)):
+        return {}
+    why = (
+        f"{readers.used_with(job.request)}, which sends partial upserts, and would find rows twice after one of this "
+        "column; that is fixed in Lance 6.0 (lancedb 0.32.0)"
+    )
+    searches = [index for index in ds.describe_indices() if applies(job.request, descriptions.type_of(index))]
+    names = [index.name for index in searches if is_harmless(ds, index)]
+    return dict.fromkeys(names, Message(Reason.EXPOSES_BUG, why, readers.UPGRADE))
+
+
+def remember(job: Job, ds: LanceDataset) -> None:
+    """Leave a marker if the table shows partial upserts, since a rewrite of its fragments removes their traces."""
+    if compatibility.reader(job.request) < FIXED_IN and has_traces(ds) and not job.table.files.contains(MARKER):
+        owner.check_creates(job.table.uri)
+        job.table.files.write(MARKER, b"")
+
+
+def has_traces(ds: LanceDataset) -> bool:
+    """Any column counts: an application that sends such upserts of one may send them of another."""
+    return any(REPLACED in file.fields for fragment in ds.get_fragments() for file in fragment.data_files())
 
 
 def is_harmless(ds: LanceDataset, index: IndexDescription) -> bool:

@@ -58,21 +58,23 @@ def test_an_erasure_does_not_extend_an_index_of_one_fragment(tmp_path, column, r
     assert covered(ds.uri) == fragments
 
 
-@pytest.mark.parametrize("key", [5, 115])
-def test_an_optimize_leaves_an_index_that_has_survived_such_upserts(tmp_path, key):
+@pytest.mark.parametrize("first", ["OPTIMIZE", "COMPACT"])
+@pytest.mark.parametrize(("key", "column"), [(5, "text"), (115, "text"), (115, "note")])
+def test_an_optimize_leaves_an_index_that_has_survived_such_upserts(tmp_path, first, key, column):
     ds = table(tmp_path)
-    patch(ds, key)
-    for mutation in ("OPTIMIZE", "COMPACT", "OPTIMIZE"):  # the compaction must not remove their trace
-        ended = keep(ds.uri, mutation, oldest_reader=OLD)
-    assert (ended["outcome"], ended["reason"]) == (Outcome.REFUSED, "READER_TOO_OLD")
+    patch(ds, key, column)
+    keep(ds.uri, first, oldest_reader=OLD)
+    lance.dataset(ds.uri).optimize.compact_files()  # it removes their traces
+    ds.insert(rows(range(120, 130)))
+    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=OLD)
+    assert (ended["outcome"], ended["reason"]) == (Outcome.REFUSED, "EXPOSES_BUG")
     assert covered(ds.uri) <= 1
     assert keep(ds.uri, "OPTIMIZE", oldest_reader=FIXED)["outcome"] == Outcome.DONE
 
 
-@pytest.mark.parametrize(("first", "column"), [(2, "text"), (1, "note")])
-def test_an_optimize_cures_double_hits_and_minds_no_other_column(tmp_path, first, column):
-    ds = table(tmp_path, first=first)
-    patch(ds, 5, column)
+def test_an_optimize_cures_double_hits(tmp_path):
+    ds = table(tmp_path, first=2)
+    patch(ds, 5)
     assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD)["outcome"] == Outcome.DONE
 
 
