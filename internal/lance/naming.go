@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
@@ -110,12 +111,22 @@ func (l *LatestVersion) Add(name string) error {
 // Result returns the newest manifest; ok is false when there was none.
 func (l *LatestVersion) Result() (m ManifestName, ok bool, err error) {
 	if l.seen[V1] != "" && l.seen[V2] != "" {
-		return m, false, &Error{Code: Unsupported, Reason: fmt.Sprintf(
-			"%s/ mixes the V1 and V2 naming schemes (%s and %s)", VersionsDir, safetext.ShortEscape(l.seen[V1]), l.seen[V2])}
+		return m, false, l.mixedSchemes()
 	}
 	if l.twin.Version != 0 {
 		return m, false, &Error{Code: ManifestDamaged, Reason: fmt.Sprintf(
 			"%s and %s both stand for version %d", ManifestPath(l.newest.Name), ManifestPath(l.twin.Name), l.newest.Version)}
 	}
 	return l.newest, l.newest.Version != 0, nil
+}
+
+// mixedSchemes advises a renaming by hand, since Lance does not open the latest version in order to migrate it.
+func (l *LatestVersion) mixedSchemes() error {
+	short, _, _ := ParseManifestName(l.seen[V1]) // Add has parsed it
+	shown := safetext.ShortEscape(short.Name)
+	step := fmt.Sprintf("in %s/, give each N.manifest its 20-digit name, 2**64-1-N: rename %s to %s", VersionsDir, shown, V2.Manifest(short.Version))
+	return &Error{
+		Code: Unsupported, Reason: fmt.Sprintf("%s/ mixes the V1 and V2 naming schemes (%s and %s)", VersionsDir, shown, l.seen[V2]),
+		Step: remedy.Do(step),
+	}
 }

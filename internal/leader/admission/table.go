@@ -102,7 +102,8 @@ func (p *plan) described() bool {
 
 // unreadable is [DatasetRefusal] with the next step that this kind of job has.
 func (p *plan) unreadable(err error) error {
-	if lance.FromREST(err) { // to describe the table would not help
+	hasCure := lance.CodeOf(err) == lance.Unsupported && lance.NextOf(err).Next != ""
+	if lance.FromREST(err) || hasCure { // to describe the table would not help
 		return DatasetRefusal(err)
 	}
 	if p.onlyOthers && !p.sub.Mutation.Upkeep() && lance.CodeOf(err) == lance.TooNew { // their Lance may be new enough
