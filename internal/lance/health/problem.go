@@ -41,6 +41,8 @@ type Problem struct {
 	Column, Index string
 	// Degree is how many times the limit is reached: 1 or more.
 	Degree float64
+	// OnlyWarns says that it fails no run, though the table needs attention: earlier releases ended such a run with 0.
+	OnlyWarns bool
 }
 
 // NeedsPerson reports whether the table needs attention for it.

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -78,19 +79,22 @@ func (p *planner) onLearnedKey() (found []health.IndexHealth) {
 
 // dropUnsafe returns the task that drops an unnamed index which harms the application. The next plan has the next one.
 func (p *planner) dropUnsafe() []Chore {
-	drop := func(index, harm string) []Chore {
-		c := Chore{Mutation: mutation.Drop, Index: index, Text: "drop index " + index + ", as it is unsafe", Reason: harm, exclusive: true}
+	drop := func(x health.IndexHealth, harm string) []Chore {
+		if p.mayLoseRows(x) {
+			harm += "; rows that were upserted with a NULL key may be missing"
+		}
+		c := Chore{Mutation: mutation.Drop, Index: x.Name, Text: "drop index " + x.Name + ", as it is unsafe", Reason: harm, exclusive: true}
 		c.HoldBack(p.status)
 		return []Chore{c}
 	}
 	for _, x := range p.onLearnedKey() {
 		if p.unnamed(x.Name) {
-			return drop(x.Name, dropsNullKeys)
+			return drop(x, dropsNullKeys)
 		}
 	}
 	for _, x := range p.report.Indexes {
 		if harm := p.index(x.Name).Quality.Unsafe; harm != "" && p.unnamed(x.Name) && p.mayBeUnsafe(x) {
-			return drop(x.Name, harm)
+			return drop(x, harm)
 		}
 	}
 	return nil
@@ -102,13 +106,16 @@ func (p *planner) needsKeyCheck(x health.IndexHealth) bool {
 	return p.unnamed(x.Name) && p.mayLoseRows(x) && !newest.GuardedKeys
 }
 
-// keyWarnings name the indexes on the learned key that a job has built, and that only a person may drop.
-func (p *planner) keyWarnings() (list reason.Notices) {
+// unsafeKeys asks a person to drop the indexes that a job has built on the learned key. That includes those which the rule is
+// about to drop, since any upsert until then may lose a row.
+func (p *planner) unsafeKeys() (drops []health.Problem) {
 	for _, x := range p.onLearnedKey() {
-		if st := p.index(x.Name); p.builtByJob(x.Name) && st.Quality.Unsafe == "" && !p.Rule.Names(st.Column) {
+		st := p.index(x.Name)
+		if p.builtByJob(x.Name) && st.Quality.Unsafe == "" && !p.Rule.Names(st.Column) {
 			step := remedy.Run("upgrade the application, or run", hint.DropCommand(p.Table, x.Name))
-			list = append(list, reason.IndexUnsafe.With("index "+x.Name+" is unsafe: "+dropsNullKeys).Then(step).As(reason.Warning))
+			why := reason.IndexUnsafe.With("index " + x.Name + " is unsafe: " + dropsNullKeys).Then(step)
+			drops = append(drops, health.Problem{Reason: why, Cure: health.Drop, Degree: math.Inf(1), OnlyWarns: true})
 		}
 	}
-	return list
+	return drops
 }

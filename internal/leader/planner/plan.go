@@ -153,7 +153,7 @@ func For(in Input) Plan {
 	out := Plan{Report: p.report, Problems: p.report.Problems(in.StoredBytes), Blocked: p.blocked(), OldestReader: p.reader, Prunable: p.prunable()}
 	out.Quality, out.Problems = p.qualities, append(out.Problems, p.qualityProblems()...)
 	drops, unsafe := p.unsafeIndexes()
-	out.Problems = slices.Concat(p.lockOut(), drops, p.slowedUpserts(), p.bypassedIndexes(), out.Problems)
+	out.Problems = slices.Concat(p.lockOut(), drops, p.unsafeKeys(), p.slowedUpserts(), p.bypassedIndexes(), out.Problems)
 	out.IndexesKey = len(p.keyIndexes()) > 0
 	out.AppBuilds, out.AppManaged = appBuilds, p.managed
 	if out.Tasks = p.tasks(); p.dropBackoffs(out.Tasks) {
@@ -167,7 +167,7 @@ func For(in Input) Plan {
 	out.TooNew = p.novelty.Reason
 	out.NewerWriter = p.newerWriter()
 	out.Warnings = slices.Concat(p.metricWarnings(), p.scaleWarnings(), UnknownColumns(in.Manifest, p.ownUses()), p.guessedMetrics(), p.holderWarnings())
-	out.Warnings = slices.Concat(out.Warnings, unsafe, p.keyWarnings())
+	out.Warnings = slices.Concat(out.Warnings, unsafe)
 	for i, q := range out.Quality {
 		out.Quality[i].MetricSource = p.metricOf(p.index(q.Index).Column, q.Index).Source
 	}

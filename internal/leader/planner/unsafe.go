@@ -37,7 +37,8 @@ func (p *planner) unsafeIndexes() (drops []health.Problem, warnings reason.Notic
 			warnings = append(warnings, why.As(reason.Warning))
 			continue
 		}
-		drops = append(drops, health.Problem{Reason: why, Cure: health.Drop, Degree: math.Inf(1)})
+		guarded := cmp.Or(st.Quality.Newest(), &job.Sample{}).GuardedKeys && p.mayLoseRows(x) // it is enough then that the column can be a key
+		drops = append(drops, health.Problem{Reason: why, Cure: health.Drop, Degree: math.Inf(1), OnlyWarns: guarded})
 	}
 	return drops, warnings
 }

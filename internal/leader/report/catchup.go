@@ -71,6 +71,7 @@ type Progress struct {
 
 // Add notes what is left of a table.
 func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
+	t = m.warnOfProblems(t)
 	m.Applications.Add(t.Name, t.Outlook.Application)
 	if !t.Outlook.Application.FreshHandles() && !t.Rule.FreshHandles {
 		m.openHandles++
@@ -116,6 +117,20 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 		}
 		m.Later = append(m.Later, PlannedJob{Table: t.Name, Locator: t.Locator, Chore: task})
 	}
+}
+
+// warnOfProblems warns of the problems that fail no run, and returns the table without them.
+func (m *Remainder) warnOfProblems(t *Table) *Table {
+	rest := *t
+	rest.Outlook.Problems = nil
+	for _, p := range t.Outlook.Problems {
+		if p.OnlyWarns {
+			m.Warn(t.Name, p.Reason)
+		} else {
+			rest.Outlook.Problems = append(rest.Outlook.Problems, p)
+		}
+	}
+	return &rest
 }
 
 // isPutOff reports whether a person would miss a task. The next cleanup and the next checks are always ahead.

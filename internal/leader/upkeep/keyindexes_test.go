@@ -2,6 +2,7 @@ package upkeep
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // buildingBTrees has a worker that builds a BTREE on id, unless it is told to guard the keys.
@@ -73,6 +75,11 @@ func TestARuleDropsOnlyTheKeyIndexThatItHasBuiltByItself(t *testing.T) {
 			isDrop := func(r *job.Record) bool { return r.Spec.Mutation == mutation.Drop }
 			if indexes := w.show("t").Health.Indexes; slices.ContainsFunc(w.done, isDrop) != c.dropped || (len(indexes) == 0) != c.dropped {
 				t.Errorf("%s: the indexes are %+v", name, indexes)
+			}
+			shown := w.show("t")
+			asksForDrop := shown.Condition == report.Attention && strings.Contains(shown.Trouble(), "index drop lake/t id_idx")
+			if left := !c.dropped && name != "that is named now"; asksForDrop != left {
+				t.Errorf("%s: the table is %s: %s", name, shown.Condition, shown.Trouble())
 			}
 		})
 	}

@@ -128,6 +128,11 @@ func TestLearnedScalarIndexesWaitUntilTheyPay(t *testing.T) {
 		}
 
 		w.write("t", rule.ScalarRows)
+		w.wait(day)
+		w.edit(func(d *lance.Dataset) { // as a real worker builds it on the key of this Lance
+			i := slices.IndexFunc(d.Indexes, func(x lance.Index) bool { return x.Name == "id_idx" })
+			d.Indexes[i].Type = indextype.BloomFilter
+		})
 		expect("id", "path", "tenant", "vector")
 	})
 }

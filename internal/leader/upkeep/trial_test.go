@@ -97,12 +97,16 @@ func TestUpsertsThatOurIndexSlowsNeedAttention(t *testing.T) {
 			w.edit(func(d *lance.Dataset) { d.DeadColumns = true })
 			w.wait(day)
 
+			// This worker builds a BTREE on the key, which needs attention for its NULL keys, too.
+			asksForDrop := func(t report.Trouble) bool {
+				return t.Code == reason.IndexSlowsWrites && strings.Contains(t.Line(), "index drop lake/t id_idx")
+			}
 			v := w.show("t")
-			if v.Condition == report.Attention != c.harmed || strings.Contains(v.Trouble(), "index drop lake/t id_idx") != c.harmed {
+			if slices.ContainsFunc(v.Troubles, asksForDrop) != c.harmed || c.harmed && v.Condition != report.Attention {
 				t.Errorf("%s: the table is %s: %s", name, v.Condition, v.Trouble())
 			}
 			w.wait(8 * day)
-			if v := w.show("t"); v.Condition == report.Attention {
+			if v := w.show("t"); slices.ContainsFunc(v.Troubles, asksForDrop) {
 				t.Errorf("%s: a week later: %s", name, v.Trouble())
 			}
 		})

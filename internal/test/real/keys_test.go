@@ -64,3 +64,38 @@ func TestNoIndexOfOurOwnChoiceLosesANullKey(t *testing.T) {
 		})
 	}
 }
+
+// The BTREE was built for a current application, and then an older one writes.
+func TestAnIndexThatLosesRowsNeedsAttentionAndFailsNoRun(t *testing.T) {
+	t.Parallel()
+	for name, learned := range map[string]string{"a key": "{column: id, key: true}", "a filter": "{column: id, operators: [equals]}"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			folder := t.TempDir()
+			tb := &table{t: t, env: []string{"XDG_STATE_HOME=" + t.TempDir()}}
+			rules := filepath.Join(t.TempDir(), "rules.yaml")
+			run := func(never string, texts ...string) {
+				t.Helper()
+				must(t, os.WriteFile(rules, []byte("rules: [{tables: items, never: ["+never+"], learned: ["+learned+"]}]"), 0o600))
+				tb.answers(0, "run "+folder+" --rules "+rules, texts...)
+			}
+			application := func(release, action string) {
+				t.Helper()
+				r := programs.Run(t, tb.env, programs.Path(t, "twins/lancedb-"+release+"/bin/python"), "-B", absolute(t, "keys.py"), folder, action)
+				if r.Code != 0 {
+					t.Fatal(r)
+				}
+			}
+			application("0.42.1", "create")
+			run("", "built id_idx")
+			application("0.41.0", "upsert")
+
+			run("replace", "id_idx is unsafe", "index drop")
+
+			tb.answers(0, "status -o json "+folder, `"condition": "attention"`, "INDEX_UNSAFE")
+			tb.answers(0, "status "+folder, "id_idx is unsafe", "index drop")
+			run("", "dropped id_idx, as it is unsafe: upserts", "with a NULL key may be missing")
+			tb.answers(0, "status "+folder, "Nothing needs attention")
+		})
+	}
+}
