@@ -2,7 +2,12 @@
 
 .PHONY: real
 real: build pylance $(BIN)/tools/versitygw $(foreach release,0.33.0 0.41.0 0.42.1,$(BIN)/twins/lancedb-$(release)/done) ## Masters and workers that build indexes, on disk and on S3
-	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -v -parallel 3 -timeout 35m -skip '^TestKills$$' ./internal/test/real/
+	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -v -parallel 3 -timeout 35m -skip '^TestKills$$$(SKIP:%=|%)' ./internal/test/real/
+
+# The sample keeps the tests of what deletes or rewrites data.
+.PHONY: real-sample
+real-sample: SKIP := Drifting|Recall|IAM|Rollout|Certificate|OptionsAsInLance|Layouts|LearningGoesOn|EachType|ManyCleanups
+real-sample: real ## The same without the long tests of recall, access and layouts
 
 .PHONY: lancedb
 lancedb: build pylance $(BIN)/tools/versitygw $(BIN)/lancedb/$(LANCEDB_PYTHON)-$(LANCEDB_NODE) ## LanceDB's Python and TypeScript clients (npm)
