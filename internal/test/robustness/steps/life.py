@@ -54,7 +54,8 @@ def pending(table: Table, space_excuses: bool = True) -> object:
         require(not task.get("wrong") or table.release < MAINTAINED, "the table needs attention", task)
         waits = task.get("waits", "")
         # Some refusals for an old application come from the worker, and back off instead of being stuck.
-        refused = task.get("wrong") and "upgrade the application" in waits
+        is_final = task.get("wrong") or task.get("why", {}).get("code") == "EXPOSES_BUG"
+        refused = is_final and "upgrade the application" in waits
         lacks_space = "unmaintained size" in waits
         table.untouched.budget_bound |= lacks_space
         held = task.get("stuck") or refused or (space_excuses and lacks_space)

@@ -18,7 +18,7 @@ from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result, Skipped, done_result, line_of
 from engine.report import counted
-from engine.safety import formats, partial_upserts, readers
+from engine.safety import formats, own_optimize, partial_upserts, readers
 
 SYSTEM = "__lance"  # begins the names of Lance's own indexes
 
@@ -31,7 +31,7 @@ def optimize(job: Job) -> Result:
         raise Failure(Outcome.STALE, f"the table has no index {job.index!r}")
     names = [job.index] if job.index else sorted(there)
     unsafe = spoiled(ds) | formats.unwritable(ds) | readers.unreadable(job.request, ds)
-    unsafe = partial_upserts.not_to_extend(job, ds) | unsafe
+    unsafe = own_optimize.not_to_extend(job, ds) | partial_upserts.not_to_extend(job, ds) | unsafe
     skipped = [replace(unsafe[name], subject=name) for name in names if name in unsafe]
     names = [name for name in names if name not in unsafe]
     done: list[str] = []
