@@ -41,6 +41,7 @@ smoke-controls: pytest
 	$(call MODULE,$(LANCEMASTER_PYTHON)) pytest -q -p no:cacheprovider internal/test/robustness/test_verdict.py
 smoke-twin: build pylance $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done
 	$(call MIX,twins) --seed 3 --only '^narrow-'
+smoke-histories: SEED = 1
 smoke-histories: pinned
 smoke-erasures: pylance $(HISTORY_CLIENTS:=/done)
 	$(call MIX,erasures) --seed 1 --count 8

@@ -11,6 +11,7 @@ import (
 )
 
 func TestOnlyAPermitLetsAJobCommit(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	uri := table(t)
 	w, m := start(t, io.Discard)

@@ -138,6 +138,7 @@ func TestFormat1InterruptedRestore(t *testing.T) {
 }
 
 func TestFormat1OfflineCommands(t *testing.T) {
+	long.Test(t)
 	for command, flag := range map[string]string{"cluster recover": "--yes-i-know", "snapshot restore snapshot.lms --replace": "--expect-cluster-id"} {
 		t.Run(command, func(t *testing.T) {
 			unpackFormat1(t)

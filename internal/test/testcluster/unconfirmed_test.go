@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // said returns what explain says of the job, and whether the cluster warns of it.
@@ -32,6 +33,7 @@ func (s *scene) said(c *client.Client) (text string, warned bool) {
 // The leader is killed between the journal and the write. The next one cannot know that, and must not say otherwise. What
 // it advises frees the slot and the name long before the deadline, and nothing is ever sent.
 func TestAJobThatAKilledLeaderNeverSent(t *testing.T) {
+	long.Test(t)
 	formed(t, func(t *testing.T, c *Cluster, leader *Master) {
 		s := stage(t, c, leader, 24*time.Hour)
 		s.comesAlive(func() { s.Net.Slow(leader.Addr, BackendAddr(0), 3*time.Second) }) // the dial takes as long

@@ -12,9 +12,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 func TestAWorkerGoesWithItsLineInTheTokensFile(t *testing.T) {
+	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		file, worker := filepath.Join(t.TempDir(), "tokens"), auth.NewToken()
 		write := func(token string) {

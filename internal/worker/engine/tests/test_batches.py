@@ -35,7 +35,7 @@ def indexed(path, kind, **options):
         ("IVF_HNSW_SQ", 15, False, False),
     ],
 )
-@pytest.mark.sampled
+@pytest.mark.long
 def test_a_batch_gets_the_answers_of_single_queries(tmp_path, kind, reader, stable, shared):
     space = Space(indexed(tmp_path / "t", kind, enable_stable_row_ids=stable), "vector", "l2", reader)
     drawn = workload.draw(space, {})

@@ -30,6 +30,7 @@ def test_buffers_fit_on_any_machine_and_shrink_with_each_retry(memory, cpus):
     assert memory * MB - budget.LIBRARIES > first > 1.5 * second > 2 * third
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("fragments", [1, 120])
 def test_wide_rows_are_compacted_in_small_batches(tmp_path, monkeypatch, fragments):
     """In one fragment the rows are compressed to nothing, and in many no single file is large."""

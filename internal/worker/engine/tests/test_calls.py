@@ -113,6 +113,7 @@ def test_a_key_that_was_not_learned_is_spared_too(uri):
     assert objection(uri, "id", operators=["equals"], key=["Name"]) == ""
 
 
+@pytest.mark.long
 def test_a_key_of_two_columns_keeps_one_unindexed(uri):
     key = ["tenant", "id"]
     upsert(uri, OLD, [*key, "vector"], key)
@@ -123,6 +124,7 @@ def test_a_key_of_two_columns_keeps_one_unindexed(uri):
     assert len(lance.dataset(uri).get_fragment(0).data_files()) == 1
 
 
+@pytest.mark.long
 def test_a_key_of_two_columns_gets_both_for_whole_rows(uri):
     key = ["tenant", "id"]
     upsert(uri, MIXED, on=key)
@@ -152,6 +154,7 @@ def test_an_older_lance_upserts_differently_through_an_index(tmp_path, primary):
     assert objection(ds.uri, key=["id"]) == ""
 
 
+@pytest.mark.long
 def test_scattered_matches_are_faster_to_scan(tmp_path):
     shuffled = np.random.default_rng(0).permutation(300_000)
     uri = lance.write_dataset(pa.table({"price": shuffled, "time": np.sort(shuffled)}), tmp_path).uri
@@ -197,7 +200,7 @@ def test_a_small_part_of_the_table_gives_the_same_verdicts(uri, monkeypatch):
     assert "send only" in objection(uri, key=["id"])
 
 
-@pytest.mark.sampled
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("column", "kind", "operator", "used"),
     [
@@ -223,6 +226,7 @@ def test_a_delete_of_the_history_is_a_use(uri):
     assert objection(uri) == ""
 
 
+@pytest.mark.long
 def test_text_searches_keep_their_hits(uri):
     def scores():
         query = lance.query.MatchQuery("The secret3 far run", "text")

@@ -115,6 +115,7 @@ def test_queries_may_be_near_copies_themselves(tmp_path, noise):
     assert options["recall"] == pytest.approx(refined, abs=0.08)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("metric", ["l2", "cosine"])
 def test_copies_that_differ_by_rounding_do_not_fail_an_exact_index(tmp_path, metric):
     uri = table(tmp_path / "t", copied(30, 30, 1e-3))

@@ -66,6 +66,7 @@ def test_small_fragments_are_encoded_again(uri):
     assert not copies(uri)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("stable", [False, True])
 @pytest.mark.parametrize("version", FORMATS)
 def test_large_fragments_are_copied(tmp_path, large, version, stable):

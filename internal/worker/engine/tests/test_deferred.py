@@ -61,7 +61,7 @@ def deferred(uri) -> str:
 
 
 @pytest.mark.parametrize("before", [(), ("OPTIMIZE", "CREATE", "CLEANUP")], ids=len)
-@pytest.mark.sampled
+@pytest.mark.long
 def test_each_commit_leaves_the_answers_of_the_twin(deferred, tmp_path, before):
     twin = str(shutil.copytree(deferred, tmp_path / "twin"))
     expected = answers(twin)
@@ -81,6 +81,7 @@ def test_each_commit_leaves_the_answers_of_the_twin(deferred, tmp_path, before):
     assert (keep(deferred, "CLEANUP")["outcome"], answers(deferred)) == (Outcome.DONE, expected)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("rival", ["build", "compaction"])
 def test_the_reuse_index_stays_for_a_commit_that_needs_it(uri, monkeypatch, rival):
     lance.dataset(uri).create_scalar_index("id", "BTREE")

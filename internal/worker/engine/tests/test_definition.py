@@ -69,6 +69,7 @@ def test_a_rebuild_keeps_every_parameter(uri, column, kind, parameters):
         assert described(table) == before
 
 
+@pytest.mark.long
 def test_only_what_is_named_changes(uri):
     create(uri, "vector", "IVF_HNSW_SQ", {"m": 48, "ef_construction": 400, "metric": "cosine"})
     assert (
@@ -91,7 +92,7 @@ def test_partitions_follow_the_size_of_the_table(uri, parameters, partitions):
 
 
 @pytest.mark.parametrize("case", [TUNED[0], TUNED[7]])
-@pytest.mark.sampled
+@pytest.mark.long
 def test_an_index_that_lost_its_files_is_rebuilt_from_the_manifest(uri, case):
     create(uri, *case)
     before = described(uri)

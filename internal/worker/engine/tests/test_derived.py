@@ -94,6 +94,7 @@ def newest(uri: str) -> dict:
     return {key: value for key, value in commits.described(Path(uri, path)).items() if key not in apart}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_a_compaction_leaves_the_manifest_that_lance_would(tmp_path, layout):
     uri, twin = str(tmp_path / "t"), str(tmp_path / "twin")

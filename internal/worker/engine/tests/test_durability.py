@@ -80,6 +80,7 @@ def around_changes(monkeypatch, before) -> None:
     monkeypatch.setattr(LocalStore, "remove_all", delete)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("job", JOBS)
 @pytest.mark.usefixtures("through_lance")
 def test_the_table_is_synced_before_each_change_and_before_the_report(uri, disk, monkeypatch, job):

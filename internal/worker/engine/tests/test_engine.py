@@ -361,5 +361,6 @@ def test_files_that_a_cleanup_took_are_missed(uri, monkeypatch):
     assert (ended["outcome"], ended["retry"], coverage(uri)) == (Outcome.FAILED, True, [])
 
 
+@pytest.mark.long
 def test_the_selftest():
     assert selftest.run({})["types"] == list(KINDS)

@@ -95,6 +95,7 @@ def test_only_what_has_a_removed_value_is_rewritten(indexed):
     assert [f.metadata for f in lance.dataset(indexed).get_fragments()[:2]] == untouched
 
 
+@pytest.mark.long
 def test_a_table_that_only_grows_is_never_rewritten(indexed):
     for erases in (True, False, True):
         append(indexed)
@@ -162,6 +163,7 @@ def during_the_rebuilds(uri: str, work) -> dict:
     return operations.run(request(uri, "COMPACT", index_name="", erasure_json="{}"), Busy())
 
 
+@pytest.mark.long
 def test_what_is_removed_meanwhile_is_for_the_next_erasure(indexed):
     forget(indexed)
     began = time.time()
@@ -337,7 +339,7 @@ HIDING = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("kind", "version"),
     [(kind, version) for kind in HIDING for version in ("2.0", "2.1", "2.2") if (kind, version) != ("struct", "2.0")],
@@ -447,6 +449,7 @@ def test_a_multivector_index_is_trained_again(tmp_path):
     assert erase(ds.uri) == "rewrote 1 fragment into 1; rebuilt value_idx"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("left", ["vector IS NULL", "id >= 400"])
 def test_a_vector_index_whose_fragments_are_gone(indexed, left):
     lance.dataset(indexed).insert(rows(1, 1007))  # without a vector
@@ -465,6 +468,7 @@ def stored(uri: str) -> int:
     return sum(file.stat().st_size for file in Path(uri, "data").rglob("*") if file.is_file())
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("dead", ["column", "rewritten column", "row", "blob", "blob column"])
 @pytest.mark.parametrize("asked", [{"reclaim": True}, {}])
 def test_a_lone_fragment_is_rewritten_for_its_dead_bytes(tmp_path, dead, asked):

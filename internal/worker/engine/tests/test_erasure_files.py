@@ -31,6 +31,7 @@ def put(uri: str, path: str, text: str = SECRET) -> Path:
     return file
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_a_managed_blob_goes_from_a_copy(tmp_path, layout):
     ds = blob_table(tmp_path, layout)
@@ -86,7 +87,7 @@ def test_managed_blobs_in_another_base(tmp_path, is_root):
     assert holders(clean(ds.uri)) == []
 
 
-@pytest.mark.sampled
+@pytest.mark.long
 @pytest.mark.parametrize(
     "path",
     [

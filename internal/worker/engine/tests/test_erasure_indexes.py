@@ -36,6 +36,7 @@ def with_deleted_maximum(folder: Path, stable: bool = False) -> lance.LanceDatas
     return ds
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("stable", [False, True])
 @pytest.mark.parametrize("between", ["nothing", "append", "cleanup"])
 def test_a_zonemap_that_was_built_over_deleted_rows(tmp_path, stable, between):
@@ -150,6 +151,7 @@ def test_a_vector_index_is_trained_again(tmp_path, kind, stable):
     assert_settled(ds.uri)
 
 
+@pytest.mark.long
 def test_a_named_partition_size_stays(tmp_path):
     ds = with_outlier(tmp_path)
     ds.create_index("vector", "IVF_FLAT", target_partition_size=70)

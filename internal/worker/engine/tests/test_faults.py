@@ -111,7 +111,7 @@ def test_a_file_that_a_cleanup_took_from_an_old_version_is_no_damage(uri):
     assert (failure.outcome, failure.retry) == (Outcome.FAILED, True)
 
 
-@pytest.mark.sampled
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("text", "outcome"),
     [

@@ -37,6 +37,7 @@ def built(uri, column, calls=None, **more) -> str:
     return ended["measurements"][0]["type"] if ended["outcome"] == Outcome.DONE else ""
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("column", "calls", "more", "expected"),
     [
@@ -55,6 +56,7 @@ def test_a_column_that_can_be_a_key_gets_a_bloom_filter_or_none(uri, column, cal
     assert built(uri, column, calls, **more) == expected
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("key", [[], ["doc", "chunk"]])
 def test_one_column_of_a_composite_key_stays_out_of_the_reach_of_upserts(uri, key):
     lance.dataset(uri).create_scalar_index("id", "BTREE")

@@ -125,6 +125,7 @@ def test_no_kind_of_commit_is_undone(worn, kind, stage):
     check_indexes(worn)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("where", ["false", "id = 5 or id >= 200"])
 def test_the_manifests_are_those_that_lance_makes_of_the_transactions(worn, tmp_path, where):
     Others(worn, {"compacting": [delete(where)]}).compact()

@@ -89,6 +89,7 @@ def test_distance_ranges_get_exact_distances(tmp_path):
     assert (found["type"], found["distance_error"]) == ("IVF_FLAT", 0)
 
 
+@pytest.mark.long
 def test_limits_take_no_further_pass_and_the_usual_one_no_further_query(tmp_path, monkeypatch):
     space = Space(lance.dataset(table(tmp_path)), "vector", "l2")
     passes = []

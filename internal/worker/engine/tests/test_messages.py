@@ -30,6 +30,7 @@ def texts(path: Path) -> list[str]:
     return [node.value for node in constants if isinstance(node.value, str)]
 
 
+@pytest.mark.long
 def test_no_text_has_advice_after_a_semicolon_or_a_command():
     modules = [path for path in ENGINE.rglob("*.py") if "tests" not in path.relative_to(ENGINE).parts]
 

@@ -58,6 +58,7 @@ def test_an_erasure_does_not_extend_an_index_of_one_fragment(tmp_path, column, r
     assert covered(ds.uri) == fragments
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("first", ["OPTIMIZE", "COMPACT"])
 @pytest.mark.parametrize(("key", "column"), [(5, "text"), (115, "text"), (115, "note")])
 def test_an_optimize_leaves_an_index_that_has_survived_such_upserts(tmp_path, first, key, column):

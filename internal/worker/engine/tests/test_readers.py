@@ -192,7 +192,7 @@ def test_a_chosen_type_is_one_that_a_rule_maintains(tmp_path, findings, maintena
 @pytest.mark.parametrize(
     ("metric", "reader", "quantized"), [("cosine", "11.0.0", False), ("cosine", "14.0.0", True), ("l2", "11.0.0", True)]
 )
-@pytest.mark.sampled
+@pytest.mark.long
 def test_the_choice_avoids_doubled_cosine_distances(uri, monkeypatch, metric, reader, quantized):
     monkeypatch.setattr("engine.indexes.choice.SMALL", 0)
     asked = {"column": "vector", "kind": "IVF_PQ", "properties_json": json.dumps({"metric": metric})}

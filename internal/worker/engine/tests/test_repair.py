@@ -343,6 +343,7 @@ def test_indexes_are_rebuilt_as_they_were(uri, part):
     assert not found(verify(uri, read_share=1))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("foreseen", [True, False])
 def test_an_index_that_cannot_be_rebuilt_is_dropped_with_consent(uri, foreseen):
     ds = lance.dataset(uri)

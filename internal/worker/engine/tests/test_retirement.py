@@ -264,6 +264,7 @@ def test_no_version_comes_back_without_its_blobs(tmp_path, layout):
     assert min(versions(ds.uri)) == ds.version
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("layout", ["plain", "adopted"])
 def test_versions_with_their_blobs_come_back(tmp_path, layout):
     ds = blob_table(tmp_path, layout)

@@ -37,6 +37,7 @@ def stored(ids, reader=(7, 0)) -> bytes:
     return b"".join(rowids.segments(pa.array(ids, pa.uint64()), reader))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(20))
 def test_the_ids_stay_and_no_gap_hides_one(seed):
     rng = random.Random(seed)

@@ -108,6 +108,7 @@ def test_a_build_warns_where_queries_without_a_metric_get_another(uri):
     assert warned("REPLACE", "l2") == ["l2 distances in place of cosine"]
 
 
+@pytest.mark.long
 def test_a_metric_that_a_person_has_named_earns_a_note_only_if_it_replaces_another(uri):
     first = measured(named(uri, "IVF_FLAT", properties=COSINE, metric_is_named=True))
     second = measured(named(uri, "IVF_FLAT", "REPLACE", {"metric": "l2"}, metric_is_named=True))

@@ -93,7 +93,7 @@ def test_a_compaction_leaves_fragments_at_which_a_build_can_resume(uri, monkeypa
 
 
 @pytest.mark.parametrize(("fragments", "every", "stable"), [(1, 4, False), (1, 4, True), (4, 25, False)])
-@pytest.mark.sampled
+@pytest.mark.long
 def test_dropping_deleted_rows_writes_no_huge_fragment(tmp_path, monkeypatch, fragments, every, stable):
     monkeypatch.setenv(budget.VARIABLE, f"{400 * budget.MB} 1 0")
     monkeypatch.setattr(tiers, "FULL_BYTES", 5_000_000)
@@ -107,6 +107,7 @@ def test_dropping_deleted_rows_writes_no_huge_fragment(tmp_path, monkeypatch, fr
     assert after.to_table(filter="id >= 0").sort_by("id") == ds.to_table()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("spread", [0.5, 1, 2, 4])
 def test_one_compaction_leaves_no_crowd_of_uneven_fragments(spread):
     for seed in range(50):
@@ -146,6 +147,7 @@ def test_an_index_that_is_probed_whole_stays_one_segment(tmp_path, monkeypatch, 
     assert len(segments(ds.uri)["idx"]) == idle
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("width", "floor", "left"),
     [(8000, 10**6, 1), (80, 10**6, 2), (8000, 50_000, 2), (8000, 0, 2)],
@@ -163,6 +165,7 @@ def test_an_index_that_is_small_beside_the_new_data_stays_one_segment(tmp_path, 
     assert len(segments(ds.uri)["idx"]) == left
 
 
+@pytest.mark.long
 def test_ten_small_segments_become_one_beside_the_first(tmp_path):
     uri = str(tmp_path / "table")
     lance.write_dataset(rows(5000), uri)
@@ -204,7 +207,7 @@ def test_small_writes_leave_the_large_fragment_and_segments_alone(tmp_path):
     assert ds.to_table(full_text_query="word10015")["id"].to_pylist() == [10_015]
 
 
-@pytest.mark.sampled
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("reader", "table", "scalar", "vector"),
     [

@@ -9,6 +9,7 @@ from engine.lancelib.kinds import KINDS
 from engine.tests import training
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("kind", [name for name in KINDS if name.startswith("IVF")])
 def test_two_seeded_builds_give_the_same_answers(uri, monkeypatch, pytestconfig, kind):
     def build_and_search() -> list:

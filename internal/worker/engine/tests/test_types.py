@@ -27,6 +27,7 @@ OF_THE_JOB = {"self", "column", "index_type", "name", "replace", "fragment_ids",
 OF_THE_JOB |= {"progress_callback", "kwargs"}
 
 
+@pytest.mark.long
 def test_the_engine_takes_what_the_list_says():
     for name, own in LIST["types"].items():
         assert set(KINDS[name].properties) == {*own, *(LIST["every vector index"] if "IVF" in name else [])}
@@ -171,7 +172,7 @@ SEARCHES = {
 
 @pytest.mark.parametrize("text", SEARCHES)
 @pytest.mark.parametrize(("reader", "rows"), [(None, BUILT), (None, 30), ("7.0.0", BUILT)])
-@pytest.mark.sampled
+@pytest.mark.long
 def test_the_tokenizer_fits_the_text(tmp_path, text, reader, rows):
     write(tmp_path, pa.array([text] * rows + ["Other words"] * (BUILT - rows)))
     built = build(str(tmp_path), "CREATE", "INVERTED", {}, **({"oldest_reader": reader} if reader else {}))
@@ -179,6 +180,7 @@ def test_the_tokenizer_fits_the_text(tmp_path, text, reader, rows):
     assert lance.dataset(tmp_path).to_table(full_text_query=SEARCHES[text]).num_rows == rows
 
 
+@pytest.mark.long
 def test_a_rebuild_keeps_its_tokenizer_unless_it_names_another(tmp_path):
     uri = str(tmp_path)
     write(uri, pa.array(["我们在北京大学学习数据库"] * BUILT))

@@ -59,7 +59,7 @@ def assert_refused(ended: dict, why: str) -> None:
 
 @pytest.mark.parametrize("stable", [False, True])
 @pytest.mark.parametrize("mutation", ["CREATE", "REPLACE", "DROP"])
-@pytest.mark.sampled
+@pytest.mark.long
 def test_the_old_index_is_back_and_finds_the_rows_of_today(tmp_path, mutation, stable):
     uri = str(tmp_path / "table")
     ds = plain(uri, enable_stable_row_ids=stable)
@@ -77,6 +77,7 @@ def test_the_old_index_is_back_and_finds_the_rows_of_today(tmp_path, mutation, s
     assert not verify(uri, read_share=1)["findings"]
 
 
+@pytest.mark.long
 def test_jobs_are_undone_in_reverse_order(uri):
     first, second = change(uri, "CREATE", "IVF_FLAT", "vector"), change(uri, "REPLACE", "IVF_FLAT", "vector")
     assert_refused(first, "built again in version 3")
@@ -114,6 +115,7 @@ def test_manifests_are_put_back_unless_their_versions_are_taken(uri):
     assert_refused(ended, "a new version 5")
 
 
+@pytest.mark.long
 def test_maintenance_after_a_lost_commit_does_not_block_its_undo(uri, tmp_path):
     change(uri, "CREATE")
     append(uri, 1000)

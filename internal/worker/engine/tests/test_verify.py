@@ -59,6 +59,7 @@ def uri(tmp_path) -> str:
     return path
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("kind", FILES)
 def test_each_way_of_damage_is_found(uri, kind):
     file = FILES[kind](uri)
@@ -132,6 +133,7 @@ def spoil(file: Path) -> None:
     file.write_bytes(b"\xff" * (len(whole) - 40) + whole[-40:])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["data", "index"])
 def test_damage_behind_a_whole_footer_is_found_by_reading(uri, kind):
     file = data_file(uri, 1) if kind == "data" else FILES[kind](uri)

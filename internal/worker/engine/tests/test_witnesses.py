@@ -135,6 +135,7 @@ def test_a_barrier_for_columns_fails_no_append_or_delete(uri):
     assert lance.dataset(uri).count_rows() == count + 2
 
 
+@pytest.mark.long
 def test_a_barrier_waits_for_a_backfill(uri, monkeypatch):
     monkeypatch.setattr(writers, "PATIENCE", 0.01)
     lance.dataset(uri).delete("id < 5")

@@ -76,6 +76,7 @@ def test_a_backfill_ends_well_and_then_the_table_is_compacted(uri, until):
     assert lance.dataset(uri).count_rows("twice = 2") == ROWS
 
 
+@pytest.mark.long
 def test_a_backfill_that_begins_during_the_compaction_ends_well(uri, monkeypatch):
     execute, started = CompactionTask.execute, []
     with contextlib.ExitStack() as stack:
