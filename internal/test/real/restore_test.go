@@ -101,7 +101,7 @@ func TestNothingIsDeletedAfterARestore(t *testing.T) {
 				tb.answers(0, report, "lancemaster rule confirm")
 			}
 			tb.answers(3, "reclaim local/kept --yes", "lancemaster rule confirm")
-			tb.answers(0, "table cleanup local/kept --older-than 1d --wait")
+			tb.answers(0, "table cleanup local/items --older-than 1d --wait") // it puts off the next one of that table
 			tb.answers(2, "rule confirm", "local/kept now", "local/spare now", "no terminal")
 			outdated := tb.preview("")
 			tb.answers(0, protect)
