@@ -16,7 +16,7 @@ import (
 )
 
 // Before job.SafeUpserts, an upsert that matches its rows through a BTREE or a BITMAP drops those whose key is NULL. So a rule
-// drops such an index if it has built that by itself. The column then gets its index anew, which is a safe one or none.
+// drops such an index if it has built that by itself. The column is then indexed again, with a safe type or not at all.
 
 const dropsNullKeys = "upserts of a lancedb before 0.42 drop the rows whose key is NULL through it"
 
