@@ -155,6 +155,11 @@ struct TLanceIndexJobDispatch {
   20041: optional string mark_json
   /** CREATE and CHECK of an index that nobody has named: allow no BTREE or BITMAP on a column that can be the key of upserts. */
   20042: optional bool guards_keys
+  /**
+   * The columns on which the table's rule asks for an index. Their new rows are indexed even
+   * if that exposes the oldest reader to a bug of its own, in a call that it was not seen to make.
+   */
+  20043: optional list<string> requested_columns
 }
 
 /**

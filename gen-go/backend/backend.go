@@ -112,6 +112,9 @@ var _ = shared.GoUnusedProtection__
 //   - SkipGraphs: With choose: an HNSW graph of the whole table has missed this target before, so build none.
 //   - MarkJSON: A JSON object that names the job and its journal. If the job changes the table, keep it in _lancemaster/jobs.json.
 //   - GuardsKeys: CREATE and CHECK of an index that nobody has named: allow no BTREE or BITMAP on a column that can be the key of upserts.
+//   - RequestedColumns: The columns on which the table's rule asks for an index. Their new rows are indexed even
+//
+// if that exposes the oldest reader to a bug of its own, in a call that it was not seen to make.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -171,9 +174,10 @@ type TLanceIndexJobDispatch struct {
 	FilteredPercent      *int32            `thrift:"filtered_percent,20036" db:"filtered_percent" json:"filtered_percent,omitempty"`
 	CallsJSON            *string           `thrift:"calls_json,20037" db:"calls_json" json:"calls_json,omitempty"`
 	// unused fields # 20038 to 20039
-	SkipGraphs *bool   `thrift:"skip_graphs,20040" db:"skip_graphs" json:"skip_graphs,omitempty"`
-	MarkJSON   *string `thrift:"mark_json,20041" db:"mark_json" json:"mark_json,omitempty"`
-	GuardsKeys *bool   `thrift:"guards_keys,20042" db:"guards_keys" json:"guards_keys,omitempty"`
+	SkipGraphs       *bool    `thrift:"skip_graphs,20040" db:"skip_graphs" json:"skip_graphs,omitempty"`
+	MarkJSON         *string  `thrift:"mark_json,20041" db:"mark_json" json:"mark_json,omitempty"`
+	GuardsKeys       *bool    `thrift:"guards_keys,20042" db:"guards_keys" json:"guards_keys,omitempty"`
+	RequestedColumns []string `thrift:"requested_columns,20043" db:"requested_columns" json:"requested_columns,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -635,6 +639,12 @@ func (p *TLanceIndexJobDispatch) GetGuardsKeys() bool {
 	}
 	return *p.GuardsKeys
 }
+
+var TLanceIndexJobDispatch_RequestedColumns_DEFAULT []string
+
+func (p *TLanceIndexJobDispatch) GetRequestedColumns() []string {
+	return p.RequestedColumns
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -821,6 +831,10 @@ func (p *TLanceIndexJobDispatch) IsSetMarkJSON() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetGuardsKeys() bool {
 	return p.GuardsKeys != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetRequestedColumns() bool {
+	return p.RequestedColumns != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1445,6 +1459,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20042:
 			if fieldTypeId == thrift.BOOL {
 				if err := p.ReadField20042(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20043:
+			if fieldTypeId == thrift.LIST {
+				if err := p.ReadField20043(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -2112,6 +2136,28 @@ func (p *TLanceIndexJobDispatch) ReadField20042(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20043(ctx context.Context, iprot thrift.TProtocol) error {
+	_, size, err := iprot.ReadListBegin(ctx)
+	if err != nil {
+		return thrift.PrependError("error reading list begin: ", err)
+	}
+	tSlice := make([]string, 0, size)
+	p.RequestedColumns = tSlice
+	for i := 0; i < size; i++ {
+		var _elem7 string
+		if v, err := iprot.ReadString(ctx); err != nil {
+			return thrift.PrependError("error reading field 0: ", err)
+		} else {
+			_elem7 = v
+		}
+		p.RequestedColumns = append(p.RequestedColumns, _elem7)
+	}
+	if err := iprot.ReadListEnd(ctx); err != nil {
+		return thrift.PrependError("error reading list end: ", err)
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -2292,6 +2338,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20042(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20043(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -3211,6 +3260,29 @@ func (p *TLanceIndexJobDispatch) writeField20042(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20043(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetRequestedColumns() {
+		if err := oprot.WriteFieldBegin(ctx, "requested_columns", thrift.LIST, 20043); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20043:requested_columns: ", p), err)
+		}
+		if err := oprot.WriteListBegin(ctx, thrift.STRING, len(p.RequestedColumns)); err != nil {
+			return thrift.PrependError("error writing list begin: ", err)
+		}
+		for _, v := range p.RequestedColumns {
+			if err := oprot.WriteString(ctx, string(v)); err != nil {
+				return thrift.PrependError(fmt.Sprintf("%T. (0) field write error: ", p), err)
+			}
+		}
+		if err := oprot.WriteListEnd(ctx); err != nil {
+			return thrift.PrependError("error writing list end: ", err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20043:requested_columns: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -3281,8 +3353,8 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 		return false
 	}
 	for k, _tgt := range p.StorageOptions {
-		_src7 := other.StorageOptions[k]
-		if _tgt != _src7 {
+		_src8 := other.StorageOptions[k]
+		if _tgt != _src8 {
 			return false
 		}
 	}
@@ -3362,8 +3434,8 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 		return false
 	}
 	for i, _tgt := range p.KeepVersions {
-		_src8 := other.KeepVersions[i]
-		if _tgt != _src8 {
+		_src9 := other.KeepVersions[i]
+		if _tgt != _src9 {
 			return false
 		}
 	}
@@ -3379,8 +3451,8 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 		return false
 	}
 	for k, _tgt := range p.UnreadableIndexTypes {
-		_src9 := other.UnreadableIndexTypes[k]
-		if _tgt != _src9 {
+		_src10 := other.UnreadableIndexTypes[k]
+		if _tgt != _src10 {
 			return false
 		}
 	}
@@ -3444,8 +3516,8 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 		return false
 	}
 	for i, _tgt := range p.FilterColumns {
-		_src10 := other.FilterColumns[i]
-		if _tgt != _src10 {
+		_src11 := other.FilterColumns[i]
+		if _tgt != _src11 {
 			return false
 		}
 	}
@@ -3525,8 +3597,8 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 		return false
 	}
 	for i, _tgt := range p.Limits {
-		_src11 := other.Limits[i]
-		if _tgt != _src11 {
+		_src12 := other.Limits[i]
+		if _tgt != _src12 {
 			return false
 		}
 	}
@@ -3631,6 +3703,15 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.GuardsKeys) != (*other.GuardsKeys) {
+			return false
+		}
+	}
+	if len(p.RequestedColumns) != len(other.RequestedColumns) {
+		return false
+	}
+	for i, _tgt := range p.RequestedColumns {
+		_src13 := other.RequestedColumns[i]
+		if _tgt != _src13 {
 			return false
 		}
 	}
@@ -4002,13 +4083,13 @@ func (p *TMasterInfo) ReadField20001(ctx context.Context, iprot thrift.TProtocol
 	tSlice := make([]string, 0, size)
 	p.CancelledInvocations = tSlice
 	for i := 0; i < size; i++ {
-		var _elem12 string
+		var _elem14 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem12 = v
+			_elem14 = v
 		}
-		p.CancelledInvocations = append(p.CancelledInvocations, _elem12)
+		p.CancelledInvocations = append(p.CancelledInvocations, _elem14)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -4024,13 +4105,13 @@ func (p *TMasterInfo) ReadField20002(ctx context.Context, iprot thrift.TProtocol
 	tSlice := make([]string, 0, size)
 	p.AbandonedInvocations = tSlice
 	for i := 0; i < size; i++ {
-		var _elem13 string
+		var _elem15 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem13 = v
+			_elem15 = v
 		}
-		p.AbandonedInvocations = append(p.AbandonedInvocations, _elem13)
+		p.AbandonedInvocations = append(p.AbandonedInvocations, _elem15)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -4302,8 +4383,8 @@ func (p *TMasterInfo) Equals(other *TMasterInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.CancelledInvocations {
-		_src14 := other.CancelledInvocations[i]
-		if _tgt != _src14 {
+		_src16 := other.CancelledInvocations[i]
+		if _tgt != _src16 {
 			return false
 		}
 	}
@@ -4311,8 +4392,8 @@ func (p *TMasterInfo) Equals(other *TMasterInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.AbandonedInvocations {
-		_src15 := other.AbandonedInvocations[i]
-		if _tgt != _src15 {
+		_src17 := other.AbandonedInvocations[i]
+		if _tgt != _src17 {
 			return false
 		}
 	}
@@ -5256,13 +5337,13 @@ func (p *TBackendInfo) ReadField20001(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]string, 0, size)
 	p.IndexTypes = tSlice
 	for i := 0; i < size; i++ {
-		var _elem16 string
+		var _elem18 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem16 = v
+			_elem18 = v
 		}
-		p.IndexTypes = append(p.IndexTypes, _elem16)
+		p.IndexTypes = append(p.IndexTypes, _elem18)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -5305,11 +5386,11 @@ func (p *TBackendInfo) ReadField20006(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]*TLanceIndexJobProgress, 0, size)
 	p.Jobs = tSlice
 	for i := 0; i < size; i++ {
-		_elem17 := &TLanceIndexJobProgress{}
-		if err := _elem17.Read(ctx, iprot); err != nil {
-			return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", _elem17), err)
+		_elem19 := &TLanceIndexJobProgress{}
+		if err := _elem19.Read(ctx, iprot); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", _elem19), err)
 		}
-		p.Jobs = append(p.Jobs, _elem17)
+		p.Jobs = append(p.Jobs, _elem19)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -5334,13 +5415,13 @@ func (p *TBackendInfo) ReadField20008(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]string, 0, size)
 	p.Mutations = tSlice
 	for i := 0; i < size; i++ {
-		var _elem18 string
+		var _elem20 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem18 = v
+			_elem20 = v
 		}
-		p.Mutations = append(p.Mutations, _elem18)
+		p.Mutations = append(p.Mutations, _elem20)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -5719,8 +5800,8 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.IndexTypes {
-		_src19 := other.IndexTypes[i]
-		if _tgt != _src19 {
+		_src21 := other.IndexTypes[i]
+		if _tgt != _src21 {
 			return false
 		}
 	}
@@ -5752,8 +5833,8 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.Jobs {
-		_src20 := other.Jobs[i]
-		if !_tgt.Equals(_src20) {
+		_src22 := other.Jobs[i]
+		if !_tgt.Equals(_src22) {
 			return false
 		}
 	}
@@ -5769,8 +5850,8 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.Mutations {
-		_src21 := other.Mutations[i]
-		if _tgt != _src21 {
+		_src23 := other.Mutations[i]
+		if _tgt != _src23 {
 			return false
 		}
 	}
@@ -6030,17 +6111,17 @@ func (p *BackendServiceClient) SetLastResponseMeta_(meta thrift.ResponseMeta) {
 // Parameters:
 //   - Dispatch
 func (p *BackendServiceClient) SubmitLanceIndexJob(ctx context.Context, dispatch *TLanceIndexJobDispatch) (_r *shared.TStatus, _err error) {
-	var _args22 BackendServiceSubmitLanceIndexJobArgs
-	_args22.Dispatch = dispatch
-	var _result24 BackendServiceSubmitLanceIndexJobResult
-	var _meta23 thrift.ResponseMeta
-	_meta23, _err = p.Client_().Call(ctx, "submit_lance_index_job", &_args22, &_result24)
-	p.SetLastResponseMeta_(_meta23)
+	var _args24 BackendServiceSubmitLanceIndexJobArgs
+	_args24.Dispatch = dispatch
+	var _result26 BackendServiceSubmitLanceIndexJobResult
+	var _meta25 thrift.ResponseMeta
+	_meta25, _err = p.Client_().Call(ctx, "submit_lance_index_job", &_args24, &_result26)
+	p.SetLastResponseMeta_(_meta25)
 	if _err != nil {
 		return
 	}
-	if _ret25 := _result24.GetSuccess(); _ret25 != nil {
-		return _ret25, nil
+	if _ret27 := _result26.GetSuccess(); _ret27 != nil {
+		return _ret27, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "submit_lance_index_job failed: unknown result")
 }
@@ -6065,9 +6146,9 @@ func (p *BackendServiceProcessor) ProcessorMap() map[string]thrift.TProcessorFun
 
 func NewBackendServiceProcessor(handler BackendService) *BackendServiceProcessor {
 
-	self26 := &BackendServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self26.processorMap["submit_lance_index_job"] = &backendServiceProcessorSubmitLanceIndexJob{handler: handler}
-	return self26
+	self28 := &BackendServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self28.processorMap["submit_lance_index_job"] = &backendServiceProcessorSubmitLanceIndexJob{handler: handler}
+	return self28
 }
 
 func (p *BackendServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -6080,12 +6161,12 @@ func (p *BackendServiceProcessor) Process(ctx context.Context, iprot, oprot thri
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x27 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x29 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x27.Write(ctx, oprot)
+	x29.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x27
+	return false, x29
 
 }
 
@@ -6094,7 +6175,7 @@ type backendServiceProcessorSubmitLanceIndexJob struct {
 }
 
 func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err28 error
+	var _write_err30 error
 	args := BackendServiceSubmitLanceIndexJobArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -6140,21 +6221,21 @@ func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc29 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing submit_lance_index_job: "+err2.Error())
+		_exc31 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing submit_lance_index_job: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "submit_lance_index_job", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err28 = thrift.WrapTException(err2)
+			_write_err30 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc29.Write(ctx, oprot); _write_err28 == nil && err2 != nil {
-			_write_err28 = thrift.WrapTException(err2)
+		if err2 := _exc31.Write(ctx, oprot); _write_err30 == nil && err2 != nil {
+			_write_err30 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err28 == nil && err2 != nil {
-			_write_err28 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err30 == nil && err2 != nil {
+			_write_err30 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err28 == nil && err2 != nil {
-			_write_err28 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err30 == nil && err2 != nil {
+			_write_err30 = thrift.WrapTException(err2)
 		}
-		if _write_err28 != nil {
-			return false, thrift.WrapTException(_write_err28)
+		if _write_err30 != nil {
+			return false, thrift.WrapTException(_write_err30)
 		}
 		return true, err
 	} else {
@@ -6162,19 +6243,19 @@ func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "submit_lance_index_job", thrift.REPLY, seqId); err2 != nil {
-		_write_err28 = thrift.WrapTException(err2)
+		_write_err30 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err28 == nil && err2 != nil {
-		_write_err28 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err30 == nil && err2 != nil {
+		_write_err30 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err28 == nil && err2 != nil {
-		_write_err28 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err30 == nil && err2 != nil {
+		_write_err30 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err28 == nil && err2 != nil {
-		_write_err28 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err30 == nil && err2 != nil {
+		_write_err30 = thrift.WrapTException(err2)
 	}
-	if _write_err28 != nil {
-		return false, thrift.WrapTException(_write_err28)
+	if _write_err30 != nil {
+		return false, thrift.WrapTException(_write_err30)
 	}
 	return true, err
 }
@@ -6441,17 +6522,17 @@ func (p *HeartbeatServiceClient) SetLastResponseMeta_(meta thrift.ResponseMeta) 
 // Parameters:
 //   - MasterInfo
 func (p *HeartbeatServiceClient) Heartbeat(ctx context.Context, master_info *TMasterInfo) (_r *THeartbeatResult_, _err error) {
-	var _args30 HeartbeatServiceHeartbeatArgs
-	_args30.MasterInfo = master_info
-	var _result32 HeartbeatServiceHeartbeatResult
-	var _meta31 thrift.ResponseMeta
-	_meta31, _err = p.Client_().Call(ctx, "heartbeat", &_args30, &_result32)
-	p.SetLastResponseMeta_(_meta31)
+	var _args32 HeartbeatServiceHeartbeatArgs
+	_args32.MasterInfo = master_info
+	var _result34 HeartbeatServiceHeartbeatResult
+	var _meta33 thrift.ResponseMeta
+	_meta33, _err = p.Client_().Call(ctx, "heartbeat", &_args32, &_result34)
+	p.SetLastResponseMeta_(_meta33)
 	if _err != nil {
 		return
 	}
-	if _ret33 := _result32.GetSuccess(); _ret33 != nil {
-		return _ret33, nil
+	if _ret35 := _result34.GetSuccess(); _ret35 != nil {
+		return _ret35, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "heartbeat failed: unknown result")
 }
@@ -6476,9 +6557,9 @@ func (p *HeartbeatServiceProcessor) ProcessorMap() map[string]thrift.TProcessorF
 
 func NewHeartbeatServiceProcessor(handler HeartbeatService) *HeartbeatServiceProcessor {
 
-	self34 := &HeartbeatServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self34.processorMap["heartbeat"] = &heartbeatServiceProcessorHeartbeat{handler: handler}
-	return self34
+	self36 := &HeartbeatServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self36.processorMap["heartbeat"] = &heartbeatServiceProcessorHeartbeat{handler: handler}
+	return self36
 }
 
 func (p *HeartbeatServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -6491,12 +6572,12 @@ func (p *HeartbeatServiceProcessor) Process(ctx context.Context, iprot, oprot th
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x35 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x37 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x35.Write(ctx, oprot)
+	x37.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x35
+	return false, x37
 
 }
 
@@ -6505,7 +6586,7 @@ type heartbeatServiceProcessorHeartbeat struct {
 }
 
 func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err36 error
+	var _write_err38 error
 	args := HeartbeatServiceHeartbeatArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -6551,21 +6632,21 @@ func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId 
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc37 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing heartbeat: "+err2.Error())
+		_exc39 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing heartbeat: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "heartbeat", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err36 = thrift.WrapTException(err2)
+			_write_err38 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc37.Write(ctx, oprot); _write_err36 == nil && err2 != nil {
-			_write_err36 = thrift.WrapTException(err2)
+		if err2 := _exc39.Write(ctx, oprot); _write_err38 == nil && err2 != nil {
+			_write_err38 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err36 == nil && err2 != nil {
-			_write_err36 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err38 == nil && err2 != nil {
+			_write_err38 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err36 == nil && err2 != nil {
-			_write_err36 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err38 == nil && err2 != nil {
+			_write_err38 = thrift.WrapTException(err2)
 		}
-		if _write_err36 != nil {
-			return false, thrift.WrapTException(_write_err36)
+		if _write_err38 != nil {
+			return false, thrift.WrapTException(_write_err38)
 		}
 		return true, err
 	} else {
@@ -6573,19 +6654,19 @@ func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId 
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "heartbeat", thrift.REPLY, seqId); err2 != nil {
-		_write_err36 = thrift.WrapTException(err2)
+		_write_err38 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err36 == nil && err2 != nil {
-		_write_err36 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err38 == nil && err2 != nil {
+		_write_err38 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err36 == nil && err2 != nil {
-		_write_err36 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err38 == nil && err2 != nil {
+		_write_err38 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err36 == nil && err2 != nil {
-		_write_err36 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err38 == nil && err2 != nil {
+		_write_err38 = thrift.WrapTException(err2)
 	}
-	if _write_err36 != nil {
-		return false, thrift.WrapTException(_write_err36)
+	if _write_err38 != nil {
+		return false, thrift.WrapTException(_write_err38)
 	}
 	return true, err
 }

@@ -182,7 +182,16 @@ func (a *attempt) build() (*backendapi.Invocation, error) {
 		Record: a.rec, DispatchRevision: a.rec.Revision + 1, InvocationID: job.UUID([16]byte(random[16:])), ProcessEpoch: a.epoch,
 		DeadlineAt:     times.Millis(nowMillis(a.run.d.wall(time.Now())) + a.time.Milliseconds()),
 		StorageOptions: options, Secret: hex.EncodeToString(random[:16]), Spared: a.spared, Mark: a.mark(),
+		RequestedColumns: a.requestedColumns(),
 	}, nil
+}
+
+// requestedColumns are those of the rule in force, which may have changed while the job waited.
+func (a *attempt) requestedColumns() (columns []string) {
+	if a.backend.Worker {
+		a.run.d.cfg.Reader.Read(func(l *job.Live) { columns = l.RuleInForce(a.rec.Target).RequestedColumns() })
+	}
+	return columns
 }
 
 // mark returns what the worker is to leave in the table, or nil.

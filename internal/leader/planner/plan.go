@@ -270,6 +270,7 @@ func (p *planner) schedule(c *Chore) {
 		c.notBefore(p.retryAt(b, *c), b.Why())
 		if c.noTypeIsSafe(b) || b.Code == reason.ExposesBug {
 			c.Refused = !c.Due(p.Now)
+			c.WaitFor(b.Why()) // the interval may end later, but is not the reason
 		} else if needsPerson(b) {
 			c.Wrong = true
 			c.WaitFor(b.Why())

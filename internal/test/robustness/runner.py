@@ -21,6 +21,8 @@ from robustness.table import CURRENT_NODE_RELEASE, CURRENT_RELEASE, Table
 DRIVERS = ("engine", "master", "s3", "stock")
 MEMORY = "/dev/shm"  # where the engine's syncs take no time
 SHRINKING = 120  # the most seconds for one failure
+PANIC = "RustPanic"
+PANIC_TRIES = 20  # the optimize() of Lance 7 merges a text index in a random order, and panics only in some
 # No text search works without an index, so where ours is the first, the twin has the application's to compare with.
 STAND_INS = {"build text": "index text if_missing=1"}
 
@@ -75,9 +77,10 @@ class Runner(contextlib.ExitStack):
         failed = history.failed_step
         if not failed or not traits_of(failed.line) & APPLICATION or release in (CURRENT_RELEASE, CURRENT_NODE_RELEASE):
             return False
+        tries = PANIC_TRIES if PANIC in str(history.failure) else 1
         for twin in dict.fromkeys(map(untouched, (history.taken, history.lineage))):
             steps = (*twin, failed)
-            if self.play(f"{release} {row_ids}", *steps).signature() == history.signature():
+            if any(self.play(f"{release} {row_ids}", *steps).signature() == history.signature() for _ in range(tries)):
                 history.table.log.append(
                     "    the untouched twin fails alike, so suspect the step, the model or LanceDB"
                 )

@@ -79,6 +79,7 @@ class Request(TypedDict, total=False):
     calls_json: str
     mark_json: str
     guards_keys: bool
+    requested_columns: list[str]
     rechecks_clones: bool
     files_only: bool
     hidden_variables: list[str]  # conflict with the storage options; in upper case

@@ -20,7 +20,7 @@ from engine.lancelib.kinds import KINDS
 from engine.lancelib.sizes import of_index
 from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome, Refusal
-from engine.safety import partial_upserts, readers
+from engine.safety import exposure, readers
 
 REFUSALS = (KeyError, NotImplementedError, TypeError, ValueError)  # of arguments or a column
 COPIES = 4  # of a partition, while Lance builds it
@@ -42,7 +42,7 @@ def build(job: Job, ds: LanceDataset, recipe: Recipe | None = None, checkpoint: 
     recipe = recipe or requested(job, ds)
     column, name, settings = job.request["column_name"], recipe.type, recipe.settings
     readers.check_build(job, ds, name, settings)
-    fragments = partial_upserts.fragments_to_index(job, ds, name, settings)
+    fragments = exposure.fragments_to_index(job, ds, name, settings)
     try:
         width = widths.of_row(ds, column)
         job.supervisor.memory(least_memory(recipe, width * ds.count_rows()))
@@ -73,8 +73,8 @@ def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> Index:
     obstacle = parts.obstacle(job, ds, recipe.type, recipe.settings) if large or spread else "it is small"
     if "HNSW" in recipe.type and not job.cluster:
         obstacle = obstacle or "Lance builds the graphs again when it merges parts"
-    if len(partial_upserts.fragments_to_index(job, ds, recipe.type, recipe.settings)) < len(ds.get_fragments()):
-        obstacle = obstacle or "it covers a single fragment"
+    if len(exposure.fragments_to_index(job, ds, recipe.type, recipe.settings)) < len(ds.get_fragments()):
+        obstacle = obstacle or "it covers only the fragments of the old index"
     if not obstacle:
         try:
             return in_parts(checkpoint, recipe, sizes)
@@ -106,7 +106,7 @@ def in_parts(checkpoint: Checkpoint, recipe: Recipe, sizes: dict[int, int]) -> I
 def in_one_piece(job: Job, ds: LanceDataset, recipe: Recipe, stage: str = "") -> Index:
     job.supervisor.progress(stage or "building")  # Lance reports its training only afterwards
     budget.release()
-    fragments = partial_upserts.fragments_to_index(job, ds, recipe.type, recipe.settings)
+    fragments = exposure.fragments_to_index(job, ds, recipe.type, recipe.settings)
 
     def report(progress: Any) -> None:
         job.supervisor.progress(stage or progress.stage, progress.completed or 0, progress.total or 0, progress.unit)

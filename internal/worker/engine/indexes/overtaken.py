@@ -16,7 +16,7 @@ from lance import LanceDataset
 from engine import commit
 from engine.commit import Change, Race
 from engine.job import ROUNDS, Job
-from engine.lancelib import descriptions, fields, manifest, protobuf, recommit, successors, transactions
+from engine.lancelib import descriptions, fields, manifest, protobuf, recommit, rowids, successors, transactions
 from engine.lancelib.coverage import NEW_SEGMENTS, REMOVED_SEGMENTS, Coverage
 from engine.lancelib.derived import ObstacleError
 from engine.lancelib.manifest import ManifestFile, StoredSegment
@@ -26,7 +26,7 @@ from engine.lancelib.successors import Successor
 from engine.lancelib.transactions import Operation
 from engine.safety import compatibility
 
-FIXED_IN = (10, 0)
+FIXED_IN = rowids.FINDS_MOVED_ROWS_ONCE
 
 
 class CoveredError(Exception):

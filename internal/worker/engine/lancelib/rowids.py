@@ -28,6 +28,7 @@ from lance.optimize import RewriteResult
 from engine.lancelib.protobuf import delimited, fields, numeric, repeated
 
 READS_LONG_SEGMENTS = (11, 0)
+FINDS_MOVED_ROWS_ONCE = (10, 0)
 READS_OVERLAPS = (9, 0)
 READS_LATER_BITMAPS = (4, 0)
 LONGEST = 256  # ids in a segment with gaps

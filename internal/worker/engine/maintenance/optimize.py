@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from dataclasses import replace
 
 from lance import LanceDataset
@@ -18,9 +19,16 @@ from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result, Skipped, done_result, line_of
 from engine.report import counted
-from engine.safety import formats, own_optimize, partial_upserts, readers
+from engine.safety import exposure, formats, partial_upserts, readers
 
 SYSTEM = "__lance"  # begins the names of Lance's own indexes
+
+
+class ExposedError(Exception):
+    """An optimize of the index would expose the application to a bug."""
+
+    def __init__(self, why: Message) -> None:
+        self.why = why
 
 
 def optimize(job: Job) -> Result:
@@ -31,7 +39,8 @@ def optimize(job: Job) -> Result:
         raise Failure(Outcome.STALE, f"the table has no index {job.index!r}")
     names = [job.index] if job.index else sorted(there)
     unsafe = spoiled(ds) | formats.unwritable(ds) | readers.unreadable(job.request, ds)
-    unsafe = own_optimize.not_to_extend(job, ds) | partial_upserts.not_to_extend(job, ds) | unsafe
+    with contextlib.suppress(OSError, ValueError, Failure):  # this job removes no trace, but the application may
+        partial_upserts.remember(job, ds)
     skipped = [replace(unsafe[name], subject=name) for name in names if name in unsafe]
     names = [name for name in names if name not in unsafe]
     done: list[str] = []
@@ -42,6 +51,8 @@ def optimize(job: Job) -> Result:
         try:
             ds, did = update(job, ds, name, harms)
             done += did
+        except ExposedError as refusal:
+            skipped.append(refusal.why)
         except BaseException as error:  # a panic in Lance is no Exception
             if errors.is_full(str(error)):  # diskwatch.py has to see it
                 raise
@@ -52,16 +63,28 @@ def optimize(job: Job) -> Result:
             if name != names[-1]:
                 ds = job.table.open()
     if done:
-        job.count(bytes_next_optimize=sum(recurring(job, ds, name) for name in there - unsafe.keys()))
+        maintained = there.difference(unsafe, (why.subject for why in skipped))
+        job.count(bytes_next_optimize=sum(recurring(job, ds, name) for name in maintained))
     if failures:
         *others, last = sorted(failures, key=lambda failure: failure.retry)  # retry if that helps any index
         raise last.after([*done, *map(str, others)])
-    if skipped and not done:
-        first, *more = sorted(skipped, key=lambda why: why.code == Reason.EXPOSES_BUG)  # that one fails no run
-        raise Failure(Outcome.REFUSED, first).within(f"skipped {first.subject}").after([*map(line_of, more)])
     if not done:
-        return {"outcome": Outcome.NOTHING_TO_DO, "message": "no index has unindexed rows"}
+        return unchanged(job, skipped)
     result = done_result(done, readers.warnings(job.request, ds, names) + list(dict.fromkeys(harms)) + skipped)
+    return with_skipped(result, skipped)
+
+
+def unchanged(job: Job, skipped: list[Message]) -> Result:
+    """End a job that has changed nothing. A failure has one reason, so a rule gets several exposures as a list."""
+    if not skipped:
+        return {"outcome": Outcome.NOTHING_TO_DO, "message": "no index has unindexed rows"}
+    first, *more = sorted(skipped, key=lambda why: why.code == Reason.EXPOSES_BUG)  # that one fails no run
+    if more and first.code == Reason.EXPOSES_BUG and not job.request.get("by_name"):
+        return with_skipped(done_result(["indexed no rows"], skipped) | {"outcome": Outcome.NOTHING_TO_DO}, skipped)
+    raise Failure(Outcome.REFUSED, first).within(f"skipped {first.subject}").after([*map(line_of, more)])
+
+
+def with_skipped(result: Result, skipped: list[Message]) -> Result:
     if skipped:
         result["skipped"] = [Skipped(index=why.subject, code=why.code, detail=str(why)) for why in skipped]
     return result
@@ -78,8 +101,11 @@ def update(job: Job, ds: LanceDataset, name: str, harms: list[Message]) -> tuple
             return ds, []
         try:
             index = Index(job, ds, name)
+            exposed = exposure.of_optimize(job, ds, index.description)
+            if exposed and exposure.forbids(exposed):
+                raise ExposedError(replace(exposed, subject=name))
             found = faults.harms(job, ds, index.description, index.unindexed)
-            harms += [replace(why, subject=name) for why in found]
+            harms += [replace(why, subject=name) for why in found] + ([exposed] if exposed else [])
             return ds, optimized(index)
         except BaseException as error:
             if not is_conflict(error):

@@ -9,6 +9,7 @@ drop deleted rows and keep the version of the oldest input, and those of others 
 
 from __future__ import annotations
 
+import contextlib
 from typing import TYPE_CHECKING
 
 import pyarrow as pa
@@ -19,8 +20,9 @@ from lance.fragment import RowIdSequence
 from engine.job import Job
 from engine.lancelib import descriptions, entries, errors, history, manifest, sources
 from engine.lancelib.table import Table, new_session
+from engine.maintenance import rebuilds
 from engine.maintenance.segments import Index
-from engine.safety import compatibility, readers
+from engine.safety import compatibility, exposure, readers
 from engine.safety.features import Features
 
 if TYPE_CHECKING:
@@ -87,14 +89,25 @@ class Purge:
             if readers.objection(job.request, "optimize", descriptions.type_of(before), Features.of(ds, before), {}):
                 continue
             job.supervisor.progress(f"optimizing {name}")
-            try:
-                index.optimize(len(index.segments))
-            except OSError as error:
-                if not errors.is_conflict(error) and not errors.says(error, errors.TRAINED_APART):
-                    raise
+            drop_deleted_rows(index)
             if {s.uuid for s in index.description.segments} != {s.uuid for s in before.segments}:
                 done.append(f"took deleted rows out of {name}")
         return done
+
+
+def drop_deleted_rows(index: Index) -> None:
+    """A merge also indexes the new rows. Where that is forbidden, a rebuild leaves them out."""
+    if index.new_rows and exposure.forbids(exposure.of_optimize(index.job, index.ds, index.description)):
+        with contextlib.suppress(rebuilds.ObstacleError, rebuilds.OvertakenError):
+            rebuilds.run(index.job, index.name)
+        index.ds.checkout_latest()
+        index.read()
+        return
+    try:
+        index.optimize(len(index.segments))
+    except OSError as error:
+        if not errors.is_conflict(error) and not errors.says(error, errors.TRAINED_APART):
+            raise
 
 
 def with_rows_of(table: Table, ds: LanceDataset, earlier: LanceDataset | None) -> tuple[LanceDataset, int]:

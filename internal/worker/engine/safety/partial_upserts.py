@@ -1,70 +1,32 @@
-"""Keeps a search index on one fragment where a partial upsert would make an older Lance find rows twice.
+"""Finds the partial upserts with which an older Lance can find rows twice, for exposure.py.
 
-Such an upsert takes its fragments out of the index on a column that it writes. Lance before 6 then scans them, and
-also returns what the index still has of them. That does no harm only if the index has a single fragment, as after a
-table was created with its rows: without fragments it is not used at all.
+Such an upsert takes its fragments out of the index on a column that it writes. An older Lance then scans them, and also
+returns what the index still has of them. That does no harm to a segment of a single fragment, as after a table was
+created with its rows: without fragments it is not used at all.
 """
 
 from __future__ import annotations
 
-import contextlib
 from typing import TYPE_CHECKING
 
 from lance import LanceDataset
 
 from engine.job import Job
-from engine.lancelib import descriptions, entries, fieldpaths, manifest
-from engine.lancelib.descriptions import Parameters
-from engine.lancelib.kinds import KINDS
-from engine.message import Message, Reason
-from engine.outcome import Failure
-from engine.protocol import Request
-from engine.safety import compatibility, owner, readers
+from engine.lancelib import entries
+from engine.safety import compatibility, owner
+from engine.safety.features import Features
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
-FIXED_IN = (6, 0)
+FIXED_IN = (7, 0)  # for vector indexes; for full-text ones, a release earlier
 REPLACED = -2  # in the fields of a data file, one that a later file has taken over
 MARKER = "_lancemaster/partial-upserts"  # an empty file
 
 
-def applies(request: Request, index_type: str) -> bool:
-    is_search = index_type == "INVERTED" or descriptions.is_vector(index_type)
-    return is_search and compatibility.reader(request) < FIXED_IN
-
-
-def fragments_to_index(job: Job, ds: LanceDataset, index_type: str, settings: Parameters) -> list[int]:
-    """Return the fragments for a build. Nobody has asked an erasure or a repair to index more than there was."""
-    fragments = ds.get_fragments()
-    ids = [f.fragment_id for f in fragments]
-    if not job.damaged or len(ids) <= 1 or not applies(job.request, index_type):
-        return ids
-    segments = manifest.stored(job.table, ds.version)[1].segments()
-    covered = {number for s in segments if s.name == job.index for number in s.fragments}
-    if len(covered.intersection(ids)) > 1:
-        return ids
-    largest = max(fragments, key=lambda f: f.count_rows())
-    rows = largest.count_rows(f"{fieldpaths.path(ds, job.request['column_name'])} IS NOT NULL")
-    can_train = rows >= max(KINDS[index_type].rows, settings.get("num_partitions", 0))
-    return [largest.fragment_id] if can_train else ids
-
-
-def not_to_extend(job: Job, ds: LanceDataset) -> dict[str, Message]:
-    """Return the indexes that an optimize must leave alone, each with the reason."""
-    if compatibility.reader(job.request) >= FIXED_IN:
-        return {}
-    with contextlib.suppress(OSError, ValueError, Failure):  # this job removes no trace, but the application may
-        remember(job, ds)
-    if len(ds.get_fragments()) <= 1 or not (has_traces(ds) or job.table.files.contains(MARKER)):
-        return {}
-    why = (
-        f"{readers.used_with(job.request)}, which sends partial upserts, and would find rows twice after one of this "
-        "column; that is fixed in Lance 6.0 (lancedb 0.32.0)"
-    )
-    searches = [index for index in ds.describe_indices() if applies(job.request, descriptions.type_of(index))]
-    names = [index.name for index in searches if is_harmless(ds, index)]
-    return dict.fromkeys(names, Message(Reason.EXPOSES_BUG, why, readers.UPGRADE))
+def evidence(job: Job, ds: LanceDataset) -> str:
+    was_seen = has_traces(ds) or job.table.files.contains(MARKER)
+    return "the table has had partial upserts" if was_seen else ""
 
 
 def remember(job: Job, ds: LanceDataset) -> None:
@@ -80,7 +42,16 @@ def has_traces(ds: LanceDataset) -> bool:
 
 
 def is_harmless(ds: LanceDataset, index: IndexDescription) -> bool:
-    """Say whether an index has the rows of one fragment at most. For any other, an optimize is the cure."""
+    """Say whether each segment of an index covers one fragment at most."""
+    existing = {f.fragment_id for f in ds.get_fragments()}
+    return all(len(existing & segment.fragment_ids) <= 1 for segment in index.segments)
+
+
+def is_stale(ds: LanceDataset, index: IndexDescription) -> bool:
+    """Say whether an index may have values that such an upsert has replaced."""
+    if not is_harmless(ds, index) and Features.of(ds, index).rewritten_columns:
+        return True
     covered = {number for segment in index.segments for number in segment.fragment_ids}
     rows = [f.physical_rows for f in ds.get_fragments() if f.fragment_id in covered]
-    return not rows or (len(rows) == 1 and entries.count(ds, index.name) <= rows[0])
+    # After a compaction only the number of entries shows it, unless the extra ones are of a deleted fragment.
+    return 0 < len(rows) == len(covered) and entries.count(ds, index.name) > sum(rows)

@@ -66,7 +66,8 @@ class Writer(Supervisor):
 
 
 def index(uri: str, *turns: list[str], mutation: str = "OPTIMIZE", reader: str = "9.0.0") -> None:
-    ended = operations.run(request(uri, mutation, "text", "INVERTED", oldest_reader=reader), Writer(uri, *turns))
+    asked = request(uri, mutation, "text", "INVERTED", oldest_reader=reader, requested_columns=["text"])
+    ended = operations.run(asked, Writer(uri, *turns))
     assert ended["outcome"] == Outcome.DONE, ended
 
 

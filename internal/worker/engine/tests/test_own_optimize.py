@@ -1,4 +1,4 @@
-"""An optimize leaves an index to an older application that calls optimize() itself."""
+"""An optimize leaves even a requested index to an older application that calls optimize() itself."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from engine.safety import own_optimize
 from engine.tests.test_maintenance import keep
 from engine.tests.test_partial_upserts import rows
 
-OLD = "7.0.0"
+OLD = "3.0.0"
+REQUESTED = ["text", "vector"]
 
 
 def sign(folder: Path, writer: str) -> None:
@@ -38,10 +39,11 @@ def table(folder: Path, column: str, stable: bool = False) -> lance.LanceDataset
     ("column", "stable", "reader", "refused"),
     [
         ("text", False, OLD, True),
-        ("text", False, "8.0.0", False),
+        ("text", False, "4.0.0", False),
         ("vector", False, OLD, False),
         ("text", True, "8.0.0", True),
-        ("text", True, "9.0.0", False),
+        ("vector", True, "14.0.0", True),
+        ("text", True, "15.0.0", False),
     ],
 )
 def test_only_an_index_that_the_call_would_break_is_left(tmp_path, column, stable, reader, refused):
@@ -49,7 +51,7 @@ def test_only_an_index_that_the_call_would_break_is_left(tmp_path, column, stabl
     ds.optimize.compact_files()
     ds.insert(rows(range(40, 50)))
     sign(tmp_path, reader)
-    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=reader)
+    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=reader, requested_columns=REQUESTED)
     assert (ended["outcome"], ended.get("reason")) == (
         (Outcome.REFUSED, "EXPOSES_BUG") if refused else (Outcome.DONE, None)
     )
@@ -67,7 +69,7 @@ def test_a_cleanup_ends_the_refusal_though_it_commits_a_barrier(tmp_path):
     keep(ds.uri, "CLEANUP", oldest_reader=OLD)
     ds.checkout_latest()
     assert transactions.kind(ds.read_transaction(ds.version)) == "Barrier"
-    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD)["outcome"] == Outcome.DONE
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, requested_columns=REQUESTED)["outcome"] == Outcome.DONE
 
 
 @pytest.mark.long
@@ -77,4 +79,4 @@ def test_an_old_call_is_forgotten(tmp_path, monkeypatch):
     ds.insert(rows(range(40, 50)))
     sign(tmp_path, OLD)
     monkeypatch.setattr(own_optimize, "FORGOTTEN_AFTER", 0)
-    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD)["outcome"] == Outcome.DONE
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, requested_columns=REQUESTED)["outcome"] == Outcome.DONE

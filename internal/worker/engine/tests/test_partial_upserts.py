@@ -1,4 +1,4 @@
-"""For a Lance before 6, a search index stays on one fragment where a partial upsert would double its hits."""
+"""Where a partial upsert would double its hits, a search index gets no more fragments than it had."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from engine.tests.test_erasure import erase
 from engine.tests.test_maintenance import keep
 
 OLD = "4.0.0"
-FIXED = "6.0.0"
+FIXED = "7.0.0"
 
 
 def rows(keys: range) -> pa.Table:
@@ -50,8 +50,8 @@ def covered(uri: str) -> int:
 
 @pytest.mark.long
 @pytest.mark.parametrize("column", ["text", "vector"])
-@pytest.mark.parametrize(("reader", "first", "fragments"), [(OLD, 1, 1), (OLD, 2, 4), (FIXED, 1, 3)])
-def test_an_erasure_does_not_extend_an_index_of_one_fragment(tmp_path, column, reader, first, fragments):
+@pytest.mark.parametrize(("reader", "first", "fragments"), [(OLD, 1, 1), (OLD, 2, 2), (FIXED, 1, 3)])
+def test_an_erasure_does_not_extend_an_index(tmp_path, column, reader, first, fragments):
     ds = table(tmp_path, column, first)
     ds.delete("id = 7")
     assert f"rebuilt {column}_idx" in erase(ds.uri, oldest_reader=reader)
@@ -67,7 +67,7 @@ def test_an_optimize_leaves_an_index_that_has_survived_such_upserts(tmp_path, fi
     keep(ds.uri, first, oldest_reader=OLD)
     lance.dataset(ds.uri).optimize.compact_files()  # it removes their traces
     ds.insert(rows(range(120, 130)))
-    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=OLD)
+    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, requested_columns=["text"])
     assert (ended["outcome"], ended["reason"]) == (Outcome.REFUSED, "EXPOSES_BUG")
     assert covered(ds.uri) <= 1
     assert keep(ds.uri, "OPTIMIZE", oldest_reader=FIXED)["outcome"] == Outcome.DONE
@@ -84,4 +84,4 @@ def test_a_column_that_was_added_is_no_partial_upsert(tmp_path):
     ds.add_columns({"text": "'owl'"})
     ds.create_scalar_index("text", "INVERTED")
     ds.insert(pa.table({"id": [10], "text": ["fox"]}))
-    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD)["outcome"] == Outcome.DONE
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, requested_columns=["text"])["outcome"] == Outcome.DONE

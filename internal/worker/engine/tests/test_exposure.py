@@ -1,0 +1,86 @@
+"""New rows that expose an older application to a bug are indexed only for an owner who has asked for the index."""
+
+from __future__ import annotations
+
+import lance
+import pytest
+
+from engine.outcome import Outcome
+from engine.tests import test_own_optimize
+from engine.tests.test_maintenance import keep
+from engine.tests.test_partial_upserts import OLD, covered, patch, rows, table
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("column", "stable", "exposed", "fixed"),
+    [
+        ("text", False, "4.0.0", "6.0.0"),
+        ("vector", False, "6.0.0", "7.0.0"),
+        ("text", True, "14.0.0", "15.0.0"),
+        ("vector", True, "14.0.0", "15.0.0"),
+    ],
+)
+def test_an_index_that_nobody_has_asked_for_is_left_alone(tmp_path, column, stable, exposed, fixed):
+    ds = test_own_optimize.table(tmp_path, column, stable)
+    ds.insert(rows(range(40, 50)))
+    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=exposed, requested_columns=["note"])
+    assert (ended["outcome"], ended["reason"]) == (Outcome.REFUSED, "EXPOSES_BUG")
+    assert f"--index {column}:{'inverted' if column == 'text' else 'ivf_flat'} " in ended["message"]
+    assert lance.dataset(ds.uri).version == ds.version
+    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=fixed)
+    assert ended["outcome"] == Outcome.DONE
+    assert "fixed in Lance" not in ended["message"]
+
+
+@pytest.mark.parametrize("asked", [{"by_name": True}, {"requested_columns": ["`Text`"]}])
+def test_whoever_asks_for_it_is_told_of_the_bug(tmp_path, asked):
+    ds = table(tmp_path)
+    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, **asked)
+    assert ended["outcome"] == Outcome.DONE
+    assert "partial upsert of the column can double hits" in ended["message"]
+    assert covered(ds.uri) == 3
+
+
+def test_each_index_that_is_left_alone_has_its_own_reason(tmp_path):
+    ds = table(tmp_path)
+    ds.create_index("vector", "IVF_FLAT", num_partitions=1)
+    ds.insert(rows(range(120, 130)))
+    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=OLD)
+    assert ended["outcome"] == Outcome.NOTHING_TO_DO
+    assert {x["index"]: x["code"] for x in ended["skipped"]} == {"text_idx": "EXPOSES_BUG", "vector_idx": "EXPOSES_BUG"}
+
+
+@pytest.mark.long
+def test_segments_of_one_fragment_are_not_merged(tmp_path):
+    ds = test_own_optimize.table(tmp_path, "vector")
+    ds.insert(rows(range(40, 50)))
+    ds.optimize.optimize_indices(num_indices_to_merge=0)
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD)["reason"] == "EXPOSES_BUG"
+
+
+@pytest.mark.long
+def test_updated_rows_that_are_found_twice_are_indexed(tmp_path):
+    ds = test_own_optimize.table(tmp_path, "text", stable=True)
+    ds.update({"text": "'fox'"}, "id = 7")
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader="10.0.0")["reason"] == "EXPOSES_BUG"
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader="9.0.0")["outcome"] == Outcome.DONE
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("asked", "was_patched", "fragments"),
+    [
+        ({}, False, 1),
+        ({"requested_columns": ["text"]}, False, 3),
+        ({"requested_columns": ["text"]}, True, 1),
+        ({"by_name": True}, True, 3),
+    ],
+)
+def test_a_rebuild_adds_fragments_only_on_request(tmp_path, asked, was_patched, fragments):
+    ds = table(tmp_path)
+    if was_patched:
+        patch(ds, 115, "note")
+    index = {"index_name": "text_idx", "column_name": "text", "index_type": "INVERTED"}
+    assert keep(ds.uri, "REPLACE", oldest_reader=OLD, **index, **asked)["outcome"] == Outcome.DONE
+    assert covered(ds.uri) == fragments
