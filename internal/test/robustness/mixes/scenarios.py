@@ -14,6 +14,7 @@ from robustness.table import release_of
 ROUNDS = 4  # in an epoch
 WRITES = 30  # in a round
 RIGHT_FILTERS = (0, 34)  # for older releases lancemaster builds no BITMAP and no BTREE
+RIGHT_PARTIAL_UPSERTS = (0, 32)  # of a column with a full-text index
 RIGHT_COSINE = (0, 41)  # for older ones it leaves quantized cosine indexes alone
 INDEX_FILES = {"vector": 2, "id": 2, "text": 4}
 WAYS = ("missing", "empty", "torn", "zeroed")
@@ -56,7 +57,8 @@ def lives(release: tuple[int, ...], dice: Random) -> Iterator[tuple[str, Life]]:
     graph = f"index vector IVF_HNSW_SQ m=48 ef_construction=400 {cosine}" * quantized
     text = f"index text with_position=true base_tokenizer={'icu' if current else 'whitespace'}"
     rebuilds = "rebuild text" + "; rebuild vector" * quantized + "; rebuild id" * (release >= RIGHT_FILTERS)
-    yield "tuned", Life(f"create 1000 dimension=256; {graph}; {text}; index id; keep", mixed, [rebuilds])
+    keep = "keep" + " text:inverted" * (release < RIGHT_PARTIAL_UPSERTS)  # or the rule leaves it alone
+    yield "tuned", Life(f"create 1000 dimension=256; {graph}; {text}; index id; {keep}", mixed, [rebuilds])
     # With an index, older releases find an upserted row twice, or lack a feature flag.
     yield "stable", Life("create 2000 dimension=256; keep" + " vector id:btree" * current, small, row_ids="stable")
     deletes = ["append 1", "delete @ 130", "delete @ 130"]  # each tenth of 74 MB that goes calls for a rewrite
