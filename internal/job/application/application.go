@@ -30,6 +30,8 @@ type Application struct {
 	DistanceRanges bool `json:"distance_ranges"` // its queries have bounds on the distance
 	Rescores       bool `json:"rescores"`        // the score of each hit depends on which others the vector search has found
 
+	WholeRows bool `json:"whole_rows"` // it sends no partial upserts
+
 	Handles           string `json:"handles"`             // "fresh" if each call sees the newest version, else "open"
 	ReplacesTextIndex bool   `json:"replaces_text_index"` // within a search
 }

@@ -65,8 +65,9 @@ def maintain(table: Path, job: str, split: bool) -> None:
 
 
 def guarded(table: Path, job: str, reader: str, supervisor: Supervisor | None = None) -> None:
-    """Run a job with the table of findings. It may be refused, but must not fail."""
-    result = operations.run(request(table, job.upper(), reader), supervisor or Supervisor())
+    """Run a job with the table of findings, for a rule that names all indexes. It may be refused, but must not fail."""
+    asked = request(table, job.upper(), reader) | {"requested_columns": lance.dataset(table).schema.names}
+    result = operations.run(asked, supervisor or Supervisor())
     if result["outcome"] not in (Outcome.DONE, Outcome.NOTHING_TO_DO, Outcome.REFUSED):
         raise Failed(result["message"])
 

@@ -12,11 +12,11 @@ func TestARuleExtendsOnlyTheIndexThatItNamesForAnOldApplication(t *testing.T) {
 	d.says(0, "text_idx", "run", tb.folder, "--oldest-reader", "lancedb-0.30.0", "--index", "text:inverted")
 	tb.lance("append", "1")
 
-	d.says(0, "add --index text:inverted to the rule", "run", tb.folder, "--index", "")
+	d.says(0, "give the rule --index text:inverted", "run", tb.folder, "--index", "")
 	tb.lance("append", "1")
 	// Where the job succeeds with another index, the reason stands, too.
 	d.says(0, "", "run", tb.folder, "--index", "vec:ivf_flat")
 	tb.lance("append", "1")
-	d.says(0, "add --index text:inverted to the rule", "run", tb.folder, "--index", "vec:ivf_flat")
+	d.says(0, "give the rule --index text:inverted", "run", tb.folder, "--index", "vec:ivf_flat")
 	d.says(0, "indexed 300 rows in text_idx", "run", tb.folder, "--index", "text:inverted")
 }

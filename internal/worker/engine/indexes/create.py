@@ -19,6 +19,7 @@ from engine.lancelib.transactions import added, kind, removed, stub
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Measurement, Result
 from engine.quality import vectors
+from engine.safety import exposure
 from engine.safety.drafts import Drafts
 
 # A finished index can be committed after these. After others it could give wrong answers.
@@ -64,6 +65,7 @@ def rounds(job: Job, drafts: Drafts) -> Result:
             why = f"the column or the index {job.index!r} changed after the job was submitted"
             raise Failure(Outcome.STALE, why).then("submit it again")
         commit.check(job, ds, Change())
+        exposure.check_rebuild(job, ds)
         if not segment or not fits(attempts, ds, built):
             segment, built = Verifier(job, ds).build(drafts), ds.version
         tx = attempt(attempts, ds, segment)

@@ -17,7 +17,7 @@ from engine.lancelib.kinds import KINDS
 from engine.maintenance import rebuilds
 from engine.message import TABLE, Message, Reason, lancemaster
 from engine.outcome import Failure, Outcome
-from engine.safety import compatibility
+from engine.safety import compatibility, exposure
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -93,7 +93,8 @@ def rebuild(job: Job, name: str) -> int:
     is_vector = descriptions.is_vector(descriptions.type_of(index))
     rows = ds.count_rows(f"{fieldpaths.quoted(index.field_names[0])} IS NOT NULL" if is_vector else None)
     may_be_empty = not is_vector or compatibility.reader(job.request) >= OPENS_EMPTY_VECTOR_INDEXES
-    if kind and rows < kind.rows and may_be_empty:
+    stays_empty = exposure.kept_coverage(job, ds, name, descriptions.type_of(index)) == set()
+    if kind and (rows < kind.rows or stays_empty) and may_be_empty:
         return rebuilds.empty(job, ds, name)
     try:
         return retrain(job, name) if is_vector else rebuilds.run(job, name)

@@ -97,7 +97,8 @@ def empty(job: Job, ds: LanceDataset, name: str) -> int:
 def empty_scalar_segment(job: Job, ds: LanceDataset, index: rebuild.Damaged, recipe: Recipe) -> Index:
     """Lance builds some types without rows only in the call that commits them, so that is made in a clone."""
     with tempfile.TemporaryDirectory() as folder, cloned(job.table, ds, 0, folder) as clone:
-        clone.create_scalar_index(index.column, name=index.name, replace=True, **recipe.arguments())
+        train = not ds.count_rows()  # without training, the rows that the table has stay unindexed
+        clone.create_scalar_index(index.column, name=index.name, replace=True, train=train, **recipe.arguments())
         made = transactions.read(clone, clone.version)
         if not made:
             raise ObstacleError("pylance cannot build it without rows")

@@ -22,11 +22,16 @@ def known() -> list[Facts]:
 
 def searching(ds: LanceDataset, column: str) -> Facts:
     """Return the facts of the table's application if its vector queries go to this column, or else none."""
+    facts = of(ds)
+    return facts if facts.get("vector") == column else {}
+
+
+def of(ds: LanceDataset) -> Facts:
     has = set(paths(ds.schema))
     for facts in known():
         top_level = {path.partition(".")[0] for path in facts["columns"]}
         if has.issuperset(facts["columns"]) and (not facts.get("only") or len(top_level) == len(ds.schema)):
-            return facts if facts["vector"] == column else {}
+            return facts
     return {}
 
 

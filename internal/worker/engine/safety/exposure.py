@@ -17,26 +17,31 @@ from engine.lancelib import descriptions, fieldpaths, manifest, rowids
 from engine.lancelib.descriptions import Parameters
 from engine.lancelib.kinds import KINDS
 from engine.message import Message, Reason, Severity, note
-from engine.safety import compatibility, own_optimize, partial_upserts, readers
+from engine.outcome import Failure, Outcome
+from engine.safety import applications, compatibility, own_optimize, partial_upserts, readers
+from engine.safety.compatibility import Version
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
+FINDS_UPDATED_TEXT_ONCE = (8, 0)
+
 
 class Bug(NamedTuple):
     harm: str
-    fixed_in: compatibility.Version
     evidence: Callable[[Job, LanceDataset], str]  # says how the table shows the call, if it does
+    fixed_in: Version
+    since: Version = ()
 
 
-DOUBLE_HITS = "its partial upsert of the column can double hits"
-STALE_TEXT = Bug(DOUBLE_HITS, (6, 0), partial_upserts.evidence)
-STALE_VECTORS = Bug(DOUBLE_HITS, partial_upserts.FIXED_IN, partial_upserts.evidence)
-FAILED_SEARCHES = Bug("its optimize() can make searches fail", (4, 0), own_optimize.evidence)
-HIDDEN_ROWS = Bug("its optimize() can hide rows from searches", own_optimize.FIXED_IN, own_optimize.evidence)
+DOUBLE_HITS = "its merge_insert of only some columns can make searches return rows twice"
+STALE_TEXT = Bug(DOUBLE_HITS, partial_upserts.evidence, fixed_in=(6, 0))
+STALE_VECTORS = Bug(DOUBLE_HITS, partial_upserts.evidence, partial_upserts.FIXED_IN)
+FAILED_SEARCHES = Bug("its optimize() can make searches fail", own_optimize.evidence, fixed_in=(4, 0), since=(3, 0))
+HIDDEN_ROWS = Bug("its optimize() can hide rows from searches", own_optimize.evidence, own_optimize.FIXED_IN)
 
 
-def bugs_of(reader: compatibility.Version, ds: LanceDataset, index_type: str) -> list[Bug]:
+def bugs_of(reader: Version, ds: LanceDataset, index_type: str) -> list[Bug]:
     """Return the bugs to which more fragments in an index would expose the application."""
     if index_type == "INVERTED":
         bugs = [STALE_TEXT, FAILED_SEARCHES]
@@ -46,11 +51,30 @@ def bugs_of(reader: compatibility.Version, ds: LanceDataset, index_type: str) ->
         return []
     if ds.has_stable_row_ids:
         bugs.append(HIDDEN_ROWS)
-    return [bug for bug in bugs if reader < bug.fixed_in]
+    return [bug for bug in bugs if bug.since <= reader < bug.fixed_in]
 
 
 def of_optimize(job: Job, ds: LanceDataset, index: IndexDescription) -> Message | None:
     """Return a warning if the index must not be optimized, or a note if it is despite a bug."""
+    is_submitted = job.request.get("by_name", False) and job.request["mutation_type"] == "OPTIMIZE"
+    return verdict(job, ds, index, is_submitted or is_requested(job, index.field_names[0]))
+
+
+def check_rebuild(job: Job, ds: LanceDataset) -> None:
+    """A rule rebuilds only an index that somebody has asked for, or that is wrong. A person may do so in any case."""
+    old = next((index for index in ds.describe_indices() if index.name == job.index), None)
+    if job.damaged or job.request.get("by_name") or not old:
+        return
+    why = verdict(job, ds, old, is_wanted=True)
+    if why and forbids(why):
+        raise Failure(Outcome.REFUSED, why)
+
+
+def forbids(why: Message | None) -> bool:
+    return why is not None and why.severity != Severity.NOTE
+
+
+def verdict(job: Job, ds: LanceDataset, index: IndexDescription, is_wanted: bool) -> Message | None:
     index_type = descriptions.type_of(index)
     bugs = bugs_of(compatibility.reader(job.request), ds, index_type)
     unindexed = {f.fragment_id for f in ds.get_fragments()}.difference(*(s.fragment_ids for s in index.segments))
@@ -58,30 +82,31 @@ def of_optimize(job: Job, ds: LanceDataset, index: IndexDescription) -> Message 
         return None
     if any(bug.harm == DOUBLE_HITS for bug in bugs) and partial_upserts.is_stale(ds, index):
         return None  # it finds rows twice already, which an optimize cures
-    fixed = max(bug.fixed_in for bug in bugs)[0]
-    why = (
-        f"{readers.used_with(job.request)}, and after an optimize of {index.name}, "
-        f"{', and '.join(bug.harm for bug in bugs)}; that is fixed in Lance {fixed}.0"
-    )
     # Once a segment has several fragments, a refusal no longer makes partial upserts safe.
     avoidable = [bug for bug in bugs if bug.harm != DOUBLE_HITS or partial_upserts.is_harmless(ds, index)]
-    if evidence := evidence_of(job, ds, avoidable):
-        return Message(Reason.EXPOSES_BUG, f"{why}, and {evidence}", readers.UPGRADE)
-    column = index.field_names[0]
-    is_submitted = job.request.get("by_name") and job.request["mutation_type"] == "OPTIMIZE"
-    if is_submitted or is_requested(job, column) or has_stale_rows(job, ds, unindexed):
-        return note(Reason.EXPOSES_BUG, why, f"avoid such calls, or {readers.UPGRADE}")
-    entry = shlex.quote(f"{column}:{index_type.lower()}")
-    cure = f"{readers.UPGRADE}, or if it never makes such calls, add --index {entry} to the rule"
-    return Message(Reason.EXPOSES_BUG, why, cure)
+    for bug in avoidable:
+        if evidence := bug.evidence(job, ds):
+            return Message(Reason.EXPOSES_BUG, f"{described(job, index, [bug])}; {evidence}", upgrade([bug]))
+    if applications.of(ds).get("whole_rows"):
+        bugs = [bug for bug in bugs if bug.harm != DOUBLE_HITS]
+    if not bugs:
+        return None
+    if is_wanted or has_updated_rows(job, ds, index_type, unindexed):
+        return note(Reason.EXPOSES_BUG, described(job, index, bugs), f"avoid such calls, or {upgrade(bugs)}")
+    entry = shlex.quote(f"{index.field_names[0]}:{index_type.lower()}")
+    cure = f"{upgrade(bugs)}, or if it never makes such calls, give the rule --index {entry} along with its other ones"
+    return Message(Reason.EXPOSES_BUG, described(job, index, bugs), cure)
 
 
-def forbids(verdict: Message | None) -> bool:
-    return verdict is not None and verdict.severity != Severity.NOTE
+def described(job: Job, index: IndexDescription, bugs: list[Bug]) -> str:
+    harms = ", and ".join(bug.harm for bug in bugs)
+    return f"{readers.used_with(job.request)}, and once new rows are in {index.name}, {harms}"
 
 
-def evidence_of(job: Job, ds: LanceDataset, bugs: list[Bug]) -> str:
-    return next(filter(None, (bug.evidence(job, ds) for bug in bugs)), "")
+def upgrade(bugs: list[Bug]) -> str:
+    fixed = max(bug.fixed_in for bug in bugs)
+    release = next(r for r in compatibility.table()["releases"] if compatibility.version(r["lance"]) >= fixed)
+    return f"{readers.UPGRADE} to {compatibility.name(release)}"
 
 
 def is_requested(job: Job, column: str) -> bool:
@@ -90,35 +115,33 @@ def is_requested(job: Job, column: str) -> bool:
     return column.replace("`", "").lower() in requested
 
 
-def has_stale_rows(job: Job, ds: LanceDataset, unindexed: set[int]) -> bool:
+def has_updated_rows(job: Job, ds: LanceDataset, index_type: str, unindexed: set[int]) -> bool:
     """With stable row ids, an older Lance can find an updated row by its old values too, which an optimize cures."""
-    if not ds.has_stable_row_ids or compatibility.reader(job.request) >= rowids.FINDS_MOVED_ROWS_ONCE:
+    fixed = FINDS_UPDATED_TEXT_ONCE if index_type == "INVERTED" else rowids.FINDS_MOVED_ROWS_ONCE
+    if not ds.has_stable_row_ids or compatibility.reader(job.request) >= fixed:
         return False
     return bool(unindexed) and rowids.LiveIds(ds).overlap_with_earlier(unindexed)
+
+
+def kept_coverage(job: Job, ds: LanceDataset, name: str, index_type: str) -> set[int] | None:
+    """Return the fragments of an index if an erasure or a repair must add no others, which nobody has asked it to."""
+    if not bugs_of(compatibility.reader(job.request), ds, index_type):
+        return None
+    segments = manifest.stored(job.table, ds.version)[1].segments()
+    covered = {number for segment in segments if segment.name == name for number in segment.fragments}
+    return covered.intersection(f.fragment_id for f in ds.get_fragments())
 
 
 def fragments_to_index(job: Job, ds: LanceDataset, index_type: str, settings: Parameters) -> list[int]:
     """Return the fragments for a build: all, or those of the old index, or the largest if those are too few."""
     fragments = ds.get_fragments()
     ids = [f.fragment_id for f in fragments]
-    bugs = bugs_of(compatibility.reader(job.request), ds, index_type)
-    if len(ids) <= 1 or may_add_fragments(job, ds, bugs):
+    kept = kept_coverage(job, ds, job.index, index_type) if job.damaged and len(ids) > 1 else None
+    if kept is None or len(kept) == len(ids):
         return ids
-    segments = manifest.stored(job.table, ds.version)[1].segments()
-    covered = {number for s in segments if s.name == job.index for number in s.fragments}
     least = max(KINDS[index_type].rows, settings.get("num_partitions", 0), 1)
     has_value = f"{fieldpaths.path(ds, job.request['column_name'])} IS NOT NULL"
-    for choice in ([f for f in fragments if f.fragment_id in covered], [max(fragments, key=lambda f: f.count_rows())]):
-        if len(choice) == len(ids) or sum(f.count_rows(has_value) for f in choice) >= least:
+    for choice in ([f for f in fragments if f.fragment_id in kept], [max(fragments, key=lambda f: f.count_rows())]):
+        if sum(f.count_rows(has_value) for f in choice) >= least:
             return [f.fragment_id for f in choice]
     return ids
-
-
-def may_add_fragments(job: Job, ds: LanceDataset, bugs: list[Bug]) -> bool:
-    """Somebody has asked for each new index. Nobody has asked an erasure or a repair to index more than there was."""
-    if not bugs or job.request["mutation_type"] == "CREATE":
-        return True
-    if job.damaged:
-        return False
-    is_submitted = job.request.get("by_name", False)
-    return is_submitted or (is_requested(job, job.request["column_name"]) and not evidence_of(job, ds, bugs))

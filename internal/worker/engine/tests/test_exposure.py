@@ -30,7 +30,7 @@ def test_an_index_that_nobody_has_asked_for_is_left_alone(tmp_path, column, stab
     assert lance.dataset(ds.uri).version == ds.version
     ended = keep(ds.uri, "OPTIMIZE", oldest_reader=fixed)
     assert ended["outcome"] == Outcome.DONE
-    assert "fixed in Lance" not in ended["message"]
+    assert "once new rows" not in ended["message"]
 
 
 @pytest.mark.parametrize("asked", [{"by_name": True}, {"requested_columns": ["`Text`"]}])
@@ -38,7 +38,7 @@ def test_whoever_asks_for_it_is_told_of_the_bug(tmp_path, asked):
     ds = table(tmp_path)
     ended = keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, **asked)
     assert ended["outcome"] == Outcome.DONE
-    assert "partial upsert of the column can double hits" in ended["message"]
+    assert "can make searches return rows twice" in ended["message"]
     assert covered(ds.uri) == 3
 
 
@@ -60,27 +60,34 @@ def test_segments_of_one_fragment_are_not_merged(tmp_path):
 
 
 @pytest.mark.long
-def test_updated_rows_that_are_found_twice_are_indexed(tmp_path):
-    ds = test_own_optimize.table(tmp_path, "text", stable=True)
-    ds.update({"text": "'fox'"}, "id = 7")
-    assert keep(ds.uri, "OPTIMIZE", oldest_reader="10.0.0")["reason"] == "EXPOSES_BUG"
-    assert keep(ds.uri, "OPTIMIZE", oldest_reader="9.0.0")["outcome"] == Outcome.DONE
+@pytest.mark.parametrize(("column", "stale", "right"), [("text", "7.0.0", "8.0.0"), ("vector", "9.0.0", "10.0.0")])
+def test_updated_rows_that_are_found_twice_are_indexed(tmp_path, column, stale, right):
+    ds = test_own_optimize.table(tmp_path, column, stable=True)
+    ds.merge_insert("id").when_matched_update_all().execute(rows(range(7, 8)))
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader=right)["reason"] == "EXPOSES_BUG"
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader=stale)["outcome"] == Outcome.DONE
 
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("asked", "was_patched", "fragments"),
-    [
-        ({}, False, 1),
-        ({"requested_columns": ["text"]}, False, 3),
-        ({"requested_columns": ["text"]}, True, 1),
-        ({"by_name": True}, True, 3),
-    ],
+    ("asked", "was_patched", "outcome", "fragments"),
+    [({}, False, Outcome.DONE, 3), ({}, True, Outcome.REFUSED, 1), ({"by_name": True}, True, Outcome.DONE, 3)],
 )
-def test_a_rebuild_adds_fragments_only_on_request(tmp_path, asked, was_patched, fragments):
+def test_a_rebuild_covers_all_rows_or_is_refused(tmp_path, asked, was_patched, outcome, fragments):
+    """A rule would repeat one that leaves the new rows out, since they still outnumber the indexed ones."""
     ds = table(tmp_path)
     if was_patched:
         patch(ds, 115, "note")
     index = {"index_name": "text_idx", "column_name": "text", "index_type": "INVERTED"}
-    assert keep(ds.uri, "REPLACE", oldest_reader=OLD, **index, **asked)["outcome"] == Outcome.DONE
+    assert keep(ds.uri, "REPLACE", oldest_reader=OLD, **index, **asked)["outcome"] == outcome
     assert covered(ds.uri) == fragments
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("reader", "outcome"), [("2.0.0", Outcome.DONE), ("3.0.0", Outcome.REFUSED)])
+def test_an_application_may_be_known_to_send_no_partial_upserts(tmp_path, reader, outcome):
+    ds = lance.write_dataset(rows(range(40)), tmp_path, data_storage_version="2.0")
+    ds.create_scalar_index("text", "INVERTED", remove_stop_words=False, format_version=1)
+    ds.insert(rows(range(40, 50)))
+    ds.add_columns(dict.fromkeys(["category", "scope", "importance", "timestamp", "metadata"], "'x'"))
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader=reader)["outcome"] == outcome
