@@ -96,8 +96,13 @@ class Purge:
 
 
 def drop_deleted_rows(index: Index) -> None:
-    """A merge also indexes the new rows. Where that is forbidden, a rebuild leaves them out."""
+    """A merge also indexes the new rows. Where that is forbidden, a rebuild leaves them out.
+
+    That of a vector index is trained again, which takes long and changes its results, so no rule does it unasked.
+    """
     if index.new_rows and exposure.forbids(exposure.of_optimize(index.job, index.ds, index.description)):
+        if descriptions.is_vector(descriptions.type_of(index.description)) and not index.job.request.get("by_name"):
+            return
         with contextlib.suppress(rebuilds.ObstacleError, rebuilds.OvertakenError):
             rebuilds.run(index.job, index.name)
         index.ds.checkout_latest()
