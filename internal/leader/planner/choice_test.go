@@ -147,7 +147,7 @@ func TestAnIndexThatAwaitsAnUpgradeIsNotTriedInEachRun(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	refused := job.Backoff{
 		Mutation: mutation.Optimize, Index: "text_idx", Cause: job.CauseFailed, Outcome: job.OutcomeRefused, Code: reason.ExposesBug,
-		Message: "partial upserts", Failures: 1, TriedAt: times.MillisOf(now.Add(-time.Minute)), RetryAt: times.MillisOf(now.Add(time.Hour)),
+		Message: "partial upserts", Failures: 1, TriedAt: times.MillisOf(now.Add(-time.Minute)), RetryAt: times.MillisOf(now.Add(time.Minute)),
 	}
 	plan := For(Input{
 		Table: "lake/t",
@@ -157,11 +157,14 @@ func TestAnIndexThatAwaitsAnUpgradeIsNotTriedInEachRun(t *testing.T) {
 			Fields:  []lance.Field{{ParentID: -1, Name: "text", LogicalType: "string"}},
 			Indexes: []lance.Index{{Name: "text_idx", Type: indextype.Inverted, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0), DatasetVersion: 1}},
 		},
-		Status:   &job.PlannerStatus{Backoffs: []job.Backoff{refused}},
+		Status: &job.PlannerStatus{
+			Backoffs: []job.Backoff{refused},
+			Indexes:  []job.IndexStatus{{Name: "text_idx", Column: "text", OptimizedAt: times.MillisOf(now)}},
+		},
 		Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now, Evidence: Evidence{CatchUp: now},
 	})
 	left := slices.DeleteFunc(plan.Tasks, func(c Chore) bool { return c.Mutation != mutation.Optimize })
-	if len(left) != 1 || left[0].Due(now) || left[0].Wrong || !left[0].Refused {
+	if len(left) != 1 || left[0].Due(now) || left[0].Wrong || !left[0].Refused || left[0].Why.Code != reason.ExposesBug {
 		t.Errorf("the optimizes are %+v", left)
 	}
 }

@@ -25,7 +25,7 @@ REMOVED_INDEXES = 2  # the field of CreateIndex
 
 def evidence(job: Job, ds: LanceDataset) -> str:
     version = last_call(job.table, ds)
-    return f"it has called optimize(), as version {version} shows" if version else ""
+    return f"version {version} is from such a call, or from its own compaction" if version else ""
 
 
 def last_call(table: Table, ds: LanceDataset) -> int:

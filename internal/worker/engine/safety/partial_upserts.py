@@ -49,8 +49,11 @@ def is_harmless(ds: LanceDataset, index: IndexDescription) -> bool:
 
 def is_stale(ds: LanceDataset, index: IndexDescription) -> bool:
     """Say whether an index may have values that such an upsert has replaced."""
-    if not is_harmless(ds, index) and Features.of(ds, index).rewritten_columns:
+    features = Features.of(ds, index)
+    if not is_harmless(ds, index) and features.rewritten_columns:
         return True
+    if features.has("column=multivector"):  # it has several entries for a row
+        return False
     covered = {number for segment in index.segments for number in segment.fragment_ids}
     rows = [f.physical_rows for f in ds.get_fragments() if f.fragment_id in covered]
     # After a compaction only the number of entries shows it, unless the extra ones are of a deleted fragment.

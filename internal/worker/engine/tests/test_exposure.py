@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import lance
+import pyarrow as pa
 import pytest
 
 from engine.outcome import Outcome
+from engine.safety import partial_upserts
 from engine.tests import test_own_optimize
 from engine.tests.test_maintenance import keep
 from engine.tests.test_partial_upserts import OLD, covered, patch, rows, table
@@ -91,3 +93,25 @@ def test_an_application_may_be_known_to_send_no_partial_upserts(tmp_path, reader
     ds.insert(rows(range(40, 50)))
     ds.add_columns(dict.fromkeys(["category", "scope", "importance", "timestamp", "metadata"], "'x'"))
     assert keep(ds.uri, "OPTIMIZE", oldest_reader=reader)["outcome"] == outcome
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("column", "by_name", "rebuilt"), [("text", False, 1), ("vector", True, 1), ("vector", False, 0)]
+)
+def test_the_compaction_of_a_rule_retrains_no_vector_index(tmp_path, column, by_name, rebuilt):
+    ds = test_own_optimize.table(tmp_path, column, stable=True)
+    ds.delete("id < 10")
+    ds.insert(rows(range(40, 50)))
+    ended = keep(ds.uri, "COMPACT", oldest_reader="14.0.0", by_name=by_name)
+    assert ended.get("figures", {}).get("indexes_rebuilt", 0) == rebuilt, ended
+    assert ("fragments with deleted rows stay" in ended["message"]) != rebuilt
+    assert lance.dataset(ds.uri).describe_indices()[0].num_rows_indexed == 30
+
+
+@pytest.mark.long
+def test_the_many_entries_of_a_multivector_are_not_stale(tmp_path):
+    points = pa.array([[[n, 1.0], [1.0, n]] for n in range(300)], pa.list_(pa.list_(pa.float32(), 2)))
+    ds = lance.write_dataset(pa.table({"points": points}), tmp_path)
+    ds.create_index("points", "IVF_FLAT", metric="cosine", num_partitions=1)
+    assert not partial_upserts.is_stale(ds, ds.describe_indices()[0])
