@@ -254,7 +254,6 @@ class Race:
         table = self._table
         took = 0.0
         for _ in range(RACES):
-            self._has_waited()
             if not self._guarded:
                 ds = table.open()
                 path, head = manifest.stored(table, ds.version)
@@ -263,6 +262,8 @@ class Race:
                 derived.check_copy(table, ds, head)
                 list(table.files.each(self._needs, self._require))
                 self._guarded = successors.shape(head)
+            if self._has_waited():  # after the guards, which would outlast the clearance on an object store
+                continue
             permit = Permit(self._job, lambda: self._guard(table.open()))
             permit.require()
             newest = ds.latest_version

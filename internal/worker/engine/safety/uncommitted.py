@@ -79,7 +79,7 @@ class Uncommitted:
             if fnmatch(file.path, "_lancemaster/drafts-*.json") and file not in self._lists:
                 self._lists.add(file)
                 with contextlib.suppress(OSError, LookupError, TypeError, ValueError):  # it is gone, or damaged
-                    self._own.update(json.loads(self.table.files.content(file.path) or b"")["paths"])
+                    self._own.update(json.loads(self.table.files.whole(file.path))["paths"])
 
     def _is_left(self, file: Entry) -> bool:
         """Say whether a file is from the time of an interrupted job of ours that wrote such files."""

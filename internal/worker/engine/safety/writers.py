@@ -64,10 +64,11 @@ class Writers:
         self.paused = 0.0  # seconds for which the job has waited for pauses
         self.lease = holds.Lease(job.main)
         self.clear_until = -math.inf  # by the monotonic clock
+        self._foreseen_until = -math.inf
 
     def foresee(self) -> None:
         """Postpone work whose commit could not land. Work need not wait for a pause that is going to come."""
-        if time.monotonic() >= self.clear_until:
+        if time.monotonic() >= max(self.clear_until, self._foreseen_until):
             self.wait(committing=False)
 
     def wait(self, *, committing: bool) -> bool:
@@ -98,7 +99,9 @@ class Writers:
             last = obstacle
             if obstacle.patient:
                 self.job.supervisor.progress("waiting for a writer")
-            time.sleep(max(POLL, min(obstacle.ends or PAUSE_POLL, PAUSE_POLL) if obstacle.patient else 0))
+                time.sleep(max(POLL, min(obstacle.ends or PAUSE_POLL, PAUSE_POLL)))
+            else:
+                time.sleep(max(looked + POLL - now, 0))
             self.paused += 0 if obstacle.file else time.monotonic() - looked
 
     def check_holds(self) -> None:
@@ -115,7 +118,8 @@ class Writers:
 
     def _look(self, *, begins_commit: bool = False) -> Obstacle | None:
         activity = self._activity
-        self.clear_until = -math.inf
+        began = time.monotonic()
+        self.clear_until = self._foreseen_until = -math.inf
         self._reading = None
         activity.update()
         now = time.time() + self.lease.skew(activity.files)
@@ -142,7 +146,9 @@ class Writers:
             self._reading = (writer.rhythm.last, obstacle.why) if is_batch else None
             return obstacle
         fresh = FRESH if is_batch else max(FRESH, REST * activity.listing_took)
-        self.clear_until = time.monotonic() + min(fresh, closes - now)
+        ended = time.monotonic()
+        self.clear_until = ended + min(fresh, closes - now)
+        self._foreseen_until = ended + REST * (ended - began)  # a forecast only spares work, so it must cost little
         return None
 
     def _is_announced(self, writer: Writer) -> bool:

@@ -20,6 +20,7 @@ from lance.optimize import CompactionTask
 from engine.lancelib import manifest
 from engine.lancelib.files import birth_time
 from engine.lancelib.references import References
+from engine.maintenance.landing import Landing
 from engine.outcome import Outcome
 from engine.safety import holds, uncommitted, writers
 from engine.tests.conftest import ROWS, rows
@@ -177,6 +178,18 @@ def test_a_deletion_file_is_seen_up_to_the_commit(uri, stage, monkeypatch):
     before = files(uri)
     assert postponed(compact_while(uri, stage, lambda: deletion(uri)))
     assert (files(uri), len(lance.dataset(uri).get_fragments())) == (before, 3)
+
+
+def test_the_listing_for_a_commit_follows_its_guards(uri, monkeypatch):
+    guard = Landing._guard
+
+    def guard_beside_a_writer(*arguments):
+        guard(*arguments)
+        deletion(uri)
+
+    monkeypatch.setattr(Landing, "_guard", guard_beside_a_writer)
+    monkeypatch.setattr(writers, "FRESH", 3600)
+    assert postponed(keep(uri, "COMPACT"))
 
 
 @pytest.mark.parametrize("kind", PREPARED)
