@@ -59,7 +59,7 @@ def lent_versions(table: Table) -> list[int] | None:
 
 
 def waits_for_a_write(table: Table, message: str) -> bool:
-    """The new file of a failed write looks like that of a running one, which a barrier could make fail."""
+    """The new file of a failed write looks like that of a running one, which our commit could make fail."""
     named = re.search(r"somebody is preparing a commit.*? (\S+/\S+\.lance)", message)
     if not named or not (table.path / named[1]).exists():
         return False

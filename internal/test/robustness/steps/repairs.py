@@ -5,7 +5,7 @@ import shutil
 from dataclasses import replace
 
 from robustness import Failed, reading, require
-from robustness.checks import losses, roots
+from robustness.checks import cleanups, compactions, losses, roots
 from robustness.checks.losses import OUTDATED, UNATTENDED
 from robustness.checks.rows import differences
 from robustness.model import CRASH, Change, Fork, Incident, Model, Result, Root, Rows, Undoable
@@ -158,7 +158,8 @@ def undo(table: Table, back: int) -> None:
     result = table.driver.undo(table, job.result)
     if result["outcome"] != "done":
         require(table.contents() == before, "a refused undo has changed the table", result["message"])
-        require(result["outcome"] in jobs.ORDERLY, "UNDO fails", result["message"])
+        postponed = compactions.may_have_leftovers(table) and cleanups.waits_for_a_write(table, result["message"])
+        require(result["outcome"] in jobs.ORDERLY or postponed, "UNDO fails", result["message"])
         return
     model.undoable.remove(job)
     if not job.incident:
