@@ -49,7 +49,7 @@ def of_batches(commits: Sequence[float], lead: float = 0, longest_seen: float = 
 
     `lead` is the most that its first statement can have taken, and `longest_seen` what one has provably taken.
     """
-    gaps = [later - earlier for earlier, later in itertools.pairwise(commits)]
+    gaps = gaps_of(commits)
     shortest = shortest_pause(gaps, longest_seen)
     work = [gap for gap in gaps if gap < shortest]
     pauses = [gap for gap in gaps if gap >= shortest]
@@ -58,7 +58,7 @@ def of_batches(commits: Sequence[float], lead: float = 0, longest_seen: float = 
         unseen = max(longest, 0 if work else min([lead, *gaps[-1:]]))
         stopped = max(STOPPED, min(2 * unseen, LONGEST), 2 * longest_seen)
         return Rhythm(commits[-1], ((0, stopped),), pauses=False, gap=median(work or [unseen]))
-    *earlier, present = bursts(gaps, shortest)
+    *earlier, present = map(len, bursts(commits, shortest))
     opens = MARGIN * longest
     if present < min(earlier[1:]):  # the job has not made all its usual commits
         opens = max(2 * opens, STOPPED)
@@ -92,20 +92,41 @@ def is_scheduled(gaps: Sequence[float]) -> bool:
     return abs(mean - period) <= DRIFT * period and all(abs(gap - period) <= JITTER * period for gap in gaps)
 
 
-def bursts(gaps: Sequence[float], shortest: float) -> list[int]:
-    """Return the number of commits between each two pauses, with those before the first and after the last."""
-    counts = [1]
-    for gap in gaps:
-        if gap >= shortest:
-            counts.append(0)
-        counts[-1] += 1
-    return counts
+def gaps_of(commits: Sequence[float]) -> list[float]:
+    return [later - earlier for earlier, later in itertools.pairwise(commits)]
+
+
+def bursts(commits: Sequence[float], shortest: float) -> list[list[float]]:
+    """Return the commits between each two pauses, with those before the first and after the last."""
+    found = [[commits[0]]]
+    for earlier, later in itertools.pairwise(commits):
+        if later - earlier >= shortest:
+            found.append([])
+        found[-1].append(later)
+    return found
+
+
+def false_pause(commits: Sequence[float], compactions: Sequence[float], longest_seen: float) -> float:
+    """Return the length of what has passed for a pause and is a statement, or 0.
+
+    A long statement that always follows a short one looks like a pause, until a compaction fails it. Its commit is then
+    missing from a burst. Jobs also fail by themselves, so that must be the rule after a compaction.
+    """
+    gaps = gaps_of(commits)
+    shortest = shortest_pause(gaps, longest_seen)
+    sizes: dict[bool, list[int]] = {False: [], True: []}  # of the complete bursts, by whether they follow a compaction
+    for before, burst in itertools.pairwise(bursts(commits, shortest)[:-1]):
+        sizes[any(before[-1] < at < burst[0] for at in compactions)].append(len(burst))
+    usual = set(sizes[False])
+    if len(usual) != 1 or 2 * sum(size < min(usual) for size in sizes[True]) <= len(sizes[True]):
+        return 0
+    return median(gap for gap in gaps if gap >= shortest)
 
 
 def of_retried(commits: Sequence[float], most: float) -> Rhythm:
     """Describe a writer that retries, and whose writes have taken `most` seconds or any shorter time."""
     took = 1.25 * most if most <= LONGEST_RETRIED else min(most / 2, LONGEST_RETRIED)
-    gaps = [later - earlier for earlier, later in itertools.pairwise(commits)] or [min(most, LONGEST_RETRIED)]
+    gaps = gaps_of(commits) or [min(most, LONGEST_RETRIED)]
     closed = []
     for gap in gaps:
         resumes = gap - took if len(commits) > 1 else 0

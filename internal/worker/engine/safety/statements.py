@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import json
 import math
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, astuple, dataclass, field, replace
 
 from engine.outcome import Failure
 from engine.safety import owner, rhythm
@@ -34,6 +34,8 @@ class Memory:
 
     statements: list[float] = field(default_factory=list)
     lost: float = 0  # when an update last lost to a compaction, and was not repeated in time
+    false_pause: float = 0  # seconds; see rhythm.false_pause
+    misled: float = 0  # when that was found
 
 
 @dataclass(frozen=True)
@@ -61,7 +63,7 @@ class Statements:
         found = activity.of(Kind.STATEMENT) + slow
         times = {*self._memory().statements, *(write.at for write in found)}
         statements = sorted(at for at in times if now - at < FORGOTTEN)[-REMEMBERED:]
-        self._remember(Memory(statements, lost if now - lost < FORGOTTEN else 0))
+        self._remember(replace(self._memory(), statements=statements, lost=lost if now - lost < FORGOTTEN else 0))
         backfills = self._backfills()
         statements = sorted({*statements, *(write.at for write in backfills if now - write.at < FORGOTTEN)})
         if not statements:
@@ -70,7 +72,16 @@ class Statements:
         earlier = [write.at for write in activity.of(*ROW_CHANGES) if write.at < commits[0]]
         lead = commits[0] - earlier[-1] if earlier else 0
         seen = max(map(activity.took, found + backfills), default=0)
+        seen = max(seen, self._false_pause(commits, seen, now))
         return Writer(rhythm.of_batches(commits, lead, seen), "a writer that cannot retry in time", is_batch=True)
+
+    def _false_pause(self, commits: list[float], seen: float, now: float) -> float:
+        """One failed statement is remembered, so that no further one is put at risk."""
+        if now - self._memory().misled < FORGOTTEN:
+            return self._memory().false_pause
+        found = rhythm.false_pause(commits, [write.at for write in self.activity.of(Kind.REWRITE)], seen)
+        self._remember(replace(self._memory(), false_pause=found, misled=now if found else 0))
+        return found
 
     def _backfills(self) -> list[Write]:
         """A single one is a migration, which is over once the application writes again."""
@@ -130,7 +141,8 @@ class Statements:
             if PATH in self.activity.files:
                 with contextlib.suppress(TypeError, ValueError):  # a damaged file is replaced
                     stored = Memory(**json.loads(self.activity.table.files.content(PATH) or b"{}"))
-                    self._stored = Memory(list(map(float, stored.statements)), float(stored.lost))
+                    statements, *others = astuple(stored)
+                    self._stored = Memory(list(map(float, statements)), *map(float, others))
         return self._stored
 
     def _remember(self, memory: Memory) -> None:

@@ -79,6 +79,24 @@ def test_a_job_without_pauses_leaves_no_window(lengths):
         assert not list(windows(spans, functools.partial(rhythm.of_batches, lead=spans[0][1]), 1)), seed
 
 
+def commits_of(sizes: list[int]) -> list[float]:
+    """Return those of an hourly job that makes so many in each run."""
+    return [HOUR * run + 5 * number for run, size in enumerate(sizes) for number in range(size)]
+
+
+@pytest.mark.parametrize(("sizes", "compacted_before", "is_false"), [
+    ([2, 2, 2, 1, 2], [3], True),
+    ([2, 2, 2, 2, 1], [4], False),  # that run is not over
+    ([2, 2, 2, 1, 2], [], False),
+    ([2, 2, 2, 2, 1, 2], [3, 4], False),  # the job has survived a compaction, so it has failed by itself
+    ([2, 3, 2, 1, 2], [3], False),  # it has no usual number of commits
+])  # fmt: skip
+def test_a_pause_is_false_if_compactions_cost_the_job_a_commit(sizes, compacted_before, is_false):
+    compactions = [HOUR * run - 30 * MINUTE for run in compacted_before]
+    found = rhythm.false_pause(commits_of(sizes), compactions, 0)
+    assert found == (pytest.approx(HOUR, abs=10) if is_false else 0)
+
+
 def test_a_job_that_has_ended_leaves_the_table_free():
     found = rhythm.of_batches([end for _, end in play(1, [12, 5], (0, 0))])
     assert found.window(found.last) == (found.last + rhythm.STOPPED, float("inf"))
@@ -111,7 +129,8 @@ class History:
         if memory.exists():
             stored = json.loads(memory.read_text())
             earlier = [at - seconds for at in stored["statements"]]
-            memory.write_text(json.dumps({"statements": earlier, "lost": max(stored["lost"] - seconds, 0)}))
+            moments = {key: max(stored[key] - seconds, 0) for key in ("lost", "misled")}
+            memory.write_text(json.dumps(stored | moments | {"statements": earlier}))
         return self
 
     def statement(self) -> History:
@@ -150,6 +169,19 @@ def test_a_rule_compacts_in_the_pauses_of_statements(history, silence, lands):
         history.sleep(5000).statement().sleep(500).statement()
     ended = history.sleep(silence).compact()
     assert ended["outcome"] == (Outcome.DONE if lands else Outcome.CONFLICT)
+
+
+def test_a_long_statement_that_has_passed_for_a_pause_fails_only_once(history):
+    for _ in range(3):
+        history.sleep(5000).statement().sleep(500).statement()
+    assert history.sleep(1000).compact()["outcome"] == Outcome.DONE
+    history.sleep(4500).statement()  # the long one has failed
+    for _ in range(3):
+        history.sleep(5000).statement().sleep(500).statement()
+        assert postponed(history.sleep(1000).compact())
+        for file in Path(history.uri, "_transactions").iterdir():
+            file.unlink()
+    assert history.sleep(12_000).compact()["outcome"] == Outcome.DONE
 
 
 def test_without_a_pause_it_names_the_cures_and_a_person_may_compact(history):
