@@ -166,6 +166,13 @@ class Store:
         return session.open_writer(inner, schema=schema, version=version)
 
     def content(self, path: str) -> bytes | None:
+        """Read a file, mostly with one request. Return None if it is missing."""
+        try:
+            if len(content := self.whole(path)) < LARGEST_WHOLE:
+                return content
+        except (OSError, RuntimeError, ValueError):  # also for an empty file
+            if not self.contains(path):
+                return None
         size = self.size(path)
         return None if size is None else self.read(path, 0, size)
 

@@ -157,6 +157,7 @@ class Drafts:
             return
         self._job.supervisor.drafts([self._name])
         self._claimed = True
+        self._job.own.add(f"{self._name}.json")
         self._table.files.write(self.claim, b"")
         if root := disk.local(self._table.uri):
             file = self._held.enter_context((root / self.claim).open("rb"))

@@ -76,10 +76,11 @@ class Uncommitted:
     def _add_drafts(self) -> None:
         """Take the files that other jobs of ours have listed for our own; see drafts.py."""
         for file in self.activity.under("_lancemaster"):
-            if fnmatch(file.path, "_lancemaster/drafts-*.json") and file not in self._lists:
+            is_known = file.path in self._own or file in self._lists
+            if not is_known and fnmatch(file.path, "_lancemaster/drafts-*.json"):
                 self._lists.add(file)
                 with contextlib.suppress(OSError, LookupError, TypeError, ValueError):  # it is gone, or damaged
-                    self._own.update(json.loads(self.table.files.whole(file.path))["paths"])
+                    self._own.update(json.loads(self.table.files.content(file.path) or b"")["paths"])
 
     def _is_left(self, file: Entry) -> bool:
         """Say whether a file is from the time of an interrupted job of ours that wrote such files."""
