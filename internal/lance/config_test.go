@@ -14,7 +14,7 @@ func TestARetentionIsReadAsLanceReadsIt(t *testing.T) {
 		"5ms": 0, "soon": 0, "": 0, "99999999999999999999years": longestSpan,
 	} {
 		var d Dataset
-		if d.noteConfig(RetentionKey, text); time.Duration(d.Retention) != want {
+		if d.noteConfig("lance.auto_cleanup.older_than", text); time.Duration(d.Retention) != want {
 			t.Errorf("%q is %v, want %v", text, d.Retention, want)
 		}
 	}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import threading
 import time
 from pathlib import Path
 
@@ -11,8 +12,9 @@ import lance
 import pytest
 
 from engine.lancelib import rehearsal
+from engine.lancelib.table import Table
 from engine.outcome import Outcome
-from engine.safety import holds
+from engine.safety import holds, writers
 from engine.tests.test_engine import append, request, run
 from engine.tests.test_erasure_busy import compact_while
 from engine.tests.test_maintenance import build, keep
@@ -49,6 +51,38 @@ def test_so_do_repairs_of_a_table_that_does_not_open(uri, kind):
     next(Path(uri, "_versions").glob("*.manifest")).write_bytes(b"")
     hold(uri)
     assert postponed(run(asked))
+
+
+def test_a_hold_that_begins_during_a_cleanup_keeps_the_versions(uri, monkeypatch):
+    check = writers.Writers.check_holds
+
+    def check_before_a_hold(self):
+        check(self)
+        hold(uri)
+
+    monkeypatch.setattr(writers.Writers, "check_holds", check_before_a_hold)
+    lance.dataset(uri).delete("id < 100")
+    versions = lance.dataset(uri).versions()
+    assert postponed(keep(uri, "CLEANUP"))
+    assert lance.dataset(uri).versions()[: len(versions)] == versions
+
+
+def test_a_lease_that_has_expired_does_not_stand_again_by_its_renewal(uri, monkeypatch):
+    monkeypatch.setattr(holds, "RENEWAL", 0)
+    lease = holds.Lease(Table(uri, None))
+    lease.take()
+    clock, write, renewals = time.time, lease._write, threading.Semaphore(0)
+
+    def write_after_a_freeze():
+        monkeypatch.setattr(time, "time", lambda: clock() + holds.TERM)
+        write()
+        renewals.release()
+
+    monkeypatch.setattr(lease, "_write", write_after_a_freeze)
+    assert all(renewals.acquire(timeout=60) for _ in range(2))
+    stands = lease.stands()
+    lease.release()
+    assert not stands
 
 
 def test_new_rows_are_indexed_meanwhile(uri):

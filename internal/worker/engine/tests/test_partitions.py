@@ -63,6 +63,12 @@ def test_the_fragments_of_a_day_merge_although_they_are_no_neighbours(tmp_path, 
         assert lance.dataset(uri).to_table(filter=f"id = {row['id']}").to_pylist() == [row]
 
 
+def test_a_large_fragment_is_not_rewritten_for_a_few_rows_of_its_day(tmp_path):
+    uri = str(tmp_path)
+    DECLARATIONS["config"](write(uri, [[1] * 5000, [2] * 5000, [3] * 5000, [1]]))
+    assert keep(uri, "COMPACT")["outcome"] == Outcome.NOTHING_TO_DO
+
+
 def test_lance_itself_commits_such_a_merge_too(tmp_path, through_lance):
     uri = str(tmp_path)
     ds = write(uri, [[1], [2]] * 3)
