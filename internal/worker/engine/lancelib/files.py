@@ -377,15 +377,13 @@ class LocalStore(Store):
     def read(self, path: str, offset: int, length: int) -> bytes:
         fd = os.open(self._prefix + path, os.O_RDONLY)
         try:
+            length = min(length, os.fstat(fd).st_size - offset)
             content = b""
             while len(content) < length and (more := os.pread(fd, length - len(content), offset + len(content))):
                 content += more
             return content
         finally:
             os.close(fd)
-
-    def whole(self, path: str) -> bytes:
-        return (self.folder / path).read_bytes()
 
     def adopt(self, folder: str, source: Path) -> None:
         for path in (*source.rglob("*"), source):
