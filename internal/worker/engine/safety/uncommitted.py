@@ -105,9 +105,9 @@ class Uncommitted:
 
         def survives_commits(file: Entry) -> bool:
             """A backfill does not. Whole rows are most likely those of a failed append, or of a lost optimize()."""
-            columns, present = self._columns_of(file), set(activity.ds.schema.names)
-            is_leftover = columns == present and not beside_batches and file.modified < now - LEFT_OVER
-            return columns <= present and not is_leftover
+            has_whole_rows = self._columns_of(file) == set(activity.ds.schema.names)
+            is_leftover = has_whole_rows and not beside_batches and file.modified < now - LEFT_OVER
+            return not self.adds_columns(file) and not is_leftover
 
         found = [f for f in files if is_data(f) and f.modified > activity.horizon and not activity.is_offered(f.path)]
         found = [file for file in found if not was_retried(file) and not self._was_repeated(file)]
@@ -143,6 +143,10 @@ class Uncommitted:
         is_open = open_elsewhere(folder / file.path) if folder else None
         may_grow = is_open is None or time.monotonic() - self._seen.setdefault(file, time.monotonic()) < patience
         return bool(is_open) or (may_grow and file.modified > now - SILENCE)
+
+    def adds_columns(self, file: Entry) -> bool:
+        """Say whether a data file is that of a backfill, which no client retries."""
+        return not is_temporary(file) and not self._columns_of(file) <= set(self.activity.ds.schema.names)
 
     def _columns_of(self, file: Entry) -> set[str]:
         if file.path not in self._columns:

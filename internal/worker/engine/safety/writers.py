@@ -163,12 +163,13 @@ class Writers:
         begun = activity.begun(file)
         if file.path.startswith("_indices/") or file.path in self._awaited:
             return False
-        if min(begun, activity.last(Kind.UPDATE, Kind.DELETE)) > now - PATIENCE:
-            return True
+        is_young = min(begun, activity.last(Kind.UPDATE, Kind.DELETE)) > now - PATIENCE
         if not is_data(file):
-            return False
-        longest = max(map(activity.took, activity.of(Kind.APPEND)[-APPENDS:]), default=0)
-        return min(begun, activity.last(Kind.APPEND)) > now - PATIENCE - rhythm.MARGIN * longest
+            return is_young
+        if not is_young:
+            longest = max(map(activity.took, activity.of(Kind.APPEND)[-APPENDS:]), default=0)
+            is_young = min(begun, activity.last(Kind.APPEND)) > now - PATIENCE - rhythm.MARGIN * longest
+        return is_young and not self._uncommitted.adds_columns(file)
 
 
 class Clearance:

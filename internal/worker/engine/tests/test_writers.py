@@ -180,6 +180,16 @@ def test_a_deletion_file_is_seen_up_to_the_commit(uri, stage, monkeypatch):
     assert (files(uri), len(lance.dataset(uri).get_fragments())) == (before, 3)
 
 
+@pytest.mark.parametrize("write", [lambda ds: ds.delete("id = 1"), lambda ds: ds.insert(ds.head(1))])
+def test_a_backfill_right_after_a_write_is_not_taken_for_the_next_one(uri, write, monkeypatch):
+    monkeypatch.setattr(writers, "PATIENCE", 3600)
+    monkeypatch.setattr(writers, "LONG_WAIT", 0)
+    write(lance.dataset(uri))
+    time.sleep(0.02)
+    lance.dataset(uri).get_fragments()[0].merge_columns({"next": "id + 1"})
+    assert postponed(keep(uri, "COMPACT"))
+
+
 def test_the_listing_for_a_commit_follows_its_guards(uri, monkeypatch):
     guard = Landing._guard
 
