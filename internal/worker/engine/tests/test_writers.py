@@ -202,6 +202,23 @@ def test_the_listing_for_a_commit_follows_its_guards(uri, monkeypatch):
     assert postponed(keep(uri, "COMPACT"))
 
 
+def test_the_guards_run_again_after_a_long_wait_for_a_writer(uri, monkeypatch):
+    wait = writers.Writers.wait
+
+    def wait_while_an_index_is_made(self, *, committing):
+        wait(self, committing=committing)
+        foreign = Path(uri, "_indices/fts/meta.json")
+        if not committing or foreign.exists():
+            return False
+        foreign.parent.mkdir(parents=True)
+        foreign.touch()
+        return True
+
+    monkeypatch.setattr(writers.Writers, "wait", wait_while_an_index_is_made)
+    assert keep(uri, "COMPACT").get("reason") == "FOREIGN_FILES"
+    assert len(lance.dataset(uri).get_fragments()) == 3
+
+
 @pytest.mark.parametrize("kind", PREPARED)
 def test_a_cleanup_keeps_the_version_that_its_writer_has_read(uri, kind):
     read = lance.dataset(uri).version
