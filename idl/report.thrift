@@ -100,6 +100,17 @@ struct TLanceIndexJobClones {
   4: required string error
 }
 
+/** A new key for the table of an invocation, or why there is none. */
+struct TLanceIndexJobKey {
+  /** The storage options that make up the key, and expires_at_millis. */
+  1: required map<string, string> storage_options
+  2: required string error
+  /** To ask again is not expected to help. */
+  3: required bool refused
+  /** What a person can do about the error. */
+  4: required string action
+}
+
 service ReportService {
   shared.TStatus reportLanceIndexJobResult(1: TLanceIndexJobReport report)
   shared.TStatus reportLanceIndexJobTermination(1: TLanceIndexJobTerminationReport report)
@@ -110,4 +121,6 @@ service ReportService {
   shared.TStatus permitLanceIndexJob(1: TLanceIndexJobPermitRequest request)
   /** For lancemaster's own workers, and only after a dispatch with rechecks_clones. */
   TLanceIndexJobClones findLanceIndexJobClones(1: TLanceIndexJobClonesRequest request)
+  /** For lancemaster's own workers, and only after a dispatch with the storage option lancemaster.vended. */
+  TLanceIndexJobKey renewLanceIndexJobKey(1: TLanceIndexJobPermitRequest request)
 }

@@ -3020,6 +3020,308 @@ func (p *TLanceIndexJobClones) String() string {
 	return fmt.Sprintf("TLanceIndexJobClones(%+v)", *p)
 }
 
+// A new key for the table of an invocation, or why there is none.
+//
+// Attributes:
+//   - StorageOptions: The storage options that make up the key, and expires_at_millis.
+//   - Error
+//   - Refused: To ask again is not expected to help.
+//   - Action: What a person can do about the error.
+type TLanceIndexJobKey struct {
+	StorageOptions map[string]string `thrift:"storage_options,1,required" db:"storage_options" json:"storage_options"`
+	Error          string            `thrift:"error,2,required" db:"error" json:"error"`
+	Refused        bool              `thrift:"refused,3,required" db:"refused" json:"refused"`
+	Action         string            `thrift:"action,4,required" db:"action" json:"action"`
+}
+
+func NewTLanceIndexJobKey() *TLanceIndexJobKey {
+	return &TLanceIndexJobKey{}
+}
+
+func (p *TLanceIndexJobKey) GetStorageOptions() map[string]string {
+	return p.StorageOptions
+}
+
+func (p *TLanceIndexJobKey) GetError() string {
+	return p.Error
+}
+
+func (p *TLanceIndexJobKey) GetRefused() bool {
+	return p.Refused
+}
+
+func (p *TLanceIndexJobKey) GetAction() string {
+	return p.Action
+}
+func (p *TLanceIndexJobKey) Read(ctx context.Context, iprot thrift.TProtocol) error {
+	if _, err := iprot.ReadStructBegin(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read error: ", p), err)
+	}
+
+	var issetStorageOptions bool = false
+	var issetError bool = false
+	var issetRefused bool = false
+	var issetAction bool = false
+
+	for {
+		_, fieldTypeId, fieldId, err := iprot.ReadFieldBegin(ctx)
+		if err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T field %d read error: ", p, fieldId), err)
+		}
+		if fieldTypeId == thrift.STOP {
+			break
+		}
+		switch fieldId {
+		case 1:
+			if fieldTypeId == thrift.MAP {
+				if err := p.ReadField1(ctx, iprot); err != nil {
+					return err
+				}
+				issetStorageOptions = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 2:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField2(ctx, iprot); err != nil {
+					return err
+				}
+				issetError = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 3:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField3(ctx, iprot); err != nil {
+					return err
+				}
+				issetRefused = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 4:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField4(ctx, iprot); err != nil {
+					return err
+				}
+				issetAction = true
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		default:
+			if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+				return err
+			}
+		}
+		if err := iprot.ReadFieldEnd(ctx); err != nil {
+			return err
+		}
+	}
+	if err := iprot.ReadStructEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read struct end error: ", p), err)
+	}
+	if !issetStorageOptions {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field StorageOptions is not set"))
+	}
+	if !issetError {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field Error is not set"))
+	}
+	if !issetRefused {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field Refused is not set"))
+	}
+	if !issetAction {
+		return thrift.NewTProtocolExceptionWithType(thrift.INVALID_DATA, fmt.Errorf("Required field Action is not set"))
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobKey) ReadField1(ctx context.Context, iprot thrift.TProtocol) error {
+	_, _, size, err := iprot.ReadMapBegin(ctx)
+	if err != nil {
+		return thrift.PrependError("error reading map begin: ", err)
+	}
+	tMap := make(map[string]string, size)
+	p.StorageOptions = tMap
+	for i := 0; i < size; i++ {
+		var _key7 string
+		if v, err := iprot.ReadString(ctx); err != nil {
+			return thrift.PrependError("error reading field 0: ", err)
+		} else {
+			_key7 = v
+		}
+		var _val8 string
+		if v, err := iprot.ReadString(ctx); err != nil {
+			return thrift.PrependError("error reading field 0: ", err)
+		} else {
+			_val8 = v
+		}
+		p.StorageOptions[_key7] = _val8
+	}
+	if err := iprot.ReadMapEnd(ctx); err != nil {
+		return thrift.PrependError("error reading map end: ", err)
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobKey) ReadField2(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 2: ", err)
+	} else {
+		p.Error = v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobKey) ReadField3(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 3: ", err)
+	} else {
+		p.Refused = v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobKey) ReadField4(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 4: ", err)
+	} else {
+		p.Action = v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobKey) Write(ctx context.Context, oprot thrift.TProtocol) error {
+	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobKey"); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
+	}
+	if p != nil {
+		if err := p.writeField1(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField2(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField3(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField4(ctx, oprot); err != nil {
+			return err
+		}
+	}
+	if err := oprot.WriteFieldStop(ctx); err != nil {
+		return thrift.PrependError("write field stop error: ", err)
+	}
+	if err := oprot.WriteStructEnd(ctx); err != nil {
+		return thrift.PrependError("write struct stop error: ", err)
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobKey) writeField1(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "storage_options", thrift.MAP, 1); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 1:storage_options: ", p), err)
+	}
+	if err := oprot.WriteMapBegin(ctx, thrift.STRING, thrift.STRING, len(p.StorageOptions)); err != nil {
+		return thrift.PrependError("error writing map begin: ", err)
+	}
+	for k, v := range p.StorageOptions {
+		if err := oprot.WriteString(ctx, string(k)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T. (0) field write error: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(v)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T. (0) field write error: ", p), err)
+		}
+	}
+	if err := oprot.WriteMapEnd(ctx); err != nil {
+		return thrift.PrependError("error writing map end: ", err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 1:storage_options: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobKey) writeField2(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "error", thrift.STRING, 2); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 2:error: ", p), err)
+	}
+	if err := oprot.WriteString(ctx, string(p.Error)); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T.error (2) field write error: ", p), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 2:error: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobKey) writeField3(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "refused", thrift.BOOL, 3); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 3:refused: ", p), err)
+	}
+	if err := oprot.WriteBool(ctx, bool(p.Refused)); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T.refused (3) field write error: ", p), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 3:refused: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobKey) writeField4(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "action", thrift.STRING, 4); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 4:action: ", p), err)
+	}
+	if err := oprot.WriteString(ctx, string(p.Action)); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T.action (4) field write error: ", p), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 4:action: ", p), err)
+	}
+	return err
+}
+
+func (p *TLanceIndexJobKey) Equals(other *TLanceIndexJobKey) bool {
+	if p == other {
+		return true
+	} else if p == nil || other == nil {
+		return false
+	}
+	if len(p.StorageOptions) != len(other.StorageOptions) {
+		return false
+	}
+	for k, _tgt := range p.StorageOptions {
+		_src9 := other.StorageOptions[k]
+		if _tgt != _src9 {
+			return false
+		}
+	}
+	if p.Error != other.Error {
+		return false
+	}
+	if p.Refused != other.Refused {
+		return false
+	}
+	if p.Action != other.Action {
+		return false
+	}
+	return true
+}
+
+func (p *TLanceIndexJobKey) String() string {
+	if p == nil {
+		return "<nil>"
+	}
+	return fmt.Sprintf("TLanceIndexJobKey(%+v)", *p)
+}
+
 type ReportService interface {
 	// Parameters:
 	//  - Report
@@ -3038,6 +3340,11 @@ type ReportService interface {
 	// Parameters:
 	//  - Request
 	FindLanceIndexJobClones(ctx context.Context, request *TLanceIndexJobClonesRequest) (_r *TLanceIndexJobClones, _err error)
+	// For lancemaster's own workers, and only after a dispatch with the storage option lancemaster.vended.
+	//
+	// Parameters:
+	//  - Request
+	RenewLanceIndexJobKey(ctx context.Context, request *TLanceIndexJobPermitRequest) (_r *TLanceIndexJobKey, _err error)
 }
 
 type ReportServiceClient struct {
@@ -3078,17 +3385,17 @@ func (p *ReportServiceClient) SetLastResponseMeta_(meta thrift.ResponseMeta) {
 // Parameters:
 //   - Report
 func (p *ReportServiceClient) ReportLanceIndexJobResult_(ctx context.Context, report *TLanceIndexJobReport) (_r *shared.TStatus, _err error) {
-	var _args7 ReportServiceReportLanceIndexJobResultArgs
-	_args7.Report = report
-	var _result9 ReportServiceReportLanceIndexJobResultResult
-	var _meta8 thrift.ResponseMeta
-	_meta8, _err = p.Client_().Call(ctx, "reportLanceIndexJobResult", &_args7, &_result9)
-	p.SetLastResponseMeta_(_meta8)
+	var _args10 ReportServiceReportLanceIndexJobResultArgs
+	_args10.Report = report
+	var _result12 ReportServiceReportLanceIndexJobResultResult
+	var _meta11 thrift.ResponseMeta
+	_meta11, _err = p.Client_().Call(ctx, "reportLanceIndexJobResult", &_args10, &_result12)
+	p.SetLastResponseMeta_(_meta11)
 	if _err != nil {
 		return
 	}
-	if _ret10 := _result9.GetSuccess(); _ret10 != nil {
-		return _ret10, nil
+	if _ret13 := _result12.GetSuccess(); _ret13 != nil {
+		return _ret13, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "reportLanceIndexJobResult failed: unknown result")
 }
@@ -3096,17 +3403,17 @@ func (p *ReportServiceClient) ReportLanceIndexJobResult_(ctx context.Context, re
 // Parameters:
 //   - Report
 func (p *ReportServiceClient) ReportLanceIndexJobTermination(ctx context.Context, report *TLanceIndexJobTerminationReport) (_r *shared.TStatus, _err error) {
-	var _args11 ReportServiceReportLanceIndexJobTerminationArgs
-	_args11.Report = report
-	var _result13 ReportServiceReportLanceIndexJobTerminationResult
-	var _meta12 thrift.ResponseMeta
-	_meta12, _err = p.Client_().Call(ctx, "reportLanceIndexJobTermination", &_args11, &_result13)
-	p.SetLastResponseMeta_(_meta12)
+	var _args14 ReportServiceReportLanceIndexJobTerminationArgs
+	_args14.Report = report
+	var _result16 ReportServiceReportLanceIndexJobTerminationResult
+	var _meta15 thrift.ResponseMeta
+	_meta15, _err = p.Client_().Call(ctx, "reportLanceIndexJobTermination", &_args14, &_result16)
+	p.SetLastResponseMeta_(_meta15)
 	if _err != nil {
 		return
 	}
-	if _ret14 := _result13.GetSuccess(); _ret14 != nil {
-		return _ret14, nil
+	if _ret17 := _result16.GetSuccess(); _ret17 != nil {
+		return _ret17, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "reportLanceIndexJobTermination failed: unknown result")
 }
@@ -3117,17 +3424,17 @@ func (p *ReportServiceClient) ReportLanceIndexJobTermination(ctx context.Context
 // Parameters:
 //   - Request
 func (p *ReportServiceClient) PermitLanceIndexJob(ctx context.Context, request *TLanceIndexJobPermitRequest) (_r *shared.TStatus, _err error) {
-	var _args15 ReportServicePermitLanceIndexJobArgs
-	_args15.Request = request
-	var _result17 ReportServicePermitLanceIndexJobResult
-	var _meta16 thrift.ResponseMeta
-	_meta16, _err = p.Client_().Call(ctx, "permitLanceIndexJob", &_args15, &_result17)
-	p.SetLastResponseMeta_(_meta16)
+	var _args18 ReportServicePermitLanceIndexJobArgs
+	_args18.Request = request
+	var _result20 ReportServicePermitLanceIndexJobResult
+	var _meta19 thrift.ResponseMeta
+	_meta19, _err = p.Client_().Call(ctx, "permitLanceIndexJob", &_args18, &_result20)
+	p.SetLastResponseMeta_(_meta19)
 	if _err != nil {
 		return
 	}
-	if _ret18 := _result17.GetSuccess(); _ret18 != nil {
-		return _ret18, nil
+	if _ret21 := _result20.GetSuccess(); _ret21 != nil {
+		return _ret21, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "permitLanceIndexJob failed: unknown result")
 }
@@ -3137,19 +3444,39 @@ func (p *ReportServiceClient) PermitLanceIndexJob(ctx context.Context, request *
 // Parameters:
 //   - Request
 func (p *ReportServiceClient) FindLanceIndexJobClones(ctx context.Context, request *TLanceIndexJobClonesRequest) (_r *TLanceIndexJobClones, _err error) {
-	var _args19 ReportServiceFindLanceIndexJobClonesArgs
-	_args19.Request = request
-	var _result21 ReportServiceFindLanceIndexJobClonesResult
-	var _meta20 thrift.ResponseMeta
-	_meta20, _err = p.Client_().Call(ctx, "findLanceIndexJobClones", &_args19, &_result21)
-	p.SetLastResponseMeta_(_meta20)
+	var _args22 ReportServiceFindLanceIndexJobClonesArgs
+	_args22.Request = request
+	var _result24 ReportServiceFindLanceIndexJobClonesResult
+	var _meta23 thrift.ResponseMeta
+	_meta23, _err = p.Client_().Call(ctx, "findLanceIndexJobClones", &_args22, &_result24)
+	p.SetLastResponseMeta_(_meta23)
 	if _err != nil {
 		return
 	}
-	if _ret22 := _result21.GetSuccess(); _ret22 != nil {
-		return _ret22, nil
+	if _ret25 := _result24.GetSuccess(); _ret25 != nil {
+		return _ret25, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "findLanceIndexJobClones failed: unknown result")
+}
+
+// For lancemaster's own workers, and only after a dispatch with the storage option lancemaster.vended.
+//
+// Parameters:
+//   - Request
+func (p *ReportServiceClient) RenewLanceIndexJobKey(ctx context.Context, request *TLanceIndexJobPermitRequest) (_r *TLanceIndexJobKey, _err error) {
+	var _args26 ReportServiceRenewLanceIndexJobKeyArgs
+	_args26.Request = request
+	var _result28 ReportServiceRenewLanceIndexJobKeyResult
+	var _meta27 thrift.ResponseMeta
+	_meta27, _err = p.Client_().Call(ctx, "renewLanceIndexJobKey", &_args26, &_result28)
+	p.SetLastResponseMeta_(_meta27)
+	if _err != nil {
+		return
+	}
+	if _ret29 := _result28.GetSuccess(); _ret29 != nil {
+		return _ret29, nil
+	}
+	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "renewLanceIndexJobKey failed: unknown result")
 }
 
 type ReportServiceProcessor struct {
@@ -3172,12 +3499,13 @@ func (p *ReportServiceProcessor) ProcessorMap() map[string]thrift.TProcessorFunc
 
 func NewReportServiceProcessor(handler ReportService) *ReportServiceProcessor {
 
-	self23 := &ReportServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self23.processorMap["reportLanceIndexJobResult"] = &reportServiceProcessorReportLanceIndexJobResult_{handler: handler}
-	self23.processorMap["reportLanceIndexJobTermination"] = &reportServiceProcessorReportLanceIndexJobTermination{handler: handler}
-	self23.processorMap["permitLanceIndexJob"] = &reportServiceProcessorPermitLanceIndexJob{handler: handler}
-	self23.processorMap["findLanceIndexJobClones"] = &reportServiceProcessorFindLanceIndexJobClones{handler: handler}
-	return self23
+	self30 := &ReportServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self30.processorMap["reportLanceIndexJobResult"] = &reportServiceProcessorReportLanceIndexJobResult_{handler: handler}
+	self30.processorMap["reportLanceIndexJobTermination"] = &reportServiceProcessorReportLanceIndexJobTermination{handler: handler}
+	self30.processorMap["permitLanceIndexJob"] = &reportServiceProcessorPermitLanceIndexJob{handler: handler}
+	self30.processorMap["findLanceIndexJobClones"] = &reportServiceProcessorFindLanceIndexJobClones{handler: handler}
+	self30.processorMap["renewLanceIndexJobKey"] = &reportServiceProcessorRenewLanceIndexJobKey{handler: handler}
+	return self30
 }
 
 func (p *ReportServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -3190,12 +3518,12 @@ func (p *ReportServiceProcessor) Process(ctx context.Context, iprot, oprot thrif
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x24 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x31 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x24.Write(ctx, oprot)
+	x31.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x24
+	return false, x31
 
 }
 
@@ -3204,7 +3532,7 @@ type reportServiceProcessorReportLanceIndexJobResult_ struct {
 }
 
 func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err25 error
+	var _write_err32 error
 	args := ReportServiceReportLanceIndexJobResultArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -3250,21 +3578,21 @@ func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.C
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc26 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobResult: "+err2.Error())
+		_exc33 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobResult: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobResult", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err25 = thrift.WrapTException(err2)
+			_write_err32 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc26.Write(ctx, oprot); _write_err25 == nil && err2 != nil {
-			_write_err25 = thrift.WrapTException(err2)
+		if err2 := _exc33.Write(ctx, oprot); _write_err32 == nil && err2 != nil {
+			_write_err32 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err25 == nil && err2 != nil {
-			_write_err25 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err32 == nil && err2 != nil {
+			_write_err32 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err25 == nil && err2 != nil {
-			_write_err25 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err32 == nil && err2 != nil {
+			_write_err32 = thrift.WrapTException(err2)
 		}
-		if _write_err25 != nil {
-			return false, thrift.WrapTException(_write_err25)
+		if _write_err32 != nil {
+			return false, thrift.WrapTException(_write_err32)
 		}
 		return true, err
 	} else {
@@ -3272,19 +3600,19 @@ func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.C
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobResult", thrift.REPLY, seqId); err2 != nil {
-		_write_err25 = thrift.WrapTException(err2)
+		_write_err32 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err25 == nil && err2 != nil {
-		_write_err25 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err32 == nil && err2 != nil {
+		_write_err32 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err25 == nil && err2 != nil {
-		_write_err25 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err32 == nil && err2 != nil {
+		_write_err32 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err25 == nil && err2 != nil {
-		_write_err25 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err32 == nil && err2 != nil {
+		_write_err32 = thrift.WrapTException(err2)
 	}
-	if _write_err25 != nil {
-		return false, thrift.WrapTException(_write_err25)
+	if _write_err32 != nil {
+		return false, thrift.WrapTException(_write_err32)
 	}
 	return true, err
 }
@@ -3294,7 +3622,7 @@ type reportServiceProcessorReportLanceIndexJobTermination struct {
 }
 
 func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err27 error
+	var _write_err34 error
 	args := ReportServiceReportLanceIndexJobTerminationArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -3340,21 +3668,21 @@ func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx conte
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc28 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobTermination: "+err2.Error())
+		_exc35 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobTermination: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobTermination", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err27 = thrift.WrapTException(err2)
+			_write_err34 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc28.Write(ctx, oprot); _write_err27 == nil && err2 != nil {
-			_write_err27 = thrift.WrapTException(err2)
+		if err2 := _exc35.Write(ctx, oprot); _write_err34 == nil && err2 != nil {
+			_write_err34 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err27 == nil && err2 != nil {
-			_write_err27 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err34 == nil && err2 != nil {
+			_write_err34 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err27 == nil && err2 != nil {
-			_write_err27 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err34 == nil && err2 != nil {
+			_write_err34 = thrift.WrapTException(err2)
 		}
-		if _write_err27 != nil {
-			return false, thrift.WrapTException(_write_err27)
+		if _write_err34 != nil {
+			return false, thrift.WrapTException(_write_err34)
 		}
 		return true, err
 	} else {
@@ -3362,19 +3690,19 @@ func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx conte
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobTermination", thrift.REPLY, seqId); err2 != nil {
-		_write_err27 = thrift.WrapTException(err2)
+		_write_err34 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err27 == nil && err2 != nil {
-		_write_err27 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err34 == nil && err2 != nil {
+		_write_err34 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err27 == nil && err2 != nil {
-		_write_err27 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err34 == nil && err2 != nil {
+		_write_err34 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err27 == nil && err2 != nil {
-		_write_err27 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err34 == nil && err2 != nil {
+		_write_err34 = thrift.WrapTException(err2)
 	}
-	if _write_err27 != nil {
-		return false, thrift.WrapTException(_write_err27)
+	if _write_err34 != nil {
+		return false, thrift.WrapTException(_write_err34)
 	}
 	return true, err
 }
@@ -3384,7 +3712,7 @@ type reportServiceProcessorPermitLanceIndexJob struct {
 }
 
 func (p *reportServiceProcessorPermitLanceIndexJob) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err29 error
+	var _write_err36 error
 	args := ReportServicePermitLanceIndexJobArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -3430,21 +3758,21 @@ func (p *reportServiceProcessorPermitLanceIndexJob) Process(ctx context.Context,
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc30 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing permitLanceIndexJob: "+err2.Error())
+		_exc37 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing permitLanceIndexJob: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "permitLanceIndexJob", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err29 = thrift.WrapTException(err2)
+			_write_err36 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc30.Write(ctx, oprot); _write_err29 == nil && err2 != nil {
-			_write_err29 = thrift.WrapTException(err2)
+		if err2 := _exc37.Write(ctx, oprot); _write_err36 == nil && err2 != nil {
+			_write_err36 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err29 == nil && err2 != nil {
-			_write_err29 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err36 == nil && err2 != nil {
+			_write_err36 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err29 == nil && err2 != nil {
-			_write_err29 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err36 == nil && err2 != nil {
+			_write_err36 = thrift.WrapTException(err2)
 		}
-		if _write_err29 != nil {
-			return false, thrift.WrapTException(_write_err29)
+		if _write_err36 != nil {
+			return false, thrift.WrapTException(_write_err36)
 		}
 		return true, err
 	} else {
@@ -3452,19 +3780,19 @@ func (p *reportServiceProcessorPermitLanceIndexJob) Process(ctx context.Context,
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "permitLanceIndexJob", thrift.REPLY, seqId); err2 != nil {
-		_write_err29 = thrift.WrapTException(err2)
+		_write_err36 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err29 == nil && err2 != nil {
-		_write_err29 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err36 == nil && err2 != nil {
+		_write_err36 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err29 == nil && err2 != nil {
-		_write_err29 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err36 == nil && err2 != nil {
+		_write_err36 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err29 == nil && err2 != nil {
-		_write_err29 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err36 == nil && err2 != nil {
+		_write_err36 = thrift.WrapTException(err2)
 	}
-	if _write_err29 != nil {
-		return false, thrift.WrapTException(_write_err29)
+	if _write_err36 != nil {
+		return false, thrift.WrapTException(_write_err36)
 	}
 	return true, err
 }
@@ -3474,7 +3802,7 @@ type reportServiceProcessorFindLanceIndexJobClones struct {
 }
 
 func (p *reportServiceProcessorFindLanceIndexJobClones) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err31 error
+	var _write_err38 error
 	args := ReportServiceFindLanceIndexJobClonesArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -3520,21 +3848,21 @@ func (p *reportServiceProcessorFindLanceIndexJobClones) Process(ctx context.Cont
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc32 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing findLanceIndexJobClones: "+err2.Error())
+		_exc39 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing findLanceIndexJobClones: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "findLanceIndexJobClones", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err31 = thrift.WrapTException(err2)
+			_write_err38 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc32.Write(ctx, oprot); _write_err31 == nil && err2 != nil {
-			_write_err31 = thrift.WrapTException(err2)
+		if err2 := _exc39.Write(ctx, oprot); _write_err38 == nil && err2 != nil {
+			_write_err38 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err31 == nil && err2 != nil {
-			_write_err31 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err38 == nil && err2 != nil {
+			_write_err38 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err31 == nil && err2 != nil {
-			_write_err31 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err38 == nil && err2 != nil {
+			_write_err38 = thrift.WrapTException(err2)
 		}
-		if _write_err31 != nil {
-			return false, thrift.WrapTException(_write_err31)
+		if _write_err38 != nil {
+			return false, thrift.WrapTException(_write_err38)
 		}
 		return true, err
 	} else {
@@ -3542,19 +3870,109 @@ func (p *reportServiceProcessorFindLanceIndexJobClones) Process(ctx context.Cont
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "findLanceIndexJobClones", thrift.REPLY, seqId); err2 != nil {
-		_write_err31 = thrift.WrapTException(err2)
+		_write_err38 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err31 == nil && err2 != nil {
-		_write_err31 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err38 == nil && err2 != nil {
+		_write_err38 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err31 == nil && err2 != nil {
-		_write_err31 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err38 == nil && err2 != nil {
+		_write_err38 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err31 == nil && err2 != nil {
-		_write_err31 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err38 == nil && err2 != nil {
+		_write_err38 = thrift.WrapTException(err2)
 	}
-	if _write_err31 != nil {
-		return false, thrift.WrapTException(_write_err31)
+	if _write_err38 != nil {
+		return false, thrift.WrapTException(_write_err38)
+	}
+	return true, err
+}
+
+type reportServiceProcessorRenewLanceIndexJobKey struct {
+	handler ReportService
+}
+
+func (p *reportServiceProcessorRenewLanceIndexJobKey) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
+	var _write_err40 error
+	args := ReportServiceRenewLanceIndexJobKeyArgs{}
+	if err2 := args.Read(ctx, iprot); err2 != nil {
+		iprot.ReadMessageEnd(ctx)
+		x := thrift.NewTApplicationException(thrift.PROTOCOL_ERROR, err2.Error())
+		oprot.WriteMessageBegin(ctx, "renewLanceIndexJobKey", thrift.EXCEPTION, seqId)
+		x.Write(ctx, oprot)
+		oprot.WriteMessageEnd(ctx)
+		oprot.Flush(ctx)
+		return false, thrift.WrapTException(err2)
+	}
+	iprot.ReadMessageEnd(ctx)
+
+	tickerCancel := func() {}
+	// Start a goroutine to do server side connectivity check.
+	if thrift.ServerConnectivityCheckInterval > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel()
+		var tickerCtx context.Context
+		tickerCtx, tickerCancel = context.WithCancel(context.Background())
+		defer tickerCancel()
+		go func(ctx context.Context, cancel context.CancelFunc) {
+			ticker := time.NewTicker(thrift.ServerConnectivityCheckInterval)
+			defer ticker.Stop()
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-ticker.C:
+					if !iprot.Transport().IsOpen() {
+						cancel()
+						return
+					}
+				}
+			}
+		}(tickerCtx, cancel)
+	}
+
+	result := ReportServiceRenewLanceIndexJobKeyResult{}
+	if retval, err2 := p.handler.RenewLanceIndexJobKey(ctx, args.Request); err2 != nil {
+		tickerCancel()
+		err = thrift.WrapTException(err2)
+		if errors.Is(err2, thrift.ErrAbandonRequest) {
+			return false, thrift.WrapTException(err2)
+		}
+		_exc41 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing renewLanceIndexJobKey: "+err2.Error())
+		if err2 := oprot.WriteMessageBegin(ctx, "renewLanceIndexJobKey", thrift.EXCEPTION, seqId); err2 != nil {
+			_write_err40 = thrift.WrapTException(err2)
+		}
+		if err2 := _exc41.Write(ctx, oprot); _write_err40 == nil && err2 != nil {
+			_write_err40 = thrift.WrapTException(err2)
+		}
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err40 == nil && err2 != nil {
+			_write_err40 = thrift.WrapTException(err2)
+		}
+		if err2 := oprot.Flush(ctx); _write_err40 == nil && err2 != nil {
+			_write_err40 = thrift.WrapTException(err2)
+		}
+		if _write_err40 != nil {
+			return false, thrift.WrapTException(_write_err40)
+		}
+		return true, err
+	} else {
+		result.Success = retval
+	}
+	tickerCancel()
+	if err2 := oprot.WriteMessageBegin(ctx, "renewLanceIndexJobKey", thrift.REPLY, seqId); err2 != nil {
+		_write_err40 = thrift.WrapTException(err2)
+	}
+	if err2 := result.Write(ctx, oprot); _write_err40 == nil && err2 != nil {
+		_write_err40 = thrift.WrapTException(err2)
+	}
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err40 == nil && err2 != nil {
+		_write_err40 = thrift.WrapTException(err2)
+	}
+	if err2 := oprot.Flush(ctx); _write_err40 == nil && err2 != nil {
+		_write_err40 = thrift.WrapTException(err2)
+	}
+	if _write_err40 != nil {
+		return false, thrift.WrapTException(_write_err40)
 	}
 	return true, err
 }
@@ -4423,4 +4841,220 @@ func (p *ReportServiceFindLanceIndexJobClonesResult) String() string {
 		return "<nil>"
 	}
 	return fmt.Sprintf("ReportServiceFindLanceIndexJobClonesResult(%+v)", *p)
+}
+
+// Attributes:
+//   - Request
+type ReportServiceRenewLanceIndexJobKeyArgs struct {
+	Request *TLanceIndexJobPermitRequest `thrift:"request,1" db:"request" json:"request"`
+}
+
+func NewReportServiceRenewLanceIndexJobKeyArgs() *ReportServiceRenewLanceIndexJobKeyArgs {
+	return &ReportServiceRenewLanceIndexJobKeyArgs{}
+}
+
+var ReportServiceRenewLanceIndexJobKeyArgs_Request_DEFAULT *TLanceIndexJobPermitRequest
+
+func (p *ReportServiceRenewLanceIndexJobKeyArgs) GetRequest() *TLanceIndexJobPermitRequest {
+	if !p.IsSetRequest() {
+		return ReportServiceRenewLanceIndexJobKeyArgs_Request_DEFAULT
+	}
+	return p.Request
+}
+func (p *ReportServiceRenewLanceIndexJobKeyArgs) IsSetRequest() bool {
+	return p.Request != nil
+}
+
+func (p *ReportServiceRenewLanceIndexJobKeyArgs) Read(ctx context.Context, iprot thrift.TProtocol) error {
+	if _, err := iprot.ReadStructBegin(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read error: ", p), err)
+	}
+
+	for {
+		_, fieldTypeId, fieldId, err := iprot.ReadFieldBegin(ctx)
+		if err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T field %d read error: ", p, fieldId), err)
+		}
+		if fieldTypeId == thrift.STOP {
+			break
+		}
+		switch fieldId {
+		case 1:
+			if fieldTypeId == thrift.STRUCT {
+				if err := p.ReadField1(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		default:
+			if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+				return err
+			}
+		}
+		if err := iprot.ReadFieldEnd(ctx); err != nil {
+			return err
+		}
+	}
+	if err := iprot.ReadStructEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read struct end error: ", p), err)
+	}
+	return nil
+}
+
+func (p *ReportServiceRenewLanceIndexJobKeyArgs) ReadField1(ctx context.Context, iprot thrift.TProtocol) error {
+	p.Request = &TLanceIndexJobPermitRequest{}
+	if err := p.Request.Read(ctx, iprot); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", p.Request), err)
+	}
+	return nil
+}
+
+func (p *ReportServiceRenewLanceIndexJobKeyArgs) Write(ctx context.Context, oprot thrift.TProtocol) error {
+	if err := oprot.WriteStructBegin(ctx, "renewLanceIndexJobKey_args"); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
+	}
+	if p != nil {
+		if err := p.writeField1(ctx, oprot); err != nil {
+			return err
+		}
+	}
+	if err := oprot.WriteFieldStop(ctx); err != nil {
+		return thrift.PrependError("write field stop error: ", err)
+	}
+	if err := oprot.WriteStructEnd(ctx); err != nil {
+		return thrift.PrependError("write struct stop error: ", err)
+	}
+	return nil
+}
+
+func (p *ReportServiceRenewLanceIndexJobKeyArgs) writeField1(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if err := oprot.WriteFieldBegin(ctx, "request", thrift.STRUCT, 1); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field begin error 1:request: ", p), err)
+	}
+	if err := p.Request.Write(ctx, oprot); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T error writing struct: ", p.Request), err)
+	}
+	if err := oprot.WriteFieldEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write field end error 1:request: ", p), err)
+	}
+	return err
+}
+
+func (p *ReportServiceRenewLanceIndexJobKeyArgs) String() string {
+	if p == nil {
+		return "<nil>"
+	}
+	return fmt.Sprintf("ReportServiceRenewLanceIndexJobKeyArgs(%+v)", *p)
+}
+
+// Attributes:
+//   - Success
+type ReportServiceRenewLanceIndexJobKeyResult struct {
+	Success *TLanceIndexJobKey `thrift:"success,0" db:"success" json:"success,omitempty"`
+}
+
+func NewReportServiceRenewLanceIndexJobKeyResult() *ReportServiceRenewLanceIndexJobKeyResult {
+	return &ReportServiceRenewLanceIndexJobKeyResult{}
+}
+
+var ReportServiceRenewLanceIndexJobKeyResult_Success_DEFAULT *TLanceIndexJobKey
+
+func (p *ReportServiceRenewLanceIndexJobKeyResult) GetSuccess() *TLanceIndexJobKey {
+	if !p.IsSetSuccess() {
+		return ReportServiceRenewLanceIndexJobKeyResult_Success_DEFAULT
+	}
+	return p.Success
+}
+func (p *ReportServiceRenewLanceIndexJobKeyResult) IsSetSuccess() bool {
+	return p.Success != nil
+}
+
+func (p *ReportServiceRenewLanceIndexJobKeyResult) Read(ctx context.Context, iprot thrift.TProtocol) error {
+	if _, err := iprot.ReadStructBegin(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read error: ", p), err)
+	}
+
+	for {
+		_, fieldTypeId, fieldId, err := iprot.ReadFieldBegin(ctx)
+		if err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T field %d read error: ", p, fieldId), err)
+		}
+		if fieldTypeId == thrift.STOP {
+			break
+		}
+		switch fieldId {
+		case 0:
+			if fieldTypeId == thrift.STRUCT {
+				if err := p.ReadField0(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		default:
+			if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+				return err
+			}
+		}
+		if err := iprot.ReadFieldEnd(ctx); err != nil {
+			return err
+		}
+	}
+	if err := iprot.ReadStructEnd(ctx); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T read struct end error: ", p), err)
+	}
+	return nil
+}
+
+func (p *ReportServiceRenewLanceIndexJobKeyResult) ReadField0(ctx context.Context, iprot thrift.TProtocol) error {
+	p.Success = &TLanceIndexJobKey{}
+	if err := p.Success.Read(ctx, iprot); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", p.Success), err)
+	}
+	return nil
+}
+
+func (p *ReportServiceRenewLanceIndexJobKeyResult) Write(ctx context.Context, oprot thrift.TProtocol) error {
+	if err := oprot.WriteStructBegin(ctx, "renewLanceIndexJobKey_result"); err != nil {
+		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
+	}
+	if p != nil {
+		if err := p.writeField0(ctx, oprot); err != nil {
+			return err
+		}
+	}
+	if err := oprot.WriteFieldStop(ctx); err != nil {
+		return thrift.PrependError("write field stop error: ", err)
+	}
+	if err := oprot.WriteStructEnd(ctx); err != nil {
+		return thrift.PrependError("write struct stop error: ", err)
+	}
+	return nil
+}
+
+func (p *ReportServiceRenewLanceIndexJobKeyResult) writeField0(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetSuccess() {
+		if err := oprot.WriteFieldBegin(ctx, "success", thrift.STRUCT, 0); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 0:success: ", p), err)
+		}
+		if err := p.Success.Write(ctx, oprot); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T error writing struct: ", p.Success), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 0:success: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *ReportServiceRenewLanceIndexJobKeyResult) String() string {
+	if p == nil {
+		return "<nil>"
+	}
+	return fmt.Sprintf("ReportServiceRenewLanceIndexJobKeyResult(%+v)", *p)
 }

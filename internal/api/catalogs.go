@@ -88,11 +88,10 @@ func (s *Server) putCatalog(ctx context.Context, in *catalogBody) (out Catalog, 
 	var level int32
 	var all []*catalog.Catalog
 	s.cfg.State.Read(func(l *job.Live) { level, all = l.Cluster().Level, l.Catalogs() })
-	// Releases have stored any URL as a root. Without a REST option, one that shows no namespace is still stored as it is.
-	if resolved, err := s.resolveREST(ctx, cat, all, level); err == nil {
-		cat = resolved
-	} else if cat.HasRESTOptions() {
-		return out, err
+	if s.cfg.CompleteCatalog != nil {
+		if err := s.cfg.CompleteCatalog(ctx, &cat, level); err != nil {
+			return out, admission.DatasetRefusal(err)
+		}
 	}
 	if refusal := cat.NormalizeDynamoDB(level); refusal != nil {
 		return out, refusal
@@ -108,35 +107,6 @@ func (s *Server) putCatalog(ctx context.Context, in *catalogBody) (out Catalog, 
 }
 
 func byKey(x, y catalog.Option) int { return strings.Compare(x.Key, y.Key) }
-
-// resolveREST returns a REST catalog with the root of its tables, and any other as it is. A malformed one is refused before
-// anything is sent.
-func (s *Server) resolveREST(ctx context.Context, cat catalog.Catalog, all []*catalog.Catalog, level int32) (catalog.Catalog, error) {
-	cat.Options = slices.Clone(cat.Options)
-	if refusal := cat.NormalizeREST(all, level); refusal != nil {
-		return cat, refusal
-	}
-	if cat.REST() == "" || cat.Root != "" {
-		return cat, nil
-	}
-	if refusal := cat.NormalizeDynamoDB(level); refusal != nil {
-		return cat, refusal
-	}
-	slices.SortFunc(cat.Options, byKey)
-	normal, refusal := cat.Normalized(level)
-	if refusal == nil {
-		refusal = catalog.Check(normal)
-	}
-	if refusal != nil {
-		return cat, refusal
-	}
-	root, err := s.cfg.FindRoot(ctx, normal)
-	if err != nil {
-		return cat, admission.DatasetRefusal(err)
-	}
-	cat.Root = root
-	return cat, nil
-}
 
 func (s *Server) removeCatalog(ctx context.Context, in *catalogName) (Catalog, error) {
 	answer, err := s.cfg.Journal.Propose(ctx, job.RemoveCatalog{Header: s.header(ctx), Catalog: in.Name})

@@ -69,7 +69,7 @@ func (s *Server) catalogTables(ctx context.Context, in *tablesQuery) (TableNames
 	own := []*catalog.Catalog{&cat.Catalog} // the tables of a catalog inside it have a name here, too
 	folder := in.Name + uri.UnescapePath(strings.TrimPrefix(below, cat.Root)) + "/"
 	for _, f := range found {
-		if uri.Within(f.Locator, cat.Root) { // a REST catalog also has names that lead elsewhere
+		if uri.Within(f.Locator, cat.Root) && (f.Name == "" || f.Alias != "") { // other names lead elsewhere, or nowhere
 			f.Target = job.TargetAs(own, f.Locator, f.Alias)
 		}
 		name, inside := strings.CutPrefix(f.FullName(own), folder)

@@ -88,14 +88,15 @@ type Config struct {
 	Find         tables.Finder
 	List         func(ctx context.Context, below job.Target, effort discover.Effort) ([]tables.Found, error)
 	TryCatalog   func(context.Context, *catalog.Catalog) (remark string, err error) // nil: no store is asked
-	FindRoot     func(context.Context, *catalog.Catalog) (root string, err error)   // of a REST catalog
-	Upkeep       *upkeep.Service
-	Leases       *leases.Service
-	Scopes       func(ctx context.Context, tables string) (_ []lease.Scope, exists bool, _ error)
-	Webhook      func() webhook.Fault
-	Heartbeats   func(id job.BackendID) (backends.Status, bool)
-	AskBackend   func(id job.BackendID) // for a heartbeat at once
-	Node         func() Node
+	// CompleteCatalog checks one that is about to be stored, and adds what its kind lets users leave out.
+	CompleteCatalog func(ctx context.Context, c *catalog.Catalog, level int32) error
+	Upkeep          *upkeep.Service
+	Leases          *leases.Service
+	Scopes          func(ctx context.Context, tables string) (_ []lease.Scope, exists bool, _ error)
+	Webhook         func() webhook.Fault
+	Heartbeats      func(id job.BackendID) (backends.Status, bool)
+	AskBackend      func(id job.BackendID) // for a heartbeat at once
+	Node            func() Node
 	// Snapshot makes a snapshot of the state and returns it with its size.
 	Snapshot func(ctx context.Context) (io.ReadCloser, int64, error)
 	// Leader reaches other masters over the masters' own connections: http://NODE/path.

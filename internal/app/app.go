@@ -87,6 +87,7 @@ type App struct {
 	members    *members.Cluster
 	known      atomic.Pointer[members.Cluster] // members, for connections that come while it is made
 	guard      atomic.Pointer[spare.Guard]
+	reading    atomic.Pointer[tables.Reader]
 	standsIn   bool                              // its journal is a temporary copy
 	admitting  atomic.Pointer[admission.Service] // for the report service, which starts first
 	reports    atomic.Pointer[rpc.Reports]       // nil until it is there, as the next
@@ -231,6 +232,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 	a.tables = tables.New(a.machine, references)
 	guard := spare.New(a.machine, a.tables, a.now)
 	a.guard.Store(guard)
+	a.reading.Store(a.tables)
 	a.onStop("searches for clones", func(context.Context) error { guard.Close(); return nil })
 	token, err := backendToken(ctx, references, a.cfg)
 	if err != nil {
@@ -258,7 +260,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		Membership: a.members, ClockAgreement: a.members, Resolver: references, Unauthorized: a.unauthorized,
 		Refreshers: registry, Sends: sends, Logger: a.log.With("part", "dispatch"), Registerer: a.registry,
 		Clock: a.bootClock(), WallOffset: a.wallOffset, Spare: a.spare, Referenced: guard.Referenced, ForWorker: a.tables.ForWorker,
-		Unmarked: a.standsIn, LastHeld: a.leases.LastHeld,
+		Access: a.tables.Access, Unmarked: a.standsIn, LastHeld: a.leases.LastHeld,
 	})
 	if err != nil {
 		return err

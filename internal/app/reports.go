@@ -6,6 +6,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/storage"
+	"github.com/lancemaster/lancemaster/internal/lance/source"
 )
 
 // warnOfReports says so where a backend on another machine is asked to report to a loopback address: it finds
@@ -38,4 +40,13 @@ func (a *App) lent(ctx context.Context, rec *job.Record, q job.Retired) job.Lent
 		return job.Lent{Searching: true}
 	}
 	return guard.Lent(ctx, rec, q)
+}
+
+// renewKey has the catalog of a job's table vend a new key.
+func (a *App) renewKey(ctx context.Context, table job.Target) (storage.Options, error) {
+	reader := a.reading.Load()
+	if reader == nil {
+		return nil, errStarting
+	}
+	return reader.Access(ctx, table, source.Renewed)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -28,7 +29,8 @@ type Backend interface {
 
 // SingleOptions are what a Single is told. All its listeners but the API's take free ports of this machine.
 type SingleOptions struct {
-	Tables  string // the folder whose tables are the catalog local; an absolute path or a URI, or empty for none
+	Tables  string           // the folder whose tables are the catalog local; an absolute path or a URI, or empty for none
+	Options []catalog.Option // if Tables is the URL of a REST catalog; they change the stored ones
 	DataDir string
 	Listen  string  // of the API
 	Backend Backend // nil: there is none before StartBackend
@@ -129,7 +131,7 @@ func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
 			err = s.resume(bounded, tables)
 		}
 		if err == nil {
-			err = s.setUp(bounded, tables)
+			err = s.setUp(bounded, tables, o.Options)
 		}
 		if err != nil {
 			fail(err)
@@ -188,7 +190,7 @@ func (s *Single) CancelLeftovers(ctx context.Context) error {
 
 // setUp journals what a first job needs, where it is not there yet. A job that comes while the worker still tests itself
 // is admitted, and waits.
-func (s *Single) setUp(ctx context.Context, tables string) error {
+func (s *Single) setUp(ctx context.Context, tables string, options []catalog.Option) error {
 	header := singleHeader()
 	values := []settings.Value{{Name: "admission.enabled", Value: "true"}, {Name: "local_datasets.allowed", Value: "true"}}
 	if tables != "" {
@@ -198,19 +200,35 @@ func (s *Single) setUp(ctx context.Context, tables string) error {
 		)
 	}
 	commands := []job.Command{job.ChangeSettings{Header: header, Values: values}}
-	s.app.machine.Read(func(l *job.Live) {
-		catalog := catalog.Catalog{Name: singleCatalog, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}
-		if old := l.Catalog(singleCatalog); old != nil {
-			catalog = *old
-		}
-		catalog.Root = cmp.Or(tables, catalog.Root)
-		catalog.NormalizeStore(l.Catalogs())
-		commands = append(commands, job.PutCatalog{Header: header, Expected: catalog.Revision, Catalog: catalog})
-	})
+	var local catalog.Catalog
+	var refusal *refuse.Refusal
+	s.app.machine.Read(func(l *job.Live) { local, refusal = localCatalog(l, tables, options) })
+	if refusal != nil {
+		return refusal
+	}
+	commands = append(commands, job.PutCatalog{Header: header, Expected: local.Revision, Catalog: local})
 	if err := s.propose(ctx, func(*job.Live) []job.Command { return commands }); err != nil {
 		return fmt.Errorf("cannot set up the master: %w", err)
 	}
 	return nil
+}
+
+// localCatalog returns the catalog of a folder of tables, as it is to be stored.
+func localCatalog(l *job.Live, tables string, options []catalog.Option) (catalog.Catalog, *refuse.Refusal) {
+	local := catalog.Catalog{Name: singleCatalog, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}
+	if old := l.Catalog(singleCatalog); old != nil {
+		local = *old
+	}
+	local.Root = cmp.Or(tables, local.Root)
+	if catalog.IsHTTP(tables) {
+		rest, refusal := catalog.OfREST(singleCatalog, tables, slices.Concat(local.Options, options))
+		if refusal != nil {
+			return local, refusal
+		}
+		local.Options = rest.Options
+	}
+	local.NormalizeStore(l.Catalogs())
+	return local, nil
 }
 
 func (s *Single) mute(ctx context.Context) error {

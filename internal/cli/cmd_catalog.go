@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -48,9 +47,9 @@ func (a *cli) catalogCreateCmd() *cobra.Command {
 		Long: `Create a catalog. ROOT is the folder or the address that its tables are below: with the root s3://lake/db, the
 table s3://lake/db/items.lance is called NAME/items.
 
-ROOT may also be the URL of a Lance REST namespace, which then names the tables. Give its key as --option
-rest.header.NAME=env:VARIABLE. The URL is stored as the option rest.uri, and the folder that holds all its tables as
-the root. If the namespace is empty or cannot be asked now, give those two yourself.
+ROOT may also be the URL of a Lance REST namespace. The catalog then has all its tables, in any bucket, and opens them
+with the keys that the namespace vends. Sign in with --option rest.header.NAME=env:VARIABLE, or with OAuth:
+--option rest.oauth.client_id=ID --option rest.oauth.client_secret=env:VARIABLE.
 
 ` + catalogHelp,
 		Example: `  lancemaster catalog create local /srv/tables
@@ -169,25 +168,24 @@ func overlay(given *pflag.FlagSet, k *catalog.Catalog) error {
 	return err
 }
 
-// setOptions sets storage options. A value that is written as a reference is one.
+// setOptions sets storage options, and removes those without a value.
 func setOptions(k *catalog.Catalog, list []string) error {
+	options, err := parseOptions(list)
+	k.Change(options...)
+	return err
+}
+
+// parseOptions reads those of --option. A value that is written as a reference is one.
+func parseOptions(list []string) (options []catalog.Option, _ error) {
 	pairs, err := parsePairs("--option", list)
-	if err != nil {
-		return err
-	}
-	k.Options = slices.DeleteFunc(k.Options, func(o catalog.Option) bool {
-		_, given := pairs[o.Key]
-		return given
-	})
 	for key, value := range pairs {
-		switch {
-		case strings.HasPrefix(value, "file:/"), strings.HasPrefix(value, "env:"):
-			k.Options = append(k.Options, catalog.Option{Key: key, Ref: value})
-		case value != "":
-			k.Options = append(k.Options, catalog.Option{Key: key, Value: value})
+		if strings.HasPrefix(value, "file:/") || strings.HasPrefix(value, "env:") {
+			options = append(options, catalog.Option{Key: key, Ref: value})
+		} else {
+			options = append(options, catalog.Option{Key: key, Value: value})
 		}
 	}
-	return nil
+	return options, err
 }
 
 func (a *cli) catalogListCmd() *cobra.Command {

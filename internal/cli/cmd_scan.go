@@ -18,12 +18,13 @@ const journalTime = 30 * time.Second
 
 func (a *cli) scanCmd() *cobra.Command {
 	var listing bool
+	flags := localFlags{limit: journalTime, level: "error"}
 	cmd := a.leaf(&cobra.Command{
 		Use:   "scan ADDRESS",
 		Short: "Say which tables below a folder need maintenance, the worst first",
 		Long: `Say which tables below a folder need maintenance, the worst first: missing files, vectors or rows that are in no index,
 many small fragments, deleted rows. With each come the commands that help. It also names the tables that are mostly dead
-space, and what holds that. ADDRESS is a folder, one table, or an address such as s3://lake/db.
+space, and what holds that. ADDRESS is a folder, one table, an address such as s3://lake/db, or the URL of a REST catalog.
 
 It needs no master and changes nothing. Of each table it reads the manifest and lists the files: in an object store,
 up to 10,000 in each folder. For S3 it takes the credentials and the endpoint that the aws command takes, such as
@@ -34,9 +35,10 @@ The 20 worst tables are shown, with -o wide all that need maintenance. -o json h
 Exit status: 0 all are healthy, 1 failed or a table could not be read, 2 wrong usage, 3 a table needs maintenance.`,
 		Example: `  lancemaster scan ~/tables
   lancemaster scan s3://lake/db --listing
-  lancemaster scan s3://lake -o json`,
+  lancemaster scan s3://lake -o json
+  lancemaster scan https://catalog.example.com --option rest.header.x-api-key=env:CATALOG_KEY`,
 	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
-		s, err := a.session(cmd, &localFlags{limit: journalTime, level: "error"})
+		s, err := a.session(cmd, &flags)
 		if err != nil {
 			return err
 		}
@@ -44,7 +46,7 @@ Exit status: 0 all are healthy, 1 failed or a table could not be read, 2 wrong u
 		if err != nil {
 			return err
 		}
-		s.Flags = nil // no flag of a master counts here
+		s.Flags = optionFlags(flags.catalog) // no flag of a master counts here
 		s.Folder = local.Folder(locator)
 		result, err := flow.Scan(ctx, s, listing, view.ScanProgress(a.Console))
 		if result == nil {
@@ -53,5 +55,6 @@ Exit status: 0 all are healthy, 1 failed or a table could not be read, 2 wrong u
 		return cmp.Or(a.Print(result, func(out *output.Page) { view.Scan(out, result) }), err)
 	})
 	cmd.Flags().BoolVar(&listing, "listing", false, "also list all files of each table, to say how much space can be freed")
+	restOptionFlag(cmd, &flags)
 	return cmd
 }

@@ -56,6 +56,9 @@ Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`,
 		if u.Options, err = a.localOptions(&flags); err != nil {
 			return err
 		}
+		if err := u.CheckFor(u.Tables); err != nil {
+			return err
+		}
 		u.Ready = func(address, data string) error { return a.ready(ctx, address, u.Tables, data) }
 		return a.Serve(ctx, u)
 	})

@@ -30,9 +30,10 @@ A master that --addr or LANCEMASTER_ADDR names is still asked.`
 // localFlags are those of a master and a worker in this process.
 type localFlags struct {
 	local.Options
-	memory int64 // MiB
-	level  string
-	limit  time.Duration
+	memory  int64 // MiB
+	level   string
+	limit   time.Duration
+	catalog []string // KEY=VALUE
 }
 
 func (a *cli) addLocalFlags(cmd *cobra.Command, o *localFlags) {
@@ -41,9 +42,14 @@ func (a *cli) addLocalFlags(cmd *cobra.Command, o *localFlags) {
 	f.StringVar(&o.Python, "python", "", "the Python to build indexes with; default: python3 beside this program, else in PATH")
 	f.Int64Var(&o.memory, "job-memory", 0, "MiB of memory that a job may use; default: half of what there is, divided by the slots")
 	f.BoolVar(&o.StopWithStdin, "stop-with-stdin", false, "stop when standard input ends, as with the program that has started this one")
+	restOptionFlag(cmd, o)
 	slotFlags(cmd, &o.Slots, &o.ShortSlots)
 	a.logLevelFlag(cmd, &o.level, "")
 	f.Lookup("log-level").Usage += "; default: warnings and errors, as plain text"
+}
+
+func restOptionFlag(cmd *cobra.Command, o *localFlags) {
+	cmd.Flags().StringArrayVar(&o.catalog, "option", nil, "KEY=VALUE for the URL of a REST catalog, as in catalog create; may be repeated")
 }
 
 func (a *cli) addSessionFlags(cmd *cobra.Command, o *localFlags, timeoutHelp string) {
@@ -55,6 +61,9 @@ func (a *cli) addSessionFlags(cmd *cobra.Command, o *localFlags, timeoutHelp str
 func (a *cli) localOptions(f *localFlags, reported ...string) (o local.Options, err error) {
 	o = f.Options
 	if o.JobMemory, err = jobMemory(f.memory); err != nil {
+		return o, err
+	}
+	if o.Catalog, err = parseOptions(f.catalog); err != nil {
 		return o, err
 	}
 	level, err := logLevel(cmp.Or(f.level, "warn"))
@@ -77,8 +86,15 @@ func (a *cli) session(cmd *cobra.Command, f *localFlags) (*flow.Session, error) 
 	}
 	options, err := a.localOptions(f, "job", "table", "below") // the command reports on its jobs and tables
 	s := &local.Session{Host: a.Host, Options: options, Remote: a.remote(), Limit: f.limit}
-	s.Flags = slices.Concat(a.masterFlags(), given(cmd.Flags(), "data", "python", "job-memory"))
+	s.Flags = slices.Concat(a.masterFlags(), given(cmd.Flags(), "data", "python", "job-memory"), optionFlags(f.catalog))
 	return &flow.Session{Session: s, Waiter: a.waiter(view.SlowJobs)}, err
+}
+
+func optionFlags(options []string) (args []string) {
+	for _, o := range options {
+		args = append(args, "--option", o)
+	}
+	return args
 }
 
 // given returns those of some flags that are on the command line, with their values.

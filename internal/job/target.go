@@ -80,7 +80,7 @@ func catalogNamed(c *catalog.Catalog, name string, above *catalog.Catalog) (*cat
 		return nil, catalog.NotFound(name)
 	case above != nil && above.Name != name:
 		return nil, refuse.With(refuse.CodeInvalid, fmt.Sprintf("the address belongs to catalog %q, not to %q", above.Name, name), "leave the catalog out")
-	case above == nil && c.Root != "":
+	case above == nil && c.Root != "" && !c.Follows():
 		return nil, refuse.With(refuse.CodeInvalid, fmt.Sprintf("the address is not below the root of catalog %q", name),
 			"leave the catalog out, or choose another one")
 	}
@@ -98,8 +98,8 @@ func targetAt(c *catalog.Catalog, locator string) Target {
 	name := locator[strings.LastIndexByte(locator, '/')+1:]
 	if c != nil {
 		t.Catalog = c.Name
-		if c.Root != "" {
-			name = strings.TrimPrefix(locator, c.Root+"/")
+		if below, inside := strings.CutPrefix(locator, c.Root+"/"); inside && c.Root != "" {
+			name = below
 		}
 	}
 	name = uri.UnescapePath(name)
@@ -117,12 +117,13 @@ func targetAt(c *catalog.Catalog, locator string) Target {
 // TargetAs returns the table at a locator, with the names of its alias: the locator that it would have if namespaces were
 // folders. An alias that is empty, or lies outside of the table's catalog, does not count.
 func TargetAs(all []*catalog.Catalog, locator, alias string) Target {
-	c := catalog.Above(all, locator)
+	c := catalog.Holding(all, locator, alias)
 	if c == nil || !strings.HasPrefix(alias, c.Root+"/") {
 		return targetAt(c, locator)
 	}
 	t := targetAt(c, alias)
 	t.Locator = locator
+	t.Store = catalog.StoreFor(c, locator)
 	t.Name = catalog.NameIn(c, alias)
 	return t
 }

@@ -45,6 +45,12 @@ func (c *Client) Connect(ctx context.Context, at storage.Location, given map[str
 	return c.amazon(ctx, at.Bucket, options)
 }
 
+// Endpoint returns the one that the given options or this machine name, or nothing.
+func (c *Client) Endpoint(ctx context.Context, at storage.Location, given map[string]string) string {
+	options, _ := c.resolve(ctx, at, given) // options that are not valid reach no endpoint
+	return options.Endpoint()
+}
+
 // resolve completes the given options by this machine's variables and its AWS profile.
 func (c *Client) resolve(ctx context.Context, at storage.Location, given map[string]string) (storage.Options, error) {
 	options := at.Resolve(given, os.Environ())

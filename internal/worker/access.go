@@ -10,6 +10,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
+	"github.com/lancemaster/lancemaster/internal/worker/keyring"
 )
 
 // access is how a job's process reaches its table.
@@ -17,6 +18,8 @@ type access struct {
 	uri     string
 	options map[string]string
 	hidden  []string // variables that Lance would mix into the options, or prefer to them
+
+	ring *keyring.Ring // nil, unless the key among the options is vended
 }
 
 func accessOf(ctx context.Context, d *backend.TLanceIndexJobDispatch) access {
@@ -51,11 +54,12 @@ func profileEndpoint(ctx context.Context) []string {
 }
 
 // credentials tells apart the processes that must not take each other's jobs. A process keeps the variables of its start.
+// The keys that one catalog vends count as one.
 func (a access) credentials() credentials {
 	if len(a.hidden) == 0 {
-		return credentialsOf(a.options)
+		return credentialsOf(lasting(a.options))
 	}
 	all := map[string]string{"": strings.Join(a.hidden, " ")}
-	maps.Copy(all, a.options)
+	maps.Copy(all, lasting(a.options))
 	return credentialsOf(all)
 }

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/worker/keyring"
 )
 
 // ErrNoPylance says that there is no Python, or that it has no pylance, or one that is too old.
@@ -101,6 +103,7 @@ type launch struct {
 	ray     bool
 	compile bool     // it leaves the engine's bytecode in its folder
 	hidden  []string // variables that it must not see
+	vended  bool     // its jobs ask a keyring
 	retries int      // how often its job has run out of memory
 }
 
@@ -134,6 +137,10 @@ func (c *child) start(w *Worker, dir string, how launch) (err error) {
 	cmd := exec.CommandContext(context.Background(), w.python, args...) //nolint:gosec // the operator names it, and end kills it
 	cmd.Dir, cmd.Env, cmd.Stderr, cmd.SysProcAttr = dir, environment(c.temp, how.hidden), &c.stderr, attributes()
 	cmd.Env = append(cmd.Env, w.budget(how.retries))
+	if how.vended {
+		direct := strings.TrimPrefix(cmp.Or(os.Getenv("NO_PROXY"), os.Getenv("no_proxy"))+","+keyring.Host, ",")
+		cmd.Env = append(cmd.Env, "NO_PROXY="+direct, "no_proxy="+direct)
+	}
 	cmd.WaitDelay = time.Second
 	if c.in, err = cmd.StdinPipe(); err != nil {
 		return err

@@ -43,5 +43,9 @@ func (t *task) upload(ctx context.Context, temp string, e event) error {
 	if err != nil {
 		return err
 	}
-	return t.objects.Create(ctx, objectstore.NewObject{Folder: table, File: file, Content: content}, t.access.options)
+	options, err := t.access.current(ctx)
+	if err != nil {
+		return err
+	}
+	return t.objects.Create(ctx, objectstore.NewObject{Folder: table, File: file, Content: content}, options)
 }

@@ -31,7 +31,7 @@ func (w *Worker) discardDrafts(t *task) {
 }
 
 func (w *Worker) remove(ctx context.Context, t *task, what leftovers) {
-	c, err := w.start(launch{hidden: t.access.hidden})
+	c, err := w.start(launch{hidden: t.access.hidden, vended: t.access.vended()})
 	if err != nil {
 		return
 	}

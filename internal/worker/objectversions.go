@@ -40,7 +40,11 @@ func (t *task) noncurrent(c *child, e event) versionReply {
 	ctx, cancel := t.whileAlive(c)
 	defer cancel()
 	table, _, _ := strings.Cut(t.access.uri, "?") // the query names a DynamoDB table
-	found, err := t.objects.KeepsNoncurrent(ctx, table, t.access.options, removedFile.MatchString, time.UnixMilli(e.BeforeMs))
+	options, err := t.access.current(ctx)
+	if err != nil {
+		return versionReply{Error: safetext.SanitizeMessage(err.Error())}
+	}
+	found, err := t.objects.KeepsNoncurrent(ctx, table, options, removedFile.MatchString, time.UnixMilli(e.BeforeMs))
 	if err != nil {
 		return versionReply{Error: safetext.SanitizeMessage(err.Error())}
 	}
@@ -76,11 +80,15 @@ func (t *task) download(ctx context.Context, temp string, e event) (bool, error)
 	if err != nil {
 		return false, err
 	}
+	options, err := t.access.current(ctx)
+	if err != nil {
+		return false, err
+	}
 	out, err := openWithin(temp, e.To, os.O_WRONLY|os.O_TRUNC)
 	if err != nil {
 		return false, fmt.Errorf("the target is no file in the job's temporary folder: %w", err)
 	}
-	found, err := t.objects.Download(ctx, objectstore.ObjectVersion{Folder: table, File: file, Skip: e.Skip}, t.access.options, out)
+	found, err := t.objects.Download(ctx, objectstore.ObjectVersion{Folder: table, File: file, Skip: e.Skip}, options, out)
 	return found, errors.Join(err, out.Close())
 }
 

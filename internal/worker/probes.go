@@ -26,7 +26,7 @@ type storeKey [sha256.Size]byte
 func storeOf(d *backend.TLanceIndexJobDispatch) storeKey {
 	scheme, rest, _ := strings.Cut(d.DatasetURI, "://")
 	bucket, _, _ := strings.Cut(rest, "/")
-	return sha256.Sum256(fmt.Appendf(nil, "%q %q %q", scheme, bucket, d.StorageOptions))
+	return sha256.Sum256(fmt.Appendf(nil, "%q %q %q", scheme, bucket, lasting(d.StorageOptions)))
 }
 
 func (p *probes) passed(store storeKey) bool {

@@ -25,9 +25,10 @@ var amounts = map[mutation.Kind]string{
 // report makes the report of a job that ended.
 func (t *task) report(end event, proof shared.TLanceIndexTerminationProof) *report.TLanceIndexJobReport {
 	kind := t.kind()
+	secrets := t.secrets()
 	r := endpoint.Result(t.dispatch, shared.TLanceIndexResultCode(end.Outcome.Code()))
 	r.Outcome, r.Figures = new(string(end.Outcome)), end.Figures
-	r.SanitizedMessage, r.TerminationProof, r.MayRetry = new(clean(end.Message, t.dispatch.StorageOptions)), &proof, &end.Retry
+	r.SanitizedMessage, r.TerminationProof, r.MayRetry = new(clean(end.Message, secrets)), &proof, &end.Retry
 	// The table has changed, so metadata elsewhere may be old.
 	r.ExternalMetadataAdvanced = new(end.Outcome == job.OutcomeStale || kind.Idempotent && !kind.ReadOnly)
 	if end.Back {
@@ -37,14 +38,14 @@ func (t *task) report(end event, proof shared.TLanceIndexTerminationProof) *repo
 		r.Amount, r.WastedBytes = new(end.Figures[amounts[kind.Mutation]]), new(end.Figures["bytes_wasted"])
 	}
 	if len(end.Measurements) > 0 {
-		r.MeasurementsJSON = new(measurementsJSON(end.Measurements, t.dispatch.StorageOptions))
+		r.MeasurementsJSON = new(measurementsJSON(end.Measurements, secrets))
 	}
 	r.Reason = new(string(end.Reason))
-	addFields(r, end, t.dispatch.StorageOptions)
+	addFields(r, end, secrets)
 	if len(end.Skipped) > 0 {
-		r.SkippedJSON = new(skippedJSON(end.Skipped, t.dispatch.StorageOptions))
+		r.SkippedJSON = new(skippedJSON(end.Skipped, secrets))
 	}
-	r.IntegrityJSON = integrityJSON(end.Integrity, t.dispatch.StorageOptions)
+	r.IntegrityJSON = integrityJSON(end.Integrity, secrets)
 	if end.Version > 0 {
 		r.CommittedVersion, r.CommittedTransaction = &end.Version, &end.Transaction
 	}

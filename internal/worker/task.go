@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/objectstore"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
+	"github.com/lancemaster/lancemaster/internal/worker/keyring"
 )
 
 // Why a task is stopped.
@@ -67,6 +68,9 @@ func (w *Worker) run(ctx context.Context, d *backend.TLanceIndexJobDispatch, to 
 	defer stop(nil)
 	t := &task{dispatch: d, access: accessOf(ctx, d), masters: to, life: life, stop: stop, committing: d.GetSettle()}
 	t.at = backend.TLanceIndexJobProgress{InvocationID: d.InvocationID, Stage: "waiting"}
+	if err := w.openRing(t); err != nil {
+		t.stop(err)
+	}
 	w.mu.Lock()
 	w.tasks[d.InvocationID] = t
 	if w.stopping.Err() != nil {
@@ -76,6 +80,9 @@ func (w *Worker) run(ctx context.Context, d *backend.TLanceIndexJobDispatch, to 
 
 	began := time.Now()
 	result := w.perform(t)
+	if t.access.ring != nil {
+		t.access.ring.Close()
+	}
 	w.log.Info("a job ended", "job", d.JobID, "outcome", result.GetOutcome(), "code", result.ResultCode.String(), "message", result.GetSanitizedMessage(),
 		"took", time.Since(began).Round(time.Millisecond).String())
 	t.show(0, event{Stage: "reporting"})
@@ -102,7 +109,7 @@ func (w *Worker) perform(t *task) *report.TLanceIndexJobReport {
 		defer t.shrink()
 	}
 	proof := shared.TLanceIndexTerminationProof_NEVER_LAUNCHED
-	for how := (launch{ray: w.cfg.Ray && !t.short(), hidden: t.access.hidden}); ; how.retries++ {
+	for how := (launch{ray: w.cfg.Ray && !t.short(), hidden: t.access.hidden, vended: t.access.vended()}); ; how.retries++ {
 		if c == nil || how.retries > 0 {
 			var err error
 			if c, err = w.start(how); err != nil {
@@ -185,7 +192,7 @@ func (t *task) follow(c *child) event {
 		Hidden      []string       `json:"hidden_variables,omitempty"`
 		Interrupted []interruption `json:"interrupted,omitempty"`
 	}{*t.dispatch, t.removes, t.probed, t.access.hidden, t.interrupted}
-	request.DatasetURI, request.StorageOptions = t.access.uri, t.access.options
+	request.DatasetURI, request.StorageOptions = t.access.uri, t.access.forProcess()
 	request.InvocationSecret = nil // it is for the report alone
 	t.checkMemory(c)
 	c.jobs++
@@ -231,10 +238,13 @@ func (t *task) follow(c *child) event {
 func (t *task) askPermit(c *child) {
 	at := t.progress()
 	waited := false
-	err := t.masters.Permit(t.life, t.dispatch, func() {
-		waited = true
-		t.show(c.pid, event{Stage: "waiting for a permit"})
-	})
+	err := t.access.awaitLastingKey(t.life)
+	if err == nil {
+		err = t.masters.Permit(t.life, t.dispatch, func() {
+			waited = true
+			t.show(c.pid, event{Stage: "waiting for a permit"})
+		})
+	}
 	if t.kind().Mutation == mutation.Cleanup {
 		t.mu.Lock()
 		denial, revocable := cmp.Or(err, t.deferred), t.committing
@@ -310,6 +320,9 @@ func (t *task) progress() *backend.TLanceIndexJobProgress {
 	if t.pid != 0 && t.memory > 0 {
 		at.MemoryBytes = new(t.memory)
 	}
+	if t.pid != 0 && t.access.lacksKey() != nil {
+		at.Stage = "waiting for a key"
+	}
 	return &at
 }
 
@@ -322,6 +335,12 @@ func (t *task) died(why error) event {
 	end.Retry = !errors.Is(why, errDeadline)
 	if !end.Retry {
 		end.Reason = reason.DeadlineExceeded
+	}
+	if refusal, refused := errors.AsType[*keyring.RefusedError](why); refused {
+		end.Outcome = job.OutcomeDenied
+		end.Parts.Action = refusal.Action
+	} else if lack := t.access.lacksKey(); lack != nil && !end.Retry {
+		why = fmt.Errorf("%w while it waited for a key: %w", why, lack)
 	}
 	if errors.Is(why, syscall.ENOSPC) || errors.Is(why, syscall.EDQUOT) {
 		end.Reason = reason.DiskFull

@@ -122,24 +122,19 @@ func newDeadSpace(tables []DeadTable, command remedy.Command) *DeadSpace {
 
 // readDeadTables reads some tables of a folder without a master, so it takes the default rule for theirs. One that cannot be read
 // counts as empty.
-func readDeadTables(ctx context.Context, f local.Folder, now time.Time, suspects []discover.Found) []DeadTable {
+func readDeadTables(ctx context.Context, place scanned, now time.Time, suspects []discover.Found) []DeadTable {
 	if len(suspects) == 0 {
 		return nil
 	}
-	around := f
 	reader := inspect.Reader{Whole: true}
-	if parent, ok := around.Parent(); ok && around.IsTable() {
-		around = parent
-	}
 	keeps := new(rule.Rule).Keeps()
-	clones := discover.NewFinder(&reader).Clones(ctx, string(around), nil).Clones
-	holds := liveness.Holds{At: now, Keep: time.Duration(keeps), OrphanAge: time.Duration(DefaultOrphanAge), Clones: clones}
+	holds := liveness.Holds{At: now, Keep: time.Duration(keeps), OrphanAge: time.Duration(DefaultOrphanAge), Clones: place.clones(ctx)}
 	tables := make([]DeadTable, len(suspects))
 	inParallel(len(tables), readsAtOnce, func(i int) {
 		found := suspects[i]
-		if space, err := liveness.Measure(ctx, &reader, found.Locator, nil, holds); err == nil {
+		if space, err := liveness.Measure(ctx, &reader, found.Locator, place.options(ctx, found.Locator), holds); err == nil {
 			space.CompactionSaves = health.CompactionSaves(found.Dataset, space)
-			tables[i] = DeadTable{Table: local.Folder(found.Locator).String(), Space: space, Keeps: keeps}
+			tables[i] = DeadTable{Table: place.address(found.Locator), Space: space, Keeps: keeps}
 		}
 	})
 	return tables
@@ -154,7 +149,7 @@ func (r *runner) findDeadSpace(ctx context.Context) *DeadSpace {
 	full := r.Folder.OnDisk() && local.IsTight(r.Folder.String())
 	var tables []DeadTable
 	if full { // even a question makes a master write
-		tables = readDeadTables(ctx, r.Folder, r.Now(), worst)
+		tables = readDeadTables(ctx, scannedFolder{r.Folder, discover.NewFinder(new(inspect.Reader))}, r.Now(), worst)
 	} else {
 		tables = r.askDeadTables(ctx, worst)
 	}
@@ -214,7 +209,7 @@ func (r *runner) bloated(ctx context.Context) (suspects []discover.Found) {
 	} else if list, err := r.Master.Tables(ctx, report.Query{Search: r.Name(), Sort: "reclaimable", Descending: true, Limit: 5 * mostExamined}); err == nil {
 		for _, t := range list.Tables {
 			// Old manifests are not counted there, and may take as much again.
-			if guess := 2 * t.Reclaimable; r.Folder.Has(local.Folder(t.Locator)) && isMostlyDead(guess, guess+t.Health.LiveBytes) {
+			if guess := 2 * t.Reclaimable; r.Folder.Has(r.PlaceOf(t.Name, t.Locator)) && isMostlyDead(guess, guess+t.Health.LiveBytes) {
 				dead[t.Locator] = guess
 				suspects = append(suspects, discover.Found{Table: discover.Table{Locator: t.Locator}})
 			}

@@ -49,6 +49,7 @@ type ScanFailure struct {
 
 type scanner struct {
 	*Session
+	place    scanned
 	progress func(*ScanResult)
 
 	mu      sync.Mutex
@@ -60,15 +61,17 @@ type scanner struct {
 
 // Scan reads the tables below the session's folder, without a master. With listing it also counts their files.
 func Scan(ctx context.Context, s *Session, listing bool, progress func(*ScanResult)) (*ScanResult, error) {
-	scan := &scanner{Session: s, progress: progress, result: ScanResult{Tables: []ScannedTable{}, Failures: []ScanFailure{}}}
 	reader := inspect.Reader{Whole: true}
-	finder := discover.NewFinder(&reader)
-	finder.Audit = true
-	if err := finder.Find(ctx, string(s.Folder), nil, listing, func(found discover.Found) { scan.add(ctx, found) }); err != nil {
+	place, err := newScanned(s, &reader)
+	if err != nil {
+		return nil, err
+	}
+	scan := &scanner{Session: s, place: place, progress: progress, result: ScanResult{Tables: []ScannedTable{}, Failures: []ScanFailure{}}}
+	if err := place.find(ctx, listing, func(found discover.Found) { scan.add(ctx, found) }); err != nil {
 		return nil, err
 	}
 	result := &scan.result
-	result.Space = newDeadSpace(readDeadTables(ctx, s.Folder, s.Now(), scan.bloated), s.Command("reclaim"))
+	result.Space = newDeadSpace(readDeadTables(ctx, place, s.Now(), scan.bloated), s.Command("reclaim"))
 	if _, maintained, _ := s.NearestJournal(s.Folder); maintained && result.Space != nil && !spaceMatters(result.Space.Dead, s.Folder) {
 		result.Space.Step = remedy.Step{} // its rules free that in time
 	}
@@ -103,7 +106,7 @@ func Scan(ctx context.Context, s *Session, listing bool, progress func(*ScanResu
 
 // add takes what was found; many call it at once.
 func (s *scanner) add(ctx context.Context, found discover.Found) {
-	address := local.Folder(found.Locator).String()
+	address := s.place.address(found.Locator)
 	skipped := found.Aside
 	empty := lance.CodeOf(found.Err) == lance.DatasetMissing && discover.IsEmptyFolder(found.Locator)
 	if empty && found.EmptyDatabase { // it may be meant so, and fails no scan
@@ -113,6 +116,7 @@ func (s *scanner) add(ctx context.Context, found discover.Found) {
 	var t ScannedTable
 	if found.Dataset != nil {
 		t = s.examine(ctx, address, found)
+		s.addTableFlags(&t)
 		if found.Stored == 0 && local.Folder(found.Locator).OnDisk() { // where that is cheap; a failure leaves out its dead space
 			found.Stored, _ = liveness.Stored(ctx, new(tablefs.FS), found.Locator, nil)
 		}
@@ -130,6 +134,9 @@ func (s *scanner) add(ctx context.Context, found discover.Found) {
 			why.Detail = Joined(why.Detail, advice.Detail)
 			why.Step = advice.Step
 		} else if why.Code == reason.LanceTooNew { // the verdict does not name the table
+			why.Detail = address + ": " + why.Detail
+		} else if lance.FromREST(found.Err) {
+			why = report.ReasonOf(found.Err).Then(lance.NextOf(found.Err))
 			why.Detail = address + ": " + why.Detail
 		} else if why.Code != reason.TableDamaged { // the usual steps are about a master's catalog
 			why = why.Then(remedy.Step{})
@@ -155,12 +162,21 @@ func (s *scanner) examine(ctx context.Context, address string, found discover.Fo
 	if len(t.Unindexed) == 0 && (len(t.Cures()) == 0 || !local.Folder(found.Locator).OnDisk()) {
 		return t
 	}
-	history, err := new(inspect.Reader).History(ctx, found.Locator, nil, inspect.History{})
+	history, err := new(inspect.Reader).History(ctx, found.Locator, s.place.options(ctx, found.Locator), inspect.History{})
 	if err != nil { // the table was read, so only the advice is less sure
 		return t
 	}
 	found.History = history
 	return examine(address, found, s.Now())
+}
+
+// addTableFlags lets a repair find a table of a REST catalog. The other cures need a master that has the catalog.
+func (s *scanner) addTableFlags(t *ScannedTable) {
+	for i, p := range t.Problems {
+		if s.Folder.IsURL() && p.Command != nil && !local.NeedsMaster(p.Command) {
+			t.Problems[i].Step = remedy.Run(p.Words(), p.Command.With(s.TableFlags()...))
+		}
+	}
 }
 
 // advise finds the run that cures the tables and indexes the columns that would gain, if there is anything to do.

@@ -61,7 +61,7 @@ func (s *Session) planUndo(ctx context.Context, id job.ID, check bool) (*UndoPla
 		return nil, err
 	}
 	// Each journal counts its jobs from 1, and that of a copied folder has the jobs of the original.
-	if table := local.Folder(old.Target.Locator); s.Folder != "" && !s.Folder.Has(table) {
+	if table := s.PlaceOf(old.Target.DisplayName(), old.Target.Locator); s.Folder != "" && !s.Folder.Has(table) {
 		return nil, exit.With(exit.Failed, "job %d was on %s, which is not in %s; nothing was changed", id, table, s.Folder).Next(local.OtherJournal)
 	}
 	if check {

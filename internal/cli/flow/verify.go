@@ -225,7 +225,7 @@ func (v *verifier) record(t *CheckedTable, done *task) {
 		t.State = StateDamaged
 		t.Code = reason.TableDamaged
 		if report.Repairable() {
-			t.Step = remedy.Run("", RepairCommand(t.Table, t.Options, report).With(v.Flags...))
+			t.Step = remedy.Run("", RepairCommand(t.Table, t.Options, report).With(v.TableFlags()...))
 		}
 		if report.Repaired {
 			t.Message = text.Happened(*j)

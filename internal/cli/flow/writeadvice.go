@@ -10,7 +10,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -64,11 +63,11 @@ func (s *scanner) findScanningWrites(ctx context.Context, reader *inspect.Reader
 	defer cancel()
 	return newWriteAdvice(s.Command("learn"), len(s.large), func(i int) (report.ScanningWrites, bool) {
 		t := s.large[i]
-		writes, err := reader.Writes(ctx, t.Locator, nil, t.Dataset)
+		writes, err := reader.Writes(ctx, t.Locator, s.place.options(ctx, t.Locator), t.Dataset)
 		if err != nil {
 			return report.ScanningWrites{}, false
 		}
-		return report.Scanning(local.Folder(t.Locator).String(), t.Dataset.Rows, writes, nil)
+		return report.Scanning(s.place.address(t.Locator), t.Dataset.Rows, writes, nil)
 	})
 }
 
@@ -90,7 +89,7 @@ func (r *runner) findScanningWrites(ctx context.Context) *WriteAdvice {
 
 func (r *runner) scanningWrites(ctx context.Context, t report.TableHealth) (report.ScanningWrites, bool) {
 	i := slices.IndexFunc(r.result.Rules, func(one rule.Rule) bool { return one.Tables == t.Rule })
-	if i < 0 || t.Blocked != "" || !r.Folder.Has(local.Folder(t.Locator)) || !report.WritesMatter(t.Health) {
+	if i < 0 || t.Blocked != "" || !r.Folder.Has(r.PlaceOf(t.Name, t.Locator)) || !report.WritesMatter(t.Health) {
 		return report.ScanningWrites{}, false
 	}
 	inspected, err := r.Master.Inspect(ctx, api.Inspect{Table: t.Name, Writes: true})

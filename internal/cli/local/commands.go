@@ -33,7 +33,7 @@ func (s *Session) FindsByFolder() bool { return s.Folder != "" && !s.Remote.Name
 // NameOf returns a table as another command takes it.
 func (s *Session) NameOf(t job.Target) string {
 	if s.FindsByFolder() {
-		return Folder(t.Locator).String()
+		return s.PlaceOf(t.DisplayName(), t.Locator).String()
 	}
 	return text.TableName(t)
 }
@@ -54,7 +54,7 @@ func (s *Session) ByPath(c remedy.Command, table, locator string) remedy.Command
 	case c[name] == "undo" && len(c) == operand+1:
 		return s.Command("undo", c[operand])
 	case slices.Contains([]string{"repair", "verify", "reclaim"}, c[name]) && c[operand] == table && locator != "":
-		return remedy.Lancemaster(c[name], Folder(locator).String()).With(c[operand+1:]...).With(s.Flags...)
+		return remedy.Lancemaster(c[name], s.PlaceOf(table, locator).String()).With(c[operand+1:]...).With(s.TableFlags()...)
 	}
 	return c
 }

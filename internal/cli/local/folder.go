@@ -63,6 +63,9 @@ func (f Folder) IsEmptyTable() bool { return discover.IsEmptyFolder(string(f)) }
 // NoTables is the error of a command that has found none in the folder.
 func (f Folder) NoTables() error {
 	failure := exit.With(exit.Failed, "there is no Lance table at or below %s", f)
+	if f.IsURL() {
+		return failure.Next("check the URL, and what the key may see there")
+	}
 	if !f.IsEmptyTable() {
 		return failure.Next("check the folder")
 	}

@@ -31,6 +31,9 @@ func (s *Session) Enter(ctx context.Context, path string) (err error) {
 	if s.Folder, err = s.ParseFolder(path); err != nil {
 		return err
 	}
+	if err := s.Options.CheckFor(s.Folder); err != nil || s.Folder.IsURL() {
+		return err
+	}
 	s.bare = !s.Folder.IsTable() && s.Folder.IsEmptyTable()
 	if parent, ok := s.Folder.Parent(); ok && !s.Folder.OnDisk() && !s.Folder.IsTable() {
 		t, err := discover.NewFinder(new(inspect.Reader)).Resolve(ctx, string(parent), string(s.Folder), nil)
@@ -186,6 +189,9 @@ func (s *Session) InnerFolder() string {
 
 // above returns the folder around a table, and any other folder as it is. f is the session's, in any spelling.
 func (s *Session) above(f Folder) Folder {
+	if service := s.Options.service(f); service != f {
+		return service
+	}
 	if parent, ok := f.Parent(); ok && s.IsTable() {
 		return parent
 	}
@@ -278,6 +284,9 @@ func Listens(ctx context.Context, address string) bool {
 // FindCatalog looks for the master's catalog that has the folder, also by way of a link.
 func (s *Session) FindCatalog(ctx context.Context) (found bool, _ error) {
 	all, err := s.Master.Catalogs(ctx)
+	if s.Folder.IsURL() {
+		s.findRESTCatalog(ctx, all.Catalogs)
+	}
 	for _, at := range []Folder{s.Folder, s.Folder.Resolved()} {
 		for _, catalog := range all.Catalogs {
 			for _, root := range []Folder{Folder(catalog.Root), Folder(catalog.Root).Resolved()} {
@@ -312,7 +321,7 @@ func (s *Session) makeTemporaryJournal() (err error) {
 func (s *Session) startMaster(ctx context.Context, root Folder, data string) error {
 	s.Data = data
 	own, err := app.StartSingle(ctx, app.SingleOptions{
-		Tables: root.String(), DataDir: data, Listen: app.AnyPort, Logger: s.Options.Log, LogLevel: s.Options.LogLevel, OnDemand: true, Private: true,
+		Tables: root.String(), Options: s.Options.Catalog, DataDir: data, Listen: app.AnyPort, Logger: s.Options.Log, LogLevel: s.Options.LogLevel, OnDemand: true, Private: true,
 		OfTables: s.Options.Data == "" && root.OnDisk() || filepath.Dir(s.Options.Data) == root.String(), Muted: s.Copied,
 		Stays: s.Need == ReadJournal, Idle: s.Copied && s.Need == ReadJournal,
 	})

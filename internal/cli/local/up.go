@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/app/service"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/worker"
 	"github.com/lancemaster/lancemaster/internal/worker/stub"
@@ -35,6 +36,7 @@ type Options struct {
 	JobMemory         int64  // bytes
 	Slots, ShortSlots int
 	StopWithStdin     bool
+	Catalog           []catalog.Option // of a REST catalog; they change those in the journal
 	Log               *slog.Logger
 	LogLevel          *slog.LevelVar
 }
@@ -91,7 +93,7 @@ func (h *Host) serve(ctx context.Context, u Up, root *rootJournal) error {
 		Signals:     signals,
 		StopTimeout: func() time.Duration { return StopTimeout },
 		Start: func(ctx context.Context) (_ service.Node, err error) {
-			options := app.SingleOptions{Tables: u.Tables.String(), DataDir: u.Data, Listen: u.Listen, Logger: u.Log, LogLevel: u.LogLevel, Stub: u.Stub}
+			options := app.SingleOptions{Tables: u.Tables.String(), Options: u.Catalog, DataDir: u.Data, Listen: u.Listen, Logger: u.Log, LogLevel: u.LogLevel, Stub: u.Stub}
 			if u.Stub {
 				options.Backend, err = stub.New(Endpoint(u.Log))
 			} else {
@@ -126,11 +128,14 @@ func (h *Host) serve(ctx context.Context, u Up, root *rootJournal) error {
 }
 
 // CheckStore says why a master cannot list a catalog.
-func CheckStore(ctx context.Context, c *client.Client, catalog string) error {
-	check, err := c.CheckCatalog(ctx, catalog)
+func CheckStore(ctx context.Context, c *client.Client, name string) error {
+	check, err := c.CheckCatalog(ctx, name)
 	if err != nil || check.Listed || len(check.Warnings) == 0 {
 		return err
 	}
 	w := check.Warnings[len(check.Warnings)-1]
+	if k, err := c.Catalog(ctx, name); err == nil && k.Registered() {
+		return exit.With(exit.Failed, "%s", w.Message).Next(w.Next)
+	}
 	return exit.With(exit.Failed, "%s", w.Message).Next("check the URI, and the credentials and the endpoint in the environment")
 }

@@ -36,6 +36,26 @@ type Option struct {
 	Ref   string `cbor:"3,keyasint,omitzero" json:"ref,omitzero" max:"4096"`   // reference; empty when Value is set
 }
 
+// Option returns the option with a key, or the zero value.
+func (c *Catalog) Option(key string) Option {
+	if i := slices.IndexFunc(c.Options, func(o Option) bool { return o.Key == key }); i >= 0 {
+		return c.Options[i]
+	}
+	return Option{}
+}
+
+// Change adds or replaces options, removes those that are given without a value, and sorts them all.
+func (c *Catalog) Change(options ...Option) {
+	c.Options = slices.Clone(c.Options)
+	for _, o := range options {
+		c.Options = slices.DeleteFunc(c.Options, func(old Option) bool { return old.Key == o.Key })
+		if o.Value != "" || o.Ref != "" {
+			c.Options = append(c.Options, o)
+		}
+	}
+	slices.SortStableFunc(c.Options, func(a, b Option) int { return strings.Compare(a.Key, b.Key) })
+}
+
 // Unnamed is the catalog of the tables that are in none. Nothing is sent with their jobs,
 // so workers use the credentials of their environment, and nothing is refreshed.
 var Unnamed = Catalog{Refresher: Refresher{Kind: RefresherNone}}

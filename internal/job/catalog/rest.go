@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -12,28 +13,40 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
-// A Lance REST namespace is stored as options, and the root stays a place in a store. So a URI alone still tells a table's
-// catalog and lock, and an older client that updates the catalog does not drop the namespace.
+// A Lance REST namespace is stored as options, so an older client that updates the catalog does not drop it. The root stays
+// a place in a store if one holds all its tables. Otherwise it is the namespace's URL, and only the base of their names.
 const (
 	// OptionREST is the URL of the namespace that names the catalog's tables.
 	OptionREST = restPrefix + "uri"
 	// OptionRESTHeader is followed by the name of a header that is sent to the namespace.
 	OptionRESTHeader = restPrefix + "header."
+	// OptionRESTFollow is true or false; see [Catalog.Follows].
+	OptionRESTFollow = restPrefix + "follow"
+
+	// The client credentials of OAuth 2. Without OptionOAuthURI, the namespace itself issues the tokens.
+	OptionOAuthClient = restPrefix + "oauth.client_id"
+	OptionOAuthSecret = restPrefix + "oauth.client_secret"
+	OptionOAuthScope  = restPrefix + "oauth.scope"
+	OptionOAuthURI    = restPrefix + "oauth.uri"
 
 	restPrefix = "rest."
 	// levelREST is the feature level from which every master heeds these options, and keeps them from workers.
 	levelREST = 4
+	// levelFollow is the one from which they heed OptionRESTFollow and the options of OAuth.
+	levelFollow = 7
 )
 
+var oauthOptions = []string{OptionOAuthClient, OptionOAuthSecret, OptionOAuthScope, OptionOAuthURI}
+
 // REST returns the URL of the catalog's REST namespace, or nothing.
-func (c *Catalog) REST() string {
-	for _, o := range c.Options {
-		if o.Key == OptionREST {
-			return o.Value
-		}
-	}
-	return ""
-}
+func (c *Catalog) REST() string { return c.Option(OptionREST).Value }
+
+// Registered reports whether a service names the catalog's tables and gives access to them, and not the folders below its root.
+func (c *Catalog) Registered() bool { return c.REST() != "" }
+
+// Follows reports whether the catalog has the tables of its service that lie below no catalog's root, too, and prefers vended
+// keys to those of the machines.
+func (c *Catalog) Follows() bool { return c.Option(OptionRESTFollow).Value == "true" && c.Registered() }
 
 // StorageOptions returns the options that are meant for the store. Those of a REST namespace stay with the masters.
 func (c *Catalog) StorageOptions() []Option {
@@ -54,28 +67,37 @@ func IsHTTP(locator string) bool {
 	return scheme == "http" || scheme == "https"
 }
 
-// NormalizeREST moves a root that is a URL into the option, and leaves it to the caller to find the tables' root. A URL that
-// an earlier release has stored stays until the catalog gets a REST option. This is no part of the transition.
+// NormalizeREST moves a root that is a URL into the option, and leaves it to the caller to find the tables' root. A stored URL
+// stays if the catalog has no REST option, or still follows its namespace. This is no part of the transition.
 func (c *Catalog) NormalizeREST(all []*Catalog, level int32) *refuse.Refusal {
 	root, _ := uri.Parse(c.Root) // the transition refuses a malformed one
-	stored := slices.ContainsFunc(all, func(old *Catalog) bool { return old.Name == c.Name && old.Root == root })
+	old := slices.IndexFunc(all, func(old *Catalog) bool { return old.Name == c.Name && old.Root == root })
+	stored := old >= 0
 	if !c.HasRESTOptions() && (stored || !IsHTTP(root)) {
 		return nil
 	}
 	if level < levelREST {
 		return refuse.AboveLevel("a REST catalog", levelREST, level)
 	}
-	if IsHTTP(root) {
+	if followed := stored && all[old].Follows(); IsHTTP(root) && (!followed || !c.Follows()) {
 		c.Root = ""
 		if !stored || c.REST() == "" {
-			c.Options = slices.DeleteFunc(c.Options, func(o Option) bool { return o.Key == OptionREST })
-			c.Options = append(c.Options, Option{Key: OptionREST, Value: root})
+			c.Change(Option{Key: OptionREST, Value: root})
+		}
+		if level >= levelFollow && !followed && c.Option(OptionRESTFollow).Key == "" {
+			c.Change(Option{Key: OptionRESTFollow, Value: "true"})
 		}
 	}
 	for _, o := range c.Options {
+		if level < levelFollow && (o.Key == OptionRESTFollow || slices.Contains(oauthOptions, o.Key)) {
+			return refuse.AboveLevel("the option "+o.Key, levelFollow, level)
+		}
 		if refusal := c.checkRESTOption(o); refusal != nil {
 			return refusal
 		}
+	}
+	if refusal := c.checkOAuth(); refusal != nil {
+		return refusal
 	}
 	return c.checkRESTAddress()
 }
@@ -90,9 +112,12 @@ func (c *Catalog) checkRESTOption(o Option) *refuse.Refusal {
 		return refuse.With(refuse.CodeInvalid, what+" names no HTTP header", how)
 	case isHeader && o.Ref == "": // no list of names tells every header that carries a key
 		return refuse.With(refuse.CodeInvalid, what+" may be a secret, and secrets are not stored", how)
-	case isHeader, o.Key == OptionREST:
+	case o.Key == OptionRESTFollow && o.Value != "true" && o.Value != "false":
+		return refuse.Invalid("%s must be true or false", what)
+	case isHeader, o.Key == OptionREST, o.Key == OptionRESTFollow, slices.Contains(oauthOptions, o.Key):
 	case o.forREST():
-		return refuse.With(refuse.CodeInvalid, what+" is unknown", "a REST catalog has "+OptionREST+" and "+OptionRESTHeader+"NAME")
+		known := slices.Concat([]string{OptionREST, OptionRESTFollow, OptionRESTHeader + "NAME"}, oauthOptions)
+		return refuse.With(refuse.CodeInvalid, what+" is unknown", "a REST catalog has "+strings.Join(known, ", "))
 	case strings.HasPrefix(key, "header."), strings.HasPrefix(key, storage.HeaderPrefix) && c.Root == "": // as pylance spells them
 		return refuse.With(refuse.CodeInvalid, what+" would be sent to workers, and not to the REST catalog", how)
 	}
@@ -100,18 +125,79 @@ func (c *Catalog) checkRESTOption(o Option) *refuse.Refusal {
 }
 
 func (c *Catalog) checkRESTAddress() *refuse.Refusal {
-	address, _ := uri.Parse(c.REST()) // empty if it is malformed
-	parsed, err := url.Parse(c.REST())
-	if err != nil || !IsHTTP(address) || parsed.Host == "" {
+	if !isService(c.REST()) {
 		return refuse.With(refuse.CodeInvalid, "a REST catalog needs a URL without a user, a query or a fragment",
 			"give --option "+OptionREST+"=https://HOST/PATH, or remove all options that begin with "+restPrefix)
 	}
-	hasHeader := slices.ContainsFunc(c.Options, func(o Option) bool { return strings.HasPrefix(o.Key, OptionRESTHeader) })
-	allowed := (storage.Location{Provider: c.providers()[0]}).Canonical(c.literals()).On(storage.AllowHTTP)
-	if hasHeader && parsed.Scheme == "http" && !allowed && !storage.Loopback(parsed.Hostname()) {
-		return refuse.With(refuse.CodeInvalid, "the headers would reach the REST catalog unencrypted", "use https, or give --option allow_http=true")
+	signsIn := slices.ContainsFunc(c.Options, func(o Option) bool { return strings.HasPrefix(o.Key, OptionRESTHeader) || o.Key == OptionOAuthSecret })
+	if signsIn && c.isUnencrypted(c.REST()) {
+		return refuse.With(refuse.CodeInvalid, "the headers would reach the REST catalog unencrypted", useHTTPS)
 	}
 	return nil
+}
+
+func (c *Catalog) checkOAuth() *refuse.Refusal {
+	const how = "give --option " + OptionOAuthClient + "=ID and --option " + OptionOAuthSecret + "=env:VARIABLE or =file:PATH"
+	has := func(key string) bool { return c.Option(key).Key != "" }
+	switch issuer := c.Option(OptionOAuthURI).Value; {
+	case !slices.ContainsFunc(oauthOptions, has):
+	case !has(OptionOAuthClient) || !has(OptionOAuthSecret):
+		return refuse.With(refuse.CodeInvalid, "OAuth needs a client ID and its secret", how)
+	case slices.ContainsFunc(c.Options, func(o Option) bool { return strings.EqualFold(o.Key, OptionRESTHeader+"Authorization") }):
+		return refuse.With(refuse.CodeInvalid, "OAuth sets the header Authorization itself", "remove that header, or the options of OAuth")
+	case has(OptionOAuthURI) && !isService(issuer):
+		return refuse.Invalid("the option %s must be a URL without a user, a query or a fragment", OptionOAuthURI)
+	case has(OptionOAuthURI) && c.isUnencrypted(issuer):
+		return refuse.With(refuse.CodeInvalid, "the client secret would reach "+OptionOAuthURI+" unencrypted", useHTTPS)
+	}
+	return nil
+}
+
+const useHTTPS = "use https, or give --option allow_http=true"
+
+func isService(address string) bool {
+	locator, _ := uri.Parse(address) // empty if it is malformed
+	parsed, err := url.Parse(address)
+	return err == nil && IsHTTP(locator) && parsed.Host != ""
+}
+
+// isUnencrypted reports whether requests to a service would leave the machine as plain text, without the catalog's leave.
+func (c *Catalog) isUnencrypted(service string) bool {
+	allowed := (storage.Location{Provider: c.providers()[0]}).Canonical(c.literals()).On(storage.AllowHTTP)
+	parsed, err := url.Parse(service)
+	return err == nil && parsed.Scheme == "http" && !allowed && !storage.Loopback(parsed.Hostname())
+}
+
+// ByURL returns the catalog whose namespace a normalized URL is at or below, and the name that it stands for below that. Of
+// several with one namespace, it prefers one that follows it.
+func ByURL(catalogs []*Catalog, address string) (found *Catalog, name string) {
+	longest := ""
+	for _, c := range catalogs {
+		service, _ := uri.Parse(c.REST())
+		if service == "" || !uri.Within(address, service) || len(service) < len(longest) || service == longest && (found.Follows() || !c.Follows()) {
+			continue
+		}
+		found = c
+		longest = service
+	}
+	if below := strings.TrimPrefix(address, longest); found != nil && below != "" {
+		name = found.Name + uri.UnescapePath(below)
+	}
+	return found, name
+}
+
+// OfREST returns a catalog that follows the namespace at a URL, which is its root. For the options, see [Catalog.Change].
+func OfREST(name, address string, options []Option) (*Catalog, *refuse.Refusal) {
+	c := &Catalog{Name: name, Root: address, Refresher: Refresher{Kind: RefresherNone}}
+	c.Change(options...)
+	if refusal := c.NormalizeREST(nil, levelFollow); refusal != nil {
+		return nil, refusal
+	}
+	if !c.Follows() {
+		return nil, refuse.With(refuse.CodeInvalid, "with "+OptionRESTFollow+"=false, no table is below the URL", "leave that option out")
+	}
+	c.Root = c.REST()
+	return c, cmp.Or(c.NormalizeDynamoDB(levelFollow), Check(c))
 }
 
 func isHeaderName(name string) bool {

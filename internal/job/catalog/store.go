@@ -42,9 +42,11 @@ func isEndpoint(key string) bool {
 // StoreFor returns the store identity of a locator in a catalog. It is the one the catalog names, else its endpoint
 // option, else the locator's scheme. file: is always the store of its own name unless the catalog says otherwise.
 // Catalogs with the same identity share fences and quotas. c may be nil.
+//
+// Outside of its root, a catalog that follows its service counts as none. So a locator alone always tells the identity.
 func StoreFor(c *Catalog, locator string) string {
 	scheme := uri.Scheme(locator)
-	if c == nil {
+	if c == nil || c.Follows() && !uri.Within(locator, c.Root) {
 		return scheme
 	}
 	if c.Store != "" {
@@ -54,6 +56,13 @@ func StoreFor(c *Catalog, locator string) string {
 		return at
 	}
 	return scheme
+}
+
+// MayShareStore reports whether the catalog may have tables in the store of another table.
+func (c *Catalog) MayShareStore(catalog, store, locator string) bool {
+	scheme := uri.Scheme(locator)
+	followsThere := c.Follows() && scheme != uri.SchemeFile && (store == scheme || store == cmp.Or(c.Store, endpoint(c)))
+	return catalog == c.Name || store == StoreFor(c, c.Root) || followsThere
 }
 
 // Locks and statuses go by store and locator. So that a table has one of each, all its spellings become one before they

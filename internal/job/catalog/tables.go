@@ -22,6 +22,18 @@ func Above(catalogs []*Catalog, locator string) *Catalog {
 	return found
 }
 
+// Holding returns the catalog of a table whose alias may be known: the one above it, else one that has named it and follows
+// its service there, else nil.
+func Holding(catalogs []*Catalog, locator, alias string) *Catalog {
+	if c := Above(catalogs, locator); c != nil {
+		return c
+	}
+	if c := Above(catalogs, alias); c != nil && c.Follows() {
+		return c
+	}
+	return nil
+}
+
 // NoneAbove refuses an address that belongs to no catalog.
 func NoneAbove() *refuse.Refusal {
 	return refuse.New(refuse.CodeNotFound, "the address is below no catalog's root",

@@ -94,6 +94,8 @@ func (l Location) excludes(given, env Options, o *option) bool {
 		return true
 	case o.is(signIn) && l.has(given, signIn), o.is(endpoint) && (l.has(given, endpoint) || given[usualEndpoint] != ""):
 		return true
+	case given[Vended] != "" && slices.Contains(customerKeys, o.name): // only the catalog may have named the endpoint
+		return true
 	case o.name == S3Token: // it belongs to one key
 		return given[S3Secret] != "" && given[S3KeyID] != "" && given[S3KeyID] != env[S3KeyID]
 	case o.name == GoogleEndpoint:

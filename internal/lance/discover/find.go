@@ -54,16 +54,7 @@ func (f *Finder) Find(ctx context.Context, locator string, options map[string]st
 		if p.trusted && lance.CodeOf(table.Err) == lance.DatasetMissing {
 			return false
 		}
-		if f.Audit && table.Dataset != nil {
-			table.Loss = f.audit(ctx, p, options, sizes)
-			table.MemWAL = f.reader.MemWAL(ctx, p.locator, options, table.Dataset)
-			table.History = inspect.LastWriter(ctx, p, p.locator, table.Dataset)
-		}
-		if table.Dataset != nil && (f.Audit || sizes) && table.Dataset.MayWaste() {
-			table.Waste, _ = tablefs.InTime(ctx, tablefs.HistoryTime, p.locator, func(ctx context.Context) (inspect.Waste, error) { // it is only advice
-				return inspect.Weigh(ctx, p, table.Dataset, max(table.Stored, table.Loss.Unsized)/int64(len(table.Dataset.Fragments))), nil
-			})
-		}
+		f.examine(ctx, p, options, sizes, &table)
 		if ctx.Err() == nil {
 			found(table)
 		}
@@ -71,6 +62,32 @@ func (f *Finder) Find(ctx context.Context, locator string, options map[string]st
 	}
 	s.failed = func(locator string, err error) { found(Found{Table: Table{Locator: locator}, Err: err}) }
 	return f.search(ctx, locator, options, s)
+}
+
+// Read is Find for one table that is known to be one.
+func (f *Finder) Read(ctx context.Context, t Table, options map[string]string, sizes bool) Found {
+	in, err := f.reader.FS.Open(ctx, t.Locator, options)
+	if err != nil {
+		return Found{Table: t, Err: err}
+	}
+	p := place{Folder: in, locator: t.Locator}
+	table := f.read(ctx, p, t, sizes)
+	f.examine(ctx, p, options, sizes, &table)
+	return table
+}
+
+// examine adds what an audit or the sizes ask for to a table that was read.
+func (f *Finder) examine(ctx context.Context, p place, options map[string]string, sizes bool, table *Found) {
+	if f.Audit && table.Dataset != nil {
+		table.Loss = f.audit(ctx, p, options, sizes)
+		table.MemWAL = f.reader.MemWAL(ctx, p.locator, options, table.Dataset)
+		table.History = inspect.LastWriter(ctx, p, p.locator, table.Dataset)
+	}
+	if table.Dataset != nil && (f.Audit || sizes) && table.Dataset.MayWaste() {
+		table.Waste, _ = tablefs.InTime(ctx, tablefs.HistoryTime, p.locator, func(ctx context.Context) (inspect.Waste, error) { // it is only advice
+			return inspect.Weigh(ctx, p, table.Dataset, max(table.Stored, table.Loss.Unsized)/int64(len(table.Dataset.Fragments))), nil
+		})
+	}
 }
 
 func (f *Finder) read(ctx context.Context, p place, t Table, sizes bool) Found {

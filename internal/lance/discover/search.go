@@ -23,6 +23,8 @@ type Effort struct {
 	Trust func(locator string) bool
 	// Namespaces, if not nil, is told those of each registry that is read, as folders, perhaps by many at once.
 	Namespaces func(folders []string)
+	// Routine says that the search repeats, and that nobody waits for it. It may then miss for a while that a name has moved.
+	Routine bool
 }
 
 func (e Effort) saw(n *namespace) {

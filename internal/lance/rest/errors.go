@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -39,6 +40,19 @@ func busy(status int) bool {
 	return status == http.StatusTooManyRequests || status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout
 }
 
+// passes reports whether a status is that of an outage. Servers answer 500 while their own database or token service is away.
+func passes(status int) bool { return busy(status) || status == http.StatusInternalServerError }
+
+func denies(status int) bool {
+	return status == http.StatusUnauthorized || status == http.StatusForbidden
+}
+
+// isTransportError reports whether a request got no answer.
+func isTransportError(err error) bool {
+	_, is := errors.AsType[*url.Error](err)
+	return is
+}
+
 func (c *Client) failure(what, next string) *lance.Error {
 	return &lance.Error{Code: lance.Unreadable, REST: true, Reason: "the REST catalog at " + c.address + " " + what, Step: remedy.Do(next)}
 }
@@ -47,9 +61,12 @@ func (c *Client) malformed(r request) error {
 	return c.failure("does not answer like a Lance namespace for "+r.String(), checkAddress)
 }
 
-func (c *Client) unreachable(cause error) error {
+func (c *Client) unreachable(cause error) error { return c.noAnswer("", cause) }
+
+// noAnswer explains the error of a connection. prefix names the server, if that is not the namespace.
+func (c *Client) noAnswer(prefix string, cause error) error {
 	if untrusted, is := errors.AsType[*tls.CertificateVerificationError](cause); is {
-		return c.failure("is not trusted: "+untrusted.Err.Error(), "add its CA to the masters' trust store, or name it in their SSL_CERT_FILE")
+		return c.failure(prefix+"is not trusted: "+untrusted.Err.Error(), "add its CA to the masters' trust store, or name it in their SSL_CERT_FILE")
 	}
 	what := "closed the connection, or speaks another protocol" // net/http would quote what it has received
 	if network, is := errors.AsType[*net.OpError](cause); is {
@@ -57,7 +74,7 @@ func (c *Client) unreachable(cause error) error {
 	} else if errors.Is(cause, context.DeadlineExceeded) {
 		what = "did not answer in time"
 	}
-	err := c.failure(what, "check that the REST catalog runs at that URL, and that the masters can reach it")
+	err := c.failure(prefix+what, "check that the REST catalog runs at that URL, and that the masters can reach it")
 	err.Down = true
 	return err
 }
@@ -71,7 +88,7 @@ func (c *Client) refused(r request, status int, body []byte) error {
 	answer := fmt.Sprintf("%d %s for %s", status, http.StatusText(status), r)
 	err := c.failure("answers "+answer, checkServer)
 	switch {
-	case status == http.StatusUnauthorized, status == http.StatusForbidden:
+	case denies(status):
 		err = c.failure("denies access: "+answer, checkKey)
 		err.Denied = true
 	case status >= http.StatusMultipleChoices && status < http.StatusBadRequest:
@@ -82,9 +99,9 @@ func (c *Client) refused(r request, status int, body []byte) error {
 		err.Step = remedy.Do(checkAddress)
 	case status == http.StatusBadRequest:
 		err.Err = errInvalid
-	case status == http.StatusNotAcceptable && problem.Code == codeUnsupported:
+	case status == http.StatusNotAcceptable && problem.Code == codeUnsupported, status == http.StatusNotImplemented:
 		err.Err = errUnsupported
 	}
-	err.Down = busy(status)
+	err.Down = busy(status) || r.vends && passes(status) // in a listing, a 500 for one table must not hide the others
 	return err
 }

@@ -21,12 +21,16 @@ const key = "hunter2"
 func connect(t *testing.T, server *httptest.Server) *Client {
 	t.Helper()
 	t.Cleanup(server.Close)
-	c, err := New(server.URL+"/", map[string]string{"x-api-key": key})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	return c
+	return New(server.URL+"/", as(Login{Headers: map[string]string{"x-api-key": key}}))
+}
+
+func as(login Login) func(context.Context) (Login, error) {
+	return func(context.Context) (Login, error) { return login, nil }
+}
+
+func try(ctx context.Context, c *Client) error {
+	_, err := c.Try(ctx)
+	return err
 }
 
 func serve(t *testing.T, handler http.HandlerFunc) *Client {
@@ -87,7 +91,7 @@ func TestListFollowsPagesAndNamespaces(t *testing.T) {
 		}
 		answers[strings.TrimSpace(strings.TrimPrefix(r.URL.Path, "/v1/")+" "+r.URL.Query().Get("page_token"))](w, r)
 	})
-	listed, err := c.List(t.Context())
+	listed, err := c.List(t.Context(), nil)
 	wantError(t, err, `denies access: 403 Forbidden for table "a/closed"`, false)
 	if got := fmt.Sprint(listed.Tables); got != "[{[a b y] /y true} {[a closed]  false} {[a x] /x false}]" {
 		t.Error(got)
@@ -138,12 +142,12 @@ func TestTablesAreListedByNameOrByWholeID(t *testing.T) {
 			{"c$d/s/c$d$s$x", "c$d/s/x"},
 		} {
 			c := serve(t, gravitino(wholeIDs, append([]string{"empty", "c/empty"}, want...)...))
-			listed, err := c.List(t.Context())
+			listed, err := c.List(t.Context(), nil)
 			var got []string
 			for _, table := range listed.Tables {
 				got = append(got, table.Location)
 			}
-			if err != nil || !listed.Complete || !slices.Equal(got, want) || c.Try(t.Context()) != nil {
+			if err != nil || !listed.Complete || !slices.Equal(got, want) || try(t.Context(), c) != nil {
 				t.Errorf("whole IDs %v: listed %q, want %q: %v", wholeIDs, got, want, err)
 			}
 		}
@@ -174,7 +178,7 @@ func TestAMissingAnswerHidesNoTable(t *testing.T) {
 			} else {
 				others(w, r)
 			}
-		}).List(t.Context())
+		}).List(t.Context(), nil)
 		wantError(t, err, c.want, false)
 	}
 }
@@ -190,7 +194,7 @@ func TestADroppedTableIsNoFailure(t *testing.T) {
 		} else {
 			gravitino(true, "c/s/x", "c/s/yy")(w, r)
 		}
-	}).List(t.Context())
+	}).List(t.Context(), nil)
 	if err != nil || len(listed.Tables) != 1 {
 		t.Error(listed, err)
 	}
@@ -233,7 +237,7 @@ func TestAFailureIsNoEmptyList(t *testing.T) {
 		{200, `{"namespaces":["a","b"],"tables":[]}`, "more than 16 deep"},
 		{200, `{"namespaces":[],"tables":["t"]}`, "gives no location"},
 	} {
-		_, err := serve(t, answer(c.status, c.body)).List(t.Context())
+		_, err := serve(t, answer(c.status, c.body)).List(t.Context(), nil)
 		wantError(t, err, c.want, c.status == 503)
 	}
 }
@@ -243,23 +247,24 @@ func TestEndlessPages(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `{"namespaces":[%s"a"],"page_token":"%d","tables":[%[1]s"a"]}`, strings.Repeat(`"a",`, maxNames/4), page.Add(1))
 	})
-	wantError(t, c.Try(t.Context()), "lists more than", false)
+	wantError(t, try(t.Context(), c), "lists more than", false)
 }
 
 func TestConnectionFailures(t *testing.T) {
-	wantError(t, connect(t, httptest.NewTLSServer(answer(200, ""))).Try(t.Context()), "is not trusted", false)
-	wantError(t, serve(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }).Try(t.Context()), "the REST catalog at", true)
+	wantError(t, try(t.Context(), connect(t, httptest.NewTLSServer(answer(200, "")))), "is not trusted", false)
+	wantError(t, try(t.Context(), serve(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })), "the REST catalog at", true)
 
 	ctx, cancel := context.WithDeadline(t.Context(), time.Now())
 	defer cancel()
-	wantError(t, serve(t, answer(200, "")).Try(ctx), "did not answer in time", true)
+	wantError(t, try(ctx, serve(t, answer(200, ""))), "did not answer in time", true)
 
-	_, err := New("http://127.0.0.1", map[string]string{"x-api-key": key + "\nmore"})
-	wantError(t, err, "line break", false)
+	c := serve(t, answer(200, ""))
+	c.login = as(Login{Headers: map[string]string{"x-api-key": key + "\nmore"}})
+	wantError(t, try(t.Context(), c), "line break", false)
 }
 
 func TestTheKeyFollowsNoRedirect(t *testing.T) {
 	other := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("the redirect was followed") })
 	c := serve(t, http.RedirectHandler(other.address+"/"+key, http.StatusTemporaryRedirect).ServeHTTP)
-	wantError(t, c.Try(t.Context()), "redirects are not followed", false)
+	wantError(t, try(t.Context(), c), "redirects are not followed", false)
 }

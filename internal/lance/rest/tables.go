@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/url"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -29,38 +28,58 @@ type Listing struct {
 
 // Describe asks for one table. One that does not exist is no error.
 func (c *Client) Describe(ctx context.Context, id []string) (Table, error) {
-	body, err := json.Marshal(map[string]any{"id": id, "vend_credentials": false})
+	t, _, err := c.DescribeAccess(ctx, id, false)
+	return t, err
+}
+
+// DescribeAccess also returns the table's storage options. With vend it asks for a key among them; some servers send one unasked.
+func (c *Client) DescribeAccess(ctx context.Context, id []string, vend bool) (_ Table, options map[string]string, _ error) {
+	body, err := json.Marshal(map[string]any{"id": id, "vend_credentials": vend})
 	if err != nil {
-		return Table{}, err
+		return Table{}, nil, err
 	}
 	// Without the details, the server need not open the table, which may be damaged.
-	r := request{kind: "table", id: id, operation: "describe", query: url.Values{"load_detailed_metadata": {"false"}}, body: body}
-	t := Table{ID: id}
-	switch err := c.call(ctx, r, &t); {
+	r := request{kind: "table", id: id, operation: "describe", query: url.Values{"load_detailed_metadata": {"false"}}, body: body, vends: vend}
+	answer := struct {
+		Table
+		Options map[string]string `json:"storage_options"`
+	}{Table: Table{ID: id}}
+	switch err := c.call(ctx, r, &answer); {
 	case errors.Is(err, errNotFound), errors.Is(err, errUnsupported) && len(id) > 1:
 	case err != nil:
-		return Table{}, err
-	case t.Location == "":
-		return Table{}, c.failure("gives no location for "+r.String(), checkServer)
+		return Table{}, nil, err
+	case answer.Location == "":
+		return Table{}, nil, c.failure("gives no location for "+r.String(), checkServer)
 	}
-	return t, nil
+	return answer.Table, answer.Options, nil
 }
 
-// Try lists the root namespace, and returns why that fails.
-func (c *Client) Try(ctx context.Context) error {
-	_, err := c.children(ctx, nil)
-	return err
+// Try lists namespaces up to the first that has a table, and returns that table's ID, if it finds one soon.
+func (c *Client) Try(ctx context.Context) (id []string, _ error) {
+	const mostNamespaces = 16
+	found, err := c.children(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	left := found.namespaces
+	for n := 0; len(found.tables) == 0 && len(left) > 0 && n < mostNamespaces; n++ {
+		found, _ = c.children(ctx, left[0]) // the key may be meant for other namespaces
+		left = append(found.namespaces, left[1:]...)
+	}
+	if len(found.tables) == 0 {
+		return nil, nil
+	}
+	return found.tables[0], nil
 }
 
-// List describes all tables. What could not be read is in the error, and so is a table that is listed but not described. The
-// others are found all the same, unless the server is down.
-func (c *Client) List(ctx context.Context) (Listing, error) {
+// List describes all tables, except for those that known returns; it may be nil. What could not be read is in the error, and so
+// is a table that is listed but not described. The others are found all the same, unless the server is down.
+func (c *Client) List(ctx context.Context, known func(id []string) (Table, bool)) (Listing, error) {
 	ids, namespaces, failure := c.walk(ctx)
 	if fatal(failure) {
 		return Listing{}, failure
 	}
-	slices.SortFunc(ids, slices.Compare)
-	tables, failures, err := c.describeAll(ctx, ids)
+	tables, failures, err := c.describeAll(ctx, ids, known)
 	if err != nil {
 		return Listing{}, err
 	}
@@ -83,12 +102,18 @@ func (c *Client) List(ctx context.Context) (Listing, error) {
 }
 
 // describeAll returns a table and a failure for each ID. The last result is a fatal error.
-func (c *Client) describeAll(ctx context.Context, ids [][]string) (tables []Table, failures []error, err error) {
+func (c *Client) describeAll(ctx context.Context, ids [][]string, known func([]string) (Table, bool)) (tables []Table, failures []error, err error) {
 	tables = make([]Table, len(ids))
 	failures = make([]error, len(ids))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(atOnce)
 	for i, id := range ids {
+		if known != nil {
+			if t, isKnown := known(id); isKnown {
+				tables[i] = t
+				continue
+			}
+		}
 		group.Go(func() error {
 			tables[i], failures[i] = c.Describe(ctx, id)
 			tables[i].ID = id

@@ -6,9 +6,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
-	"strings"
 )
 
 // Bounds on a listing, against a server that never comes to an end.
@@ -27,9 +27,10 @@ type content struct {
 	refusal error
 }
 
-// walk returns the IDs of all tables and namespaces. It goes depth first, to reach the bound soon if there is no bottom.
+// walk returns the IDs of all tables, sorted, and of all namespaces. It goes depth first, to reach the bound soon if there is no bottom.
 func (c *Client) walk(ctx context.Context) (tables, namespaces [][]string, failure error) {
 	var listed []content
+	distinct := map[string][]string{}
 	second := c.listAgain()
 	for stack := [][]string{nil}; len(stack) > 0; {
 		id := stack[len(stack)-1]
@@ -53,14 +54,25 @@ func (c *Client) walk(ctx context.Context) (tables, namespaces [][]string, failu
 			}
 		}
 		failure = cmp.Or(failure, err)
-		tables = append(tables, found.tables...)
+		for _, table := range found.tables { // a namespace may also list the tables of those below it
+			distinct[fmt.Sprintf("%q", table)] = table
+		}
 		namespaces = append(namespaces, found.namespaces...)
 		stack = append(stack, found.namespaces...)
-		if len(tables)+len(namespaces) > maxNames {
+		if len(distinct)+len(namespaces) > maxNames {
 			return nil, nil, c.tooMany()
 		}
 	}
-	return tables, namespaces, cmp.Or(failure, checkRefusals(listed))
+	if refusal := checkRefusals(listed); refusal != nil && (len(namespaces) > 0 || !c.isEmpty(ctx)) {
+		failure = cmp.Or(failure, refusal)
+	}
+	return slices.SortedFunc(maps.Values(distinct), slices.Compare), namespaces, failure
+}
+
+// isEmpty reports whether the server says that it has no table at all. One without namespaces may refuse to list its root.
+func (c *Client) isEmpty(ctx context.Context) bool {
+	tables, err := c.pages(ctx, request{kind: "table", query: url.Values{}}, "tables")
+	return err == nil && len(tables) == 0
 }
 
 // checkRefusals returns a refusal to list tables that may hide some. "Unsupported" is believed of a server that lists tables
@@ -109,43 +121,8 @@ func (c *Client) children(ctx context.Context, id []string) (content, error) {
 }
 
 func (c *Client) namespacesIn(ctx context.Context, id []string) ([][]string, error) {
-	return c.pages(ctx, request{kind: "namespace", id: id, operation: "list", query: url.Values{}}, "namespaces")
-}
-
-// tablesIn returns the sorted IDs of a namespace's tables. The protocol lists names, but Gravitino before 1.3 lists whole IDs.
-func (c *Client) tablesIn(ctx context.Context, id []string) ([][]string, error) {
-	asNames, err := c.pages(ctx, request{kind: "namespace", id: id, operation: "table/list", query: url.Values{"include_declared": {"false"}}}, "tables")
-	if len(asNames) == 0 || len(id) == 0 {
-		return asNames, err
-	}
-	delimiter := delimiterFor(id)
-	prefix := strings.Join(id, delimiter) + delimiter
-	var asIDs [][]string
-	for _, table := range asNames {
-		name, prefixed := strings.CutPrefix(table[len(id)], prefix)
-		if !prefixed {
-			return asNames, nil
-		}
-		asIDs = append(asIDs, append(slices.Clone(id), name))
-	}
-	// A name may itself begin like an ID. Only one reading has the shortest ID as a table, and only the other the longest name.
-	byLength := func(a, b []string) int { return len(a[len(id)]) - len(b[len(id)]) }
-	if exists, err := c.describes(ctx, slices.MinFunc(asIDs, byLength)); exists || err != nil {
-		return asIDs, err
-	}
-	if exists, err := c.describes(ctx, slices.MaxFunc(asNames, byLength)); exists || err != nil {
-		return asNames, err
-	}
-	return asIDs, nil
-}
-
-// describes reports whether the server gives the location of a table. Its error is a fatal one.
-func (c *Client) describes(ctx context.Context, id []string) (bool, error) {
-	t, err := c.Describe(ctx, id)
-	if fatal(err) {
-		return false, err
-	}
-	return t.Location != "", nil
+	names, err := c.pages(ctx, request{kind: "namespace", id: id, operation: "list", query: url.Values{}}, "namespaces")
+	return below(id, names), err
 }
 
 // secondListing tells a name that was dropped since it was listed from one that the server fails on. It lists each namespace
@@ -190,8 +167,8 @@ func (s *secondListing) lacks(ctx context.Context, kind string, id []string, lis
 	return l.err == nil && !listed, nil
 }
 
-// pages follows the page tokens of a list, and returns the IDs of the names in a field.
-func (c *Client) pages(ctx context.Context, r request, field string) (ids [][]string, err error) {
+// pages follows the page tokens of a list, and returns the entries of a field, sorted.
+func (c *Client) pages(ctx context.Context, r request, field string) ([]string, error) {
 	r.query.Set("limit", pageSize)
 	var all []string
 	seen := map[string]bool{}
@@ -217,10 +194,7 @@ func (c *Client) pages(ctx context.Context, r request, field string) (ids [][]st
 		r.query.Set("page_token", token)
 	}
 	slices.Sort(all)
-	for _, name := range slices.Compact(all) { // pages overlap if the list changes meanwhile
-		ids = append(ids, append(slices.Clone(r.id), name))
-	}
-	return ids, nil
+	return slices.Compact(all), nil // pages overlap if the list changes meanwhile
 }
 
 // page reads one page. An answer without the field comes from another service, and is no empty list.

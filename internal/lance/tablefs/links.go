@@ -1,11 +1,14 @@
 package tablefs
 
 import (
+	"context"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -45,4 +48,29 @@ func LinkedFolders(in Folder) (targets []string, linked bool) {
 		}
 	}
 	return targets, len(subs) > 0
+}
+
+// diskTime bounds the following of links, on a disk that may hang.
+const diskTime = 15 * time.Second
+
+// RealLocator follows all links. It is empty for what is not there, or not local.
+func RealLocator(ctx context.Context, locator string) string {
+	path, local := uri.LocalPath(locator)
+	if !local {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, diskTime)
+	defer cancel()
+	done := make(chan string, 1)
+	go func() {
+		path, _ := filepath.EvalSymlinks(path) // empty if it fails
+		actual, _ := uri.Normalize("file://" + uri.EscapePath(path))
+		done <- actual
+	}()
+	select {
+	case actual := <-done:
+		return actual
+	case <-ctx.Done():
+		return ""
+	}
 }

@@ -14,7 +14,9 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/backendapi"
+	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance/source"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 )
@@ -71,12 +73,6 @@ type ClockAgreement interface {
 	AgreesWithMajority() bool
 }
 
-// Resolver resolves a reference to a secret, file:PATH or env:NAME. Its errors
-// name the reference and never the secret.
-type Resolver interface {
-	Resolve(ctx context.Context, reference string) (string, error)
-}
-
 // Liveness tells what the heartbeats of the present term know of a backend.
 type Liveness interface {
 	Status(id job.BackendID) (backends.Status, bool)
@@ -92,12 +88,14 @@ type Config struct {
 	Barrier        Barrier
 	Membership     Membership
 	ClockAgreement ClockAgreement
-	Resolver       Resolver
+	Resolver       source.Resolver
 	Refreshers     *refresh.Registry
 	Spare          func(context.Context, *job.Record, bool) (job.Spared, error) // what a cleanup must keep, or why it must not run
 	Referenced     func(context.Context, *job.Record) []int64                   // the versions that a repair must not fill with other content
 	Sends          *Sends                                                       // the process's one table
 
+	// Access returns the storage options of a table whose catalog has a service.
+	Access func(context.Context, job.Target, source.Need) (storage.Options, error)
 	// ForWorker completes a catalog's storage options for a worker, and ends within seconds; nil: they are sent as they are.
 	ForWorker func(ctx context.Context, locator string, options map[string]string, sameMachine bool) map[string]string
 

@@ -15,11 +15,16 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/source"
 )
 
 const (
 	// prepareTime bounds resolving the secrets of one job.
 	prepareTime = 5 * time.Second
+	// accessTime bounds asking a catalog's service for the way to a table.
+	accessTime = 30 * time.Second
 	// prepareReserve is how long a job holds a slot and a token while its secrets are read. A slower source holds up
 	// nobody: its job waits its turn again once the secrets are there.
 	prepareReserve = 250 * time.Millisecond
@@ -110,7 +115,7 @@ func (r *run) beginPreparing(rec *job.Record, st *jobState, catalog *catalog.Cat
 	st.prep = p
 	r.preparing[laneOf(rec)]++
 	r.running.Go(func() {
-		options, err := r.resolve(catalog)
+		options, err := r.resolve(rec, catalog)
 		var spared job.Spared
 		if err == nil && rec.Spec.Mutation == mutation.Cleanup {
 			spared, err = r.spare(rec, recheck)
@@ -139,7 +144,7 @@ func (r *run) prepared(rec *job.Record, p *preparation, options map[string]strin
 	}
 	r.mu.Unlock()
 	r.release(id, false)
-	if r.rounds.Err() != nil || errors.Is(err, errUnsafe) {
+	if r.rounds.Err() != nil || errors.Is(err, errEnded) {
 		return
 	}
 	r.log.Warn("a job could not be prepared; it stays PENDING", "job", id, "error", err)
@@ -147,27 +152,27 @@ func (r *run) prepared(rec *job.Record, p *preparation, options map[string]strin
 	r.setBack(id, err)
 }
 
-// resolve is StorageOptions in the time that a job has for it.
-func (r *run) resolve(catalog *catalog.Catalog) (map[string]string, error) {
-	ctx, cancel := context.WithTimeout(r.rounds, prepareTime)
+// resolve returns a job's storage options. A job that has not begun is ended if its catalog refuses it a key, or has been
+// away for all of the job's time.
+func (r *run) resolve(rec *job.Record, catalog *catalog.Catalog) (map[string]string, error) {
+	if !asksService(rec, catalog) {
+		ctx, cancel := context.WithTimeout(r.rounds, prepareTime)
+		defer cancel()
+		return source.StorageOptions(ctx, r.d.cfg.Resolver, catalog)
+	}
+	ctx, cancel := context.WithTimeout(r.rounds, accessTime)
 	defer cancel()
-	return StorageOptions(ctx, r.d.cfg.Resolver, catalog)
+	options, err := r.d.cfg.Access(ctx, rec.Target, source.Fresh)
+	refused := lance.AccessDenied(err) || lance.Deleted(err) || lance.StoreDown(err) && r.hasWaitedOut(rec)
+	if refused && rec.State == job.StatePending {
+		return nil, r.end(rec, lance.NextOf(err).After("nothing was sent: "+err.Error()), err)
+	}
+	return options, err
 }
 
-// StorageOptions returns a catalog's storage options with every reference resolved.
-func StorageOptions(ctx context.Context, resolver Resolver, catalog *catalog.Catalog) (map[string]string, error) {
-	options := literals(catalog)
-	for _, o := range catalog.StorageOptions() {
-		if o.Ref == "" {
-			continue
-		}
-		value, err := resolver.Resolve(ctx, o.Ref)
-		if err != nil {
-			return nil, fmt.Errorf("the storage option %s of catalog %q cannot be resolved: %w", o.Key, catalog.Name, err)
-		}
-		options[o.Key] = value
-	}
-	return options, nil
+// asksService reports whether the catalog's service has a say in how a job reaches its table.
+func asksService(rec *job.Record, catalog *catalog.Catalog) bool {
+	return catalog.Registered() && uri.Scheme(rec.Target.Locator) != uri.SchemeFile
 }
 
 // build makes the whole invocation, with an identity and a secret of its own.
@@ -223,6 +228,9 @@ func (a *attempt) mark() *job.AuthorMark {
 // storageOptions are the catalog's. A worker also gets what this master has found out of the store, if there is room.
 // Where the caller has described the table, masters may have no access to the store, and do not ask it.
 func (a *attempt) storageOptions() map[string]string {
+	if !a.backend.Worker { // it renews no key
+		delete(a.options, storage.Vended)
+	}
 	if a.run.d.cfg.ForWorker == nil || !a.backend.Worker || a.rec.Snapshot.Source == job.SnapshotCaller {
 		return a.options
 	}
@@ -244,11 +252,12 @@ func overBounds(sender Sender, invocation *backendapi.Invocation) (string, error
 		return fmt.Sprintf("the catalog has %d storage options; at most %d can be sent", n, maxStorageOptions), nil
 	}
 	longest := ""
+	vended := invocation.StorageOptions[storage.Vended] != "" // a token can be longer, and only our workers get this option
 	for key, value := range invocation.StorageOptions {
 		if len(key) > maxOptionKey {
 			return fmt.Sprintf("a storage option's key has %d bytes; at most %d can be sent", len(key), maxOptionKey), nil
 		}
-		if len(value) > maxOptionValue && (longest == "" || key < longest) {
+		if len(value) > maxOptionValue && !vended && (longest == "" || key < longest) {
 			longest = key
 		}
 	}

@@ -101,7 +101,7 @@ func (g *Guard) clones(ctx context.Context, table job.Target, fresh freshness) (
 			continue
 		}
 		found := g.search(ctx, c, g.surveys.get(c, all), fresh)
-		if found.Doubt != nil && catalog.StoreFor(c, c.Root) == table.Store {
+		if found.Doubt != nil && c.MayShareStore(table.Catalog, table.Store, table.Locator) {
 			cure := "let the master read it"
 			if lance.CodeOf(found.Doubt) == lance.TooNew {
 				cure = "upgrade lancemaster"

@@ -1,11 +1,9 @@
 package tables
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
@@ -16,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/lance/source"
 )
 
 // Found is a table, with the one locator under which it is locked and has its status.
@@ -28,7 +27,7 @@ type Found struct {
 	Managed   bool // see [discover.Table]
 
 	Doubt string   // see [discover.Table]
-	links []string // its names by other links, and in a REST catalog
+	links []string // its names by other links, and in a registry
 }
 
 // Named reports whether commands find the table by its name.
@@ -54,11 +53,6 @@ func (f Found) Under(rules []*rule.Rule, catalogs []*catalog.Catalog) Found {
 // Finder finds what a caller calls a table; see [Reader.Find].
 type Finder func(ctx context.Context, table, in string) (Found, error)
 
-func (r *Reader) catalogs() (all []*catalog.Catalog) {
-	r.state.Read(func(l *job.Live) { all = l.Catalogs() })
-	return all
-}
-
 // Find is [job.FindTable] with what only the store knows: where a namespace keeps a table, whether its folder has a suffix,
 // and where links lead. A table that is not there is no error here, but when it is opened. The error is a *refuse.Refusal, or
 // one of package lance.
@@ -70,6 +64,9 @@ func (r *Reader) Find(ctx context.Context, table, in string) (Found, error) {
 		return Found{}, refusal
 	}
 	all, named := r.catalogs(), !uri.IsAddress(table)
+	if _, name := catalog.ByURL(all, locator); !named && name != "" {
+		return r.Find(ctx, name, in)
+	}
 	t := discover.Table{Locator: locator}
 	var err error
 	if named {
@@ -81,13 +78,24 @@ func (r *Reader) Find(ctx context.Context, table, in string) (Found, error) {
 		}
 	}
 	home, links := r.homes(ctx, all, t.Locator)(discover.Table{Locator: t.Locator})
-	if home != t.Locator || !named {
-		if t, err = r.describe(ctx, all, home); err != nil {
-			return Found{}, err
+	asked := r.catalog(in)
+	if named {
+		asked = catalog.Above(all, locator)
+	}
+	owner := r.owner(ctx, all, home, asked)
+	if home != t.Locator || !named || owner != asked {
+		t = discover.Table{Locator: home}
+		if owner != nil {
+			if t, err = r.sourceOf(owner).Describe(ctx, home); err != nil {
+				return Found{}, err
+			}
 		}
-		if home != locator && catalog.Above(all, home) != nil {
+		if home != locator && owner != nil {
 			in = "" // it is about the address as it was given
 		}
+	}
+	if in == "" && owner != nil {
+		in = owner.Name
 	}
 	found := Found{Alias: t.Alias, Aside: t.Aside, Doubt: t.Doubt, Managed: t.Managed, links: slices.Concat(links, t.Names)}
 	r.state.Read(func(l *job.Live) { found.Target, refusal = job.FindTable(l, t.Locator, in) })
@@ -113,81 +121,61 @@ func (r *Reader) resolve(ctx context.Context, all []*catalog.Catalog, locator st
 }
 
 func (r *Reader) resolveExactly(ctx context.Context, all []*catalog.Catalog, locator string) (discover.Table, error) {
-	if c := catalog.Above(all, locator); c != nil && c.REST() != "" {
-		return r.resolveREST(ctx, all, c, locator)
-	}
-	return r.look(ctx, all, locator, r.finder.Resolve)
-}
-
-// describe says what the table at a locator is called, and whether it is set aside.
-func (r *Reader) describe(ctx context.Context, all []*catalog.Catalog, locator string) (discover.Table, error) {
-	if c := catalog.Above(all, locator); c != nil && c.REST() != "" {
-		names, err := r.registered(ctx, c, locator, recent(time.Now()))
-		return merge(locator, names), err
-	}
-	return r.look(ctx, all, locator, r.finder.Describe)
-}
-
-// look asks the store about a locator, if that is below a catalog's root.
-func (r *Reader) look(
-	ctx context.Context, all []*catalog.Catalog, locator string, ask func(ctx context.Context, root, locator string, options map[string]string) (discover.Table, error),
-) (discover.Table, error) {
 	c := catalog.Above(all, locator)
 	if c == nil {
 		return discover.Table{Locator: locator}, nil
 	}
-	_, options, err := r.options(ctx, job.Target{Catalog: c.Name, Locator: locator})
-	if err != nil {
-		return discover.Table{}, err
-	}
-	return ask(ctx, c.Root, locator, options)
+	return r.sourceOf(c).Resolve(ctx, locator)
 }
 
-// List finds the tables of a catalog at and below a locator, sorted by name; see [discover.Finder.List].
+// List finds the tables of a catalog at and below a locator, sorted by name; see [source.Source].
 func (r *Reader) List(ctx context.Context, below job.Target, effort discover.Effort) ([]Found, error) {
-	c, options, err := r.options(ctx, below)
+	c, err := r.catalogOf(below)
 	if err != nil {
 		return nil, err
 	}
-	root := below.Locator
-	if c != nil && c.Root != "" && uri.Within(below.Locator, c.Root) {
-		root = c.Root
-	}
-	var listed []discover.Table
-	var skipped []Found
-	if c != nil && c.REST() != "" {
-		listed, skipped, err = r.listREST(ctx, c, below.Locator, effort)
-	} else {
-		listed, err = r.finder.List(ctx, root, below.Locator, options, effort)
-		err = cmp.Or(checkRoot(c), err)
-	}
+	listed, err := r.sourceOf(c).List(ctx, below.Locator, effort)
 	all := r.catalogs()
 	homeOf := r.homes(ctx, all, below.Locator)
 	// Catalogs of an earlier release may spell one store in two ways.
 	respelled := slices.ContainsFunc(all, func(other *catalog.Catalog) bool {
 		spelled := uri.Scheme(other.Root)
-		return spelled != uri.Scheme(root) && spelled != "file" && spelled != ""
+		return spelled != uri.Scheme(below.Locator) && spelled != "file" && spelled != ""
 	})
-	found := make([]Found, 0, len(listed))
-	for _, t := range listed {
+	found := make([]Found, 0, len(listed.Tables))
+	for _, t := range listed.Tables {
+		if why := r.elsewhere(ctx, all, c, t); why.Code != "" {
+			listed.Strays = append(listed.Strays, source.Stray{Name: catalog.NameIn(c, t.Alias), Locator: t.Alias, Why: why})
+			continue
+		}
 		home, links := homeOf(t)
 		f := Found{Target: job.TargetAs(all, t.Locator, t.Alias), Alias: t.Alias, Aside: t.Aside, Doubt: t.Doubt, Managed: t.Managed, links: slices.Concat(links, t.Names)}
 		if respelled {
 			home = catalog.Respell(all, home)
 		}
 		switch {
-		case c != nil && t.Locator == c.Root:
+		case t.Locator == c.Root:
 			f.Catalog = c.Name
 			f.Aside = reason.TableSkipped.With("it is the root of its catalog, and so has no name").Then(remedy.Do("make the folder around it the root"))
 		case home != t.Locator && !t.Managed && (t.Aside.Code == "" || t.Link):
-			f.Aside = anotherName(catalog.TableName(all, home))
+			f.Aside = source.AnotherName(catalog.TableName(all, home))
 			f.Duplicate = t.Aside.Code == ""
 		}
 		found = append(found, f)
 	}
-	return append(found, skipped...), err
+	for _, stray := range listed.Strays {
+		found = append(found, Found{Target: job.Target{Catalog: c.Name, Name: stray.Name, Locator: stray.Locator}, Aside: stray.Why})
+	}
+	return found, err
 }
 
-func anotherName(of string) reason.Reason {
-	return reason.TableSkipped.Withf("it is another name of %s, which rules go by", of)
+// elsewhere says why a table that a catalog has named outside of its root is another catalog's, or nothing.
+func (r *Reader) elsewhere(ctx context.Context, all []*catalog.Catalog, c *catalog.Catalog, t discover.Table) reason.Reason {
+	if !c.Follows() || uri.Within(t.Locator, c.Root) {
+		return reason.Reason{}
+	}
+	if owner := r.owner(ctx, all, catalog.Respell(all, t.Locator), c); owner.Name != c.Name {
+		return reason.TableSkipped.Withf("it is at %s, and so a table of the catalog %s", t.Locator, owner.Name)
+	}
+	return reason.Reason{}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
@@ -39,11 +40,9 @@ func (c *histories) put(table job.TableKey, h inspect.History) {
 
 // History says who has written a table; see [inspect.Reader.History].
 func (r *Reader) History(ctx context.Context, table job.Target) (inspect.History, error) {
-	_, options, err := r.options(ctx, table)
-	if err != nil {
-		return inspect.History{}, err
-	}
-	h, err := r.whole.History(ctx, table.Locator, options, r.histories.get(table.TableKey()))
+	h, err := read(ctx, r, table, func(options storage.Options) (inspect.History, error) {
+		return r.whole.History(ctx, table.Locator, options, r.histories.get(table.TableKey()))
+	})
 	if err == nil {
 		r.histories.put(table.TableKey(), h)
 	}
@@ -52,56 +51,44 @@ func (r *Reader) History(ctx context.Context, table job.Target) (inspect.History
 
 // LateDelete looks for a delete that Lance has ignored; see [inspect.Reader.LateDelete].
 func (r *Reader) LateDelete(ctx context.Context, table job.Target, d *lance.Dataset, since inspect.Since) (string, error) {
-	_, options, err := r.options(ctx, table)
-	if err != nil {
-		return "", err
-	}
-	return r.whole.LateDelete(ctx, table.Locator, options, d, since)
+	return read(ctx, r, table, func(options storage.Options) (string, error) {
+		return r.whole.LateDelete(ctx, table.Locator, options, d, since)
+	})
 }
 
 // Marks returns the jobs that have last changed a table; see [inspect.Reader.Marks].
 func (r *Reader) Marks(ctx context.Context, table job.Target) ([]job.AuthorMark, error) {
-	_, options, err := r.options(ctx, table)
-	if err != nil {
-		return nil, err
-	}
-	return r.whole.Marks(ctx, table.Locator, options)
+	return read(ctx, r, table, func(options storage.Options) ([]job.AuthorMark, error) {
+		return r.whole.Marks(ctx, table.Locator, options)
+	})
 }
 
 // Writes says how the application deletes and upserts; see [inspect.Reader.Writes].
 func (r *Reader) Writes(ctx context.Context, table job.Target, d *lance.Dataset) (inspect.Writes, error) {
-	_, options, err := r.options(ctx, table)
-	if err != nil {
-		return inspect.Writes{}, err
-	}
-	return r.datasets.Writes(ctx, table.Locator, options, d)
+	return read(ctx, r, table, func(options storage.Options) (inspect.Writes, error) {
+		return r.datasets.Writes(ctx, table.Locator, options, d)
+	})
 }
 
 // Missing looks for the files of a table; see [inspect.Reader.Missing].
 func (r *Reader) Missing(ctx context.Context, table job.Target) (inspect.Loss, error) {
-	_, options, err := r.options(ctx, table)
-	if err != nil {
-		return inspect.Loss{}, err
-	}
-	return r.whole.Missing(ctx, table.Locator, options)
+	return read(ctx, r, table, func(options storage.Options) (inspect.Loss, error) {
+		return r.whole.Missing(ctx, table.Locator, options)
+	})
 }
 
 // LastWritten finds the last version that an application wrote; see [liveness.LastWritten].
 func (r *Reader) LastWritten(ctx context.Context, table job.Target) (liveness.Handles, error) {
-	_, options, err := r.options(ctx, table)
-	if err != nil {
-		return liveness.Handles{}, err
-	}
-	return liveness.LastWritten(ctx, &r.whole.FS, table.Locator, options)
+	return read(ctx, r, table, func(options storage.Options) (liveness.Handles, error) {
+		return liveness.LastWritten(ctx, &r.whole.FS, table.Locator, options)
+	})
 }
 
 // Held says what is kept for open handles; see [liveness.Held].
 func (r *Reader) Held(ctx context.Context, table job.Target) (liveness.Handles, error) {
-	_, options, err := r.options(ctx, table)
-	if err != nil {
-		return liveness.Handles{}, err
-	}
-	return liveness.Held(ctx, &r.whole.FS, table.Locator, options)
+	return read(ctx, r, table, func(options storage.Options) (liveness.Handles, error) {
+		return liveness.Held(ctx, &r.whole.FS, table.Locator, options)
+	})
 }
 
 // MemWAL counts the backlog of a table; see [inspect.Reader.MemWAL].
@@ -109,76 +96,58 @@ func (r *Reader) MemWAL(ctx context.Context, table job.Target, d *lance.Dataset)
 	if !d.HasMemWAL() {
 		return nil
 	}
-	_, options, err := r.options(ctx, table)
+	backlog, err := read(ctx, r, table, func(options storage.Options) (*inspect.MemWAL, error) {
+		return r.whole.MemWAL(ctx, table.Locator, options, d), nil
+	})
 	if err != nil {
 		return &inspect.MemWAL{Partial: true, Error: err.Error()}
 	}
-	return r.whole.MemWAL(ctx, table.Locator, options, d)
+	return backlog
 }
 
 // Clones finds the clones in a catalog; see [discover.Finder.ClonesAgain].
 func (r *Reader) Clones(ctx context.Context, c *catalog.Catalog, earlier discover.Survey) discover.Survey {
-	_, options, err := r.options(ctx, job.Target{Catalog: c.Name, Locator: c.Root})
-	if err != nil {
-		return discover.Survey{Doubt: err}
-	}
-	found := r.finder.ClonesAgain(ctx, c.Root, options, earlier)
-	if c.REST() != "" {
-		r.addOutlyingClones(ctx, c, options, &found)
-	}
-	return found
+	return r.sourceOf(c).Clones(ctx, earlier)
 }
 
 // Pinned returns the versions that branches and clones need; see [liveness.Pinned].
 func (r *Reader) Pinned(ctx context.Context, table job.Target, clones []discover.Clone) ([]int64, error) {
-	_, options, err := r.options(ctx, table)
-	if err != nil {
-		return nil, err
-	}
-	return liveness.Pinned(ctx, &r.whole.FS, table.Locator, options, clones)
+	return read(ctx, r, table, func(options storage.Options) ([]int64, error) {
+		return liveness.Pinned(ctx, &r.whole.FS, table.Locator, options, clones)
+	})
 }
 
 // Borrowers returns the clones and permutations that need versions of a table.
 func (r *Reader) Borrowers(ctx context.Context, table job.Target, clones []discover.Clone) ([]string, error) {
-	_, options, err := r.options(ctx, table)
-	if err != nil {
-		return nil, err
-	}
-	return liveness.Borrowers(ctx, &r.whole.FS, table.Locator, options, clones)
+	return read(ctx, r, table, func(options storage.Options) ([]string, error) {
+		return liveness.Borrowers(ctx, &r.whole.FS, table.Locator, options, clones)
+	})
 }
 
 // Referenced returns the versions that clones and permutations refer to; see [liveness.Referenced].
 func (r *Reader) Referenced(ctx context.Context, table job.Target, clones []discover.Clone) ([]int64, error) {
-	_, options, err := r.options(ctx, table)
-	if err != nil {
-		return nil, err
-	}
-	return liveness.Referenced(ctx, &r.whole.FS, table.Locator, options, clones)
+	return read(ctx, r, table, func(options storage.Options) ([]int64, error) {
+		return liveness.Referenced(ctx, &r.whole.FS, table.Locator, options, clones)
+	})
 }
 
 // Untagged returns the versions that clones need and no tag keeps; see [liveness.Untagged].
 func (r *Reader) Untagged(ctx context.Context, table job.Target, clones []discover.Clone, newestStays bool) ([]int64, error) {
-	_, options, err := r.options(ctx, table)
-	if err != nil {
-		return nil, err
-	}
-	return liveness.Untagged(ctx, &r.whole.FS, table.Locator, options, clones, newestStays)
+	return read(ctx, r, table, func(options storage.Options) ([]int64, error) {
+		return liveness.Untagged(ctx, &r.whole.FS, table.Locator, options, clones, newestStays)
+	})
 }
 
 // Expiring says what a cleanup would remove; see [liveness.Expiring].
 func (r *Reader) Expiring(ctx context.Context, table job.Target, at time.Time, keep time.Duration, spared job.Spared) (liveness.Expiry, error) {
-	_, options, err := r.options(ctx, table)
-	if err != nil {
-		return liveness.Expiry{}, err
-	}
-	return liveness.Expiring(ctx, &r.whole.FS, table.Locator, options, at, keep, spared)
+	return read(ctx, r, table, func(options storage.Options) (liveness.Expiry, error) {
+		return liveness.Expiring(ctx, &r.whole.FS, table.Locator, options, at, keep, spared)
+	})
 }
 
 // Space says what holds the files of a table; see [liveness.Measure].
 func (r *Reader) Space(ctx context.Context, table job.Target, holds liveness.Holds) (liveness.Space, error) {
-	_, options, err := r.options(ctx, table)
-	if err != nil {
-		return liveness.Space{}, err
-	}
-	return liveness.Measure(ctx, &r.whole, table.Locator, options, holds)
+	return read(ctx, r, table, func(options storage.Options) (liveness.Space, error) {
+		return liveness.Measure(ctx, &r.whole, table.Locator, options, holds)
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/lease"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
@@ -21,17 +22,15 @@ import (
 
 // LeaseFiles returns the holds that have a file in a table; see [holdfile.Standing].
 func (r *Reader) LeaseFiles(ctx context.Context, table job.Target, now time.Time) (lease.Leases, error) {
-	_, options, err := r.options(ctx, table)
-	if err != nil {
-		return nil, err
-	}
 	scope := lease.Scope{Name: table.FullName(r.catalogs()), Locator: table.Locator}
-	return tablefs.InTime(ctx, tablefs.StoreTime, table.Locator, func(ctx context.Context) (lease.Leases, error) {
-		in, err := r.whole.FS.Open(ctx, table.Locator, options)
-		if err != nil {
-			return nil, err
-		}
-		return holdfile.Standing(ctx, in, scope, now)
+	return read(ctx, r, table, func(options storage.Options) (lease.Leases, error) {
+		return tablefs.InTime(ctx, tablefs.StoreTime, table.Locator, func(ctx context.Context) (lease.Leases, error) {
+			in, err := r.whole.FS.Open(ctx, table.Locator, options)
+			if err != nil {
+				return nil, err
+			}
+			return holdfile.Standing(ctx, in, scope, now)
+		})
 	})
 }
 
@@ -79,7 +78,7 @@ func (r *Reader) withTablesBelow(ctx context.Context, scopes []lease.Scope) (_ [
 	}
 	below := job.Target{Catalog: c.Name, Locator: place.Locator}
 	covered := func(t Found) bool { return slices.ContainsFunc(job.PlacesOf(all, t.Locator, t.Name), place.Covers) }
-	if uri.Scheme(c.Root) != "file" && c.REST() == "" { // no name leads elsewhere, so the listing is only advice
+	if uri.Scheme(c.Root) != "file" && !c.Registered() { // no name leads elsewhere, so the listing is only advice
 		ctx, cancel := context.WithTimeout(ctx, adviceTime)
 		defer cancel()
 		listed, err := r.List(ctx, below, discover.Effort{Trust: func(string) bool { return true }})

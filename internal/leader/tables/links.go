@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 )
 
 // Symbolic links give a local table several paths. It is known by one of them, its home:
@@ -20,12 +20,8 @@ import (
 //  2. else its path through the oldest link to it in a catalog,
 //  3. else its real path.
 
-const (
-	// linksTime is how long the links in a catalog are remembered.
-	linksTime = 10 * time.Second
-	// diskTime bounds the following of links, on a disk that may hang.
-	diskTime = 15 * time.Second
-)
+// linksTime is how long the links in a catalog are remembered.
+const linksTime = 10 * time.Second
 
 // door is a locator, and the real locator of what it leads to.
 type door struct{ locator, actual string }
@@ -47,42 +43,20 @@ type links struct {
 	doors map[string][]link // by root
 }
 
-// realLocator follows all links. It is empty for what is not there, or not local.
-func realLocator(ctx context.Context, locator string) string {
-	path, local := uri.LocalPath(locator)
-	if !local {
-		return ""
-	}
-	ctx, cancel := context.WithTimeout(ctx, diskTime)
-	defer cancel()
-	done := make(chan string, 1)
-	go func() {
-		path, _ := filepath.EvalSymlinks(path) // empty if it fails
-		actual, _ := uri.Normalize("file://" + uri.EscapePath(path))
-		done <- actual
-	}()
-	select {
-	case actual := <-done:
-		return actual
-	case <-ctx.Done():
-		return ""
-	}
-}
-
 // homes returns what tells the home of each table that a listing of a folder has found, and its names by other links.
 // It asks the disk only about links.
 func (r *Reader) homes(ctx context.Context, all []*catalog.Catalog, folder string) func(discover.Table) (home string, names []string) {
-	listed := door{realLocator(ctx, folder), folder} // the other way round
+	listed := door{tablefs.RealLocator(ctx, folder), folder} // the other way round
 	roots := sync.OnceValue(func() (doors []door) {
 		for _, c := range all {
-			doors = append(doors, door{c.Root, realLocator(ctx, c.Root)})
+			doors = append(doors, door{c.Root, tablefs.RealLocator(ctx, c.Root)})
 		}
 		return doors
 	})
 	return func(t discover.Table) (string, []string) {
 		actual, inside := listed.through(t.Locator)
 		if t.Link || !inside || listed.locator == "" {
-			actual = realLocator(ctx, t.Locator)
+			actual = tablefs.RealLocator(ctx, t.Locator)
 		}
 		if actual == "" {
 			return t.Locator, nil
@@ -136,7 +110,7 @@ func (r *Reader) linksIn(ctx context.Context, root string) []link {
 		for _, t := range found {
 			if path, _ := uri.LocalPath(t.Locator); t.Link {
 				if info, err := os.Lstat(path); err == nil {
-					doors = append(doors, link{door{t.Locator, realLocator(ctx, t.Locator)}, info.ModTime()})
+					doors = append(doors, link{door{t.Locator, tablefs.RealLocator(ctx, t.Locator)}, info.ModTime()})
 				}
 			}
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/rest"
+	"github.com/lancemaster/lancemaster/internal/lance/source"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 	"github.com/lancemaster/lancemaster/internal/test/pylance"
@@ -277,6 +278,13 @@ for path in ("/lake/unregistered", "/far/clone"):
 	}
 }
 
+// rootWith returns the root that a new catalog gets, and the error.
+func (n *namespace) rootWith(options ...catalog.Option) string {
+	c := catalog.Catalog{Name: "new", Options: options}
+	err := n.Complete(n.t.Context(), &c, job.CurrentLevel)
+	return fmt.Sprintln(c.Root, err)
+}
+
 func TestFindRoot(t *testing.T) {
 	n := newNamespace(t)
 	for _, c := range [][2]string{
@@ -284,14 +292,14 @@ func TestFindRoot(t *testing.T) {
 		{"s3://b/t", "s3://b <nil>"}, {"s3://b2/t", "no common root"},
 	} {
 		n.locked(func() { n.tables[fmt.Sprint(len(n.tables))] = rest.Table{Location: c[0]} })
-		if got := fmt.Sprintln(n.FindRoot(t.Context(), &catalog.Catalog{Options: n.state.Catalog("lake").Options})); !strings.Contains(got, c[1]) {
+		if got := n.rootWith(n.state.Catalog("lake").Options...); !strings.Contains(got, c[1]) {
 			t.Errorf("with %s: %s", c[0], got)
 		}
 	}
 }
 
 func TestWorkersGetNoRESTOptions(t *testing.T) {
-	options, err := dispatch.StorageOptions(t.Context(), dispatch.NewReferences(), newNamespace(t).state.Catalog("lake"))
+	options, err := source.StorageOptions(t.Context(), dispatch.NewReferences(), newNamespace(t).state.Catalog("lake"))
 	if err != nil || len(options) > 0 {
 		t.Error(options, err)
 	}

@@ -116,7 +116,7 @@ func (r *run) effort(folder job.Target) discover.Effort {
 		}
 		return rule == nil
 	}
-	return discover.Effort{Turn: func() error { return r.turn(folder.Locator) }, Trust: trust}
+	return discover.Effort{Turn: func() error { return r.turn(folder.Locator) }, Trust: trust, Routine: true}
 }
 
 func listPause(folder string) time.Duration {

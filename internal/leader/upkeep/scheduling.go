@@ -115,7 +115,7 @@ func (r *run) schedule(now time.Time) (next time.Time) {
 
 // order starts to submit the first of a table's tasks that has a slot, and that no lock is in the way of.
 func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
-	target := job.TargetIn(r.places.catalogs, t.Locator)
+	target := job.TargetAs(r.places.catalogs, t.Locator, t.alias)
 	anyHour := slices.ContainsFunc(t.ready, func(c planner.Chore) bool { return c.AnyHour })
 	switch {
 	case r.cfg.OnDemand && r.catchingUp(t).IsZero():

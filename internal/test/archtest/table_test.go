@@ -35,6 +35,10 @@ var rooms = map[string][]string{
 	"lance/liveness": {"lance", "lance/tablefs", "lance/inspect", "lance/discover"},
 	"lance/health":   {"lance", "lance/inspect", "lance/liveness"},
 
+	"lance/source":           {"lance", "lance/inspect", "lance/discover"},
+	"lance/source/folder":    {"lance", "lance/discover", "lance/source"},
+	"lance/source/namespace": {"lance", "lance/rest", "lance/tablefs", "lance/discover", "lance/source", "lance/source/folder"},
+
 	"cli/watch":   {},
 	"cli/exit":    {},
 	"cli/learn":   {},

@@ -52,7 +52,7 @@ func (s *Reports) refuse(e Report, rec *job.Record) (Verdict, bool) {
 	case e.authentic(rec.Dispatch):
 	case e.HasSecret:
 		return drop(fateUnauthenticated, "the invocation secret is not this job's")
-	case e.Result != nil, e.AsksPermit:
+	case e.Result != nil, e.AsksPermit, e.AsksKey:
 		return drop(fateUnauthenticated, "the report carries no invocation secret")
 	case !s.trustsBareTermination():
 		return drop(fateUnauthenticated, "the termination report carries no invocation secret")
@@ -63,7 +63,7 @@ func (s *Reports) refuse(e Report, rec *job.Record) (Verdict, bool) {
 	if e.BadProof {
 		return drop(fateMalformed, "the termination proof is none of this contract's")
 	}
-	if e.Result == nil && !e.AsksPermit && !e.Proof.Proves() {
+	if e.Result == nil && !e.AsksPermit && !e.AsksKey && !e.Proof.Proves() {
 		return drop(fateMalformed, "the termination report proves nothing")
 	}
 	return Verdict{}, false
@@ -80,6 +80,8 @@ func (s *Reports) record(ctx context.Context, e Report, rec *job.Record) (Verdic
 	// The backend knows of the invocation: if it has not been sent, it never must be.
 	s.cfg.Latches.CloseLatch(e.ID.Job, e.ID.InvocationID)
 	switch {
+	case e.AsksKey:
+		return s.renew(ctx, rec), false, nil
 	case e.AsksPermit && e.Retired != nil:
 		return s.lent(ctx, e, rec), false, nil
 	case e.AsksPermit:

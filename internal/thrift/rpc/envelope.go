@@ -28,6 +28,7 @@ type Report struct {
 
 	AsksPermit bool         `json:"asks_permit,omitzero"` // and reports nothing
 	Retired    *job.Retired `json:"retired,omitzero"`     // it asks for the versions of clones instead
+	AsksKey    bool         `json:"asks_key,omitzero"`    // and reports nothing
 }
 
 // Result is the result part of a report.

@@ -39,7 +39,7 @@ func NewMetrics(r prometheus.Registerer) (*Metrics, error) {
 	if err := errors.Join(r.Register(m.reports), r.Register(m.seconds), r.Register(m.incidents)); err != nil {
 		return nil, fmt.Errorf("register the metrics of the report service: %w", err)
 	}
-	m.calls = thriftnet.NewCalls(r, serviceReport, methodOf[kindResult], methodOf[kindTermination], methodPermit, methodClones)
+	m.calls = thriftnet.NewCalls(r, serviceReport, methodOf[kindResult], methodOf[kindTermination], methodPermit, methodClones, methodKey)
 	for _, kind := range []string{kindResult, kindTermination} {
 		m.seconds.WithLabelValues(kind)
 		for _, f := range fates {

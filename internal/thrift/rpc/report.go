@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
 
@@ -53,6 +54,8 @@ type ReportConfig struct {
 	Latches    LatchCloser
 	// Lent searches for the clones of a table whose cleanup has retired versions.
 	Lent func(context.Context, *job.Record, job.Retired) job.Lent
+	// Renew has a table's catalog vend a new key.
+	Renew func(context.Context, job.Target) (storage.Options, error)
 	// HoldIfBehind stops the jobs that delete if a table shows that the journal is behind; nil: no table is read.
 	HoldIfBehind func(context.Context, job.Target) error
 	// Forward hands a report to the leader, once. The error wraps ErrUnsent where it certainly did not arrive.
@@ -304,6 +307,7 @@ type Verdict struct {
 	Job    job.ID    `json:"job"`
 	Detail string    `json:"detail"`
 	Lent   *job.Lent `json:"lent,omitzero"`
+	Key    *Key      `json:"key,omitzero"`
 }
 
 func (v Verdict) dropped() bool { return v.Fate != fateApplied && v.Fate != fateLate }

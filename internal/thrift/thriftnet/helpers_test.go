@@ -315,3 +315,7 @@ func (handler) FindLanceIndexJobClones(context.Context, *report.TLanceIndexJobCl
 func (handler) PermitLanceIndexJob(context.Context, *report.TLanceIndexJobPermitRequest) (*shared.TStatus, error) {
 	return &shared.TStatus{StatusCode: shared.TStatusCode_NOT_IMPLEMENTED_ERROR}, nil
 }
+
+func (handler) RenewLanceIndexJobKey(context.Context, *report.TLanceIndexJobPermitRequest) (*report.TLanceIndexJobKey, error) {
+	return &report.TLanceIndexJobKey{}, nil
+}

@@ -23,7 +23,18 @@ from lance.commit import CommitConflictError
 from lance.optimize import Compaction, RewriteResult
 
 from engine.job import ROUNDS, Job
-from engine.lancelib import conflicts, derived, disk, errors, manifest, recommit, remap, successors, transactions
+from engine.lancelib import (
+    access,
+    conflicts,
+    derived,
+    disk,
+    errors,
+    manifest,
+    recommit,
+    remap,
+    successors,
+    transactions,
+)
 from engine.lancelib.conflicts import Conflicts
 from engine.lancelib.manifest import Flags, ManifestFile
 from engine.lancelib.successors import Successor
@@ -147,11 +158,11 @@ def prepare(
         with clearance, table.synced():
             permit.require()
             # By address: a handle whose version was cleaned up meanwhile would skip the checks for conflicts.
-            landed = LanceDataset.commit(table.address, tx, storage_options=table.options)
+            landed = LanceDataset.commit(table.address, tx, storage_options=access.current(table.options))
             if manifest.flags(landed) - needless != manifest.flags(landed):
                 path, stored = manifest.stored(table, landed.version)
                 table.files.write(path, stored.without_flags(needless).content)
-        return landed
+        return table.renewing(landed)
 
     return send
 
@@ -196,7 +207,7 @@ def prepare_compaction(job: Job, ds: LanceDataset, results: list[RewriteResult])
             handle = ds
             if large:
                 nothing = Transaction(ds.version, transactions.no_change())
-                LanceDataset.commit(table.address, nothing, storage_options=table.options)
+                LanceDataset.commit(table.address, nothing, storage_options=access.current(table.options))
                 handle = remap.in_compact_mode(table, ds)
             with writers.unnamed_indexes(job):
                 Compaction.commit(handle, results, {"defer_index_remap": False})
@@ -372,7 +383,7 @@ def barrier_through_dynamodb(job: Job, ds: LanceDataset, needed: Conflicts) -> b
     try:
         with cleared(job, lambda: check(job, job.table.open(), Change())):
             Permit(job, lambda: check(job, job.table.open(), Change())).require()
-            LanceDataset.commit(job.table.address, tx, storage_options=job.table.options)
+            LanceDataset.commit(job.table.address, tx, storage_options=access.current(job.table.options))
     except CommitConflictError:
         return False
     return True

@@ -15,6 +15,7 @@ class Reason(str, Enum):
 
     OF_OUTCOME = ""  # a failure whose outcome says all
 
+    ACCESS_DENIED = "ACCESS_DENIED"
     AUTO_CLEANUP = "AUTO_CLEANUP"
     BUILD_LIMITED = "BUILD_LIMITED"
     CHECK_LIMITS = "CHECK_LIMITS"

@@ -27,7 +27,7 @@ from engine.message import Message, Reason, Severity
 from engine.outcome import Failure, LackOfMemory, Outcome, Refusal
 from engine.protocol import Request, Result, Supervisor, failure_result
 from engine.quality.check import check
-from engine.safety import compatibility, diskwatch, formats, owner, readers, writers
+from engine.safety import compatibility, denial, diskwatch, formats, owner, readers, writers
 from engine.settle import settle
 
 
@@ -81,7 +81,8 @@ def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None
             result = perform(job, operation)
     except BaseException as error:  # a panic in Lance is no Exception
         index = job.index if operation.reads_data and not request.get("settle") else None
-        result = failed(job, failures.classify(error, job.table, index))
+        failure = failures.classify(error, job.table, index)
+        result = failed(job, denial.explain(failure, job.table, writes=not operation.read_only))
     if job.figures:
         result["figures"] = job.figures
     if job.measurements:

@@ -213,3 +213,8 @@ func Dispatch(b Backend, deadline time.Time) *backend.TLanceIndexJobDispatch {
 func (m *Master) FindLanceIndexJobClones(context.Context, *report.TLanceIndexJobClonesRequest) (*report.TLanceIndexJobClones, error) {
 	return &report.TLanceIndexJobClones{}, nil
 }
+
+// RenewLanceIndexJobKey has no catalog to ask.
+func (m *Master) RenewLanceIndexJobKey(context.Context, *report.TLanceIndexJobPermitRequest) (*report.TLanceIndexJobKey, error) {
+	return &report.TLanceIndexJobKey{Error: "there is no catalog", Refused: true}, nil
+}

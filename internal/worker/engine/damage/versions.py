@@ -14,7 +14,7 @@ from lance import LanceDataset, Transaction
 from lance.fragment import DeletionFile, FragmentMetadata, LanceFragment
 
 from engine.damage.structure import CorruptError, File, decoding, unchecked
-from engine.lancelib import disk, protobuf
+from engine.lancelib import access, disk, protobuf
 from engine.lancelib.errors import NEWER, SENSELESS, UNDECODABLE
 from engine.lancelib.files import Store, open_store
 from engine.lancelib.manifest import NEWEST_FOOTER, ManifestFile, StoredSegment, format_of, hinted, version_of
@@ -82,9 +82,7 @@ class Location:
     options: dict[str, str] | None
 
     def open(self, session: lance.Session | None = None) -> LanceDataset:
-        return lance.dataset(
-            self.address, self.number, storage_options=self.options, session=session or small_session()
-        )
+        return access.dataset(self.address, self.options, self.number, session=session or small_session())
 
 
 def small_session() -> lance.Session:

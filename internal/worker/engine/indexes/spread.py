@@ -25,6 +25,7 @@ from engine.indexes import parts
 from engine.indexes.assembly import OWN_IDS, Assembly
 from engine.indexes.parts import Part, Resources
 from engine.lancelib import disk
+from engine.lancelib.access import current, is_vended, without_keyring
 from engine.lancelib.descriptions import Parameters
 from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome, size
@@ -62,8 +63,9 @@ class Access:
     hidden: list[str]  # variables that conflict with the options, in upper case
     folder: Path | None  # unless the table is in an object store
     identity: tuple[int, int, int]
+    renewed: bool = False  # the options have a vended key, which only the sweeper knows for long
 
-    def open(self) -> LanceDataset:
+    def open(self, sweeper: Any) -> LanceDataset:
         if self.folder and self.identity != identity():  # the table's owner might be unable to use the files
             raise UnfitError("its tasks have another user, group or umask than the job")
         if self.folder and not self.folder.is_dir():
@@ -71,19 +73,42 @@ class Access:
         self.hide_variables()
         import lance  # noqa: PLC0415
 
-        return lance.dataset(self.uri, self.version, storage_options=self.options)
+        if not self.renewed:
+            return lance.dataset(self.uri, self.version, storage_options=self.options)
+        return lance.LanceDataset(
+            self.uri, self.version, storage_options=self.options, namespace_client=Keys(sweeper), table_id=["table"]
+        )
 
-    def remove(self, part: str) -> None:
+    def remove(self, part: str, key: dict[str, str]) -> None:
         self.hide_variables()
         from lance.file import LanceFileSession  # noqa: PLC0415
 
-        files = LanceFileSession(f"{self.uri}/_indices/{part}", storage_options=self.options)
+        files = LanceFileSession(f"{self.uri}/_indices/{part}", storage_options=key or self.options)
         for file in files.list():
             files.delete_file(file)
 
     def hide_variables(self) -> None:
         for name in [name for name in os.environ if name.upper() in self.hidden]:
             del os.environ[name]
+
+
+class Keys:
+    """The namespace from which Lance renews a vended key in a task. The worker's keyring is on another machine."""
+
+    def __init__(self, sweeper: Any) -> None:
+        self.sweeper = sweeper
+
+    def namespace_id(self) -> str:
+        return "sweeper"
+
+    def describe_table(self, request: object) -> object:
+        from lance.namespace import DescribeTableResponse  # noqa: PLC0415
+
+        while True:  # Ray ends the task with its build
+            options = ray.get(self.sweeper.key.remote())
+            if int(options.get("expires_at_millis", 0)) > 1000 * time.time():
+                return DescribeTableResponse(storage_options=options)
+            time.sleep(PULSE)
 
 
 class Ray:
@@ -146,7 +171,8 @@ def in_tasks(assembly: Assembly, packages: Parameters) -> None:
     """Build the parts with some packages. The files of those that the assembly has not taken go in any case."""
     job, ds = assembly.job, assembly.ds
     table, hidden = job.table, job.request.get("hidden_variables", [])
-    access = Access(table.uri, ds.version, table.options, hidden, disk.local(table.uri), identity())
+    options = without_keyring(table.options)
+    access = Access(table.uri, ds.version, options, hidden, disk.local(table.uri), identity(), is_vended(table.options))
     # An autoscaler or a preemption can take any other node away.
     here = NodeAffinitySchedulingStrategy(ray.get_runtime_context().get_node_id(), soft=True)
     check = ray.remote(check_pylance).options(num_cpus=0, scheduling_strategy=here, runtime_env=packages)
@@ -159,6 +185,7 @@ def in_tasks(assembly: Assembly, packages: Parameters) -> None:
     plan = parts.plan(assembly.left, assembly.type, largest_node())
     pulse = Pulse.options(scheduling_strategy=here).remote()  # type: ignore[attr-defined]
     sweeper = Sweeper.options(scheduling_strategy=here, runtime_env=packages).remote(pulse)  # type: ignore[attr-defined]
+    pass_on_key(assembly, sweeper)
     shared = [ray.put(assembly.arguments)]  # centroids can have many MB; in a list, a task fetches them itself
     # Lance sizes its pools once, and keeps memory that it has used, so each part gets a new process.
     task = ray.remote(max_calls=1)(build_part)
@@ -186,9 +213,17 @@ def declared(needs: Resources, packages: Parameters) -> Parameters:
     return {"num_cpus": needs.cpus, "memory": needs.memory, "runtime_env": packages | {"env_vars": needs.environment()}}
 
 
+def pass_on_key(assembly: Assembly, sweeper: Any) -> None:
+    """Give the sweeper the vended key of this moment. While there is none, this waits, and so do the tasks."""
+    options = assembly.job.table.options
+    if is_vended(options):
+        ray.get(sweeper.renew.remote(current(options)))
+
+
 def collect(assembly: Assembly, sweeper: Any, running: dict[Any, Part]) -> None:
     """Wait for the tasks, and take each out of running when it has ended."""
     while running:
+        pass_on_key(assembly, sweeper)
         idle = ray.get(sweeper.idle.remote())
         if idle > PATIENCE:
             needs = min((part.needs for part in running.values()), key=lambda needs: needs.memory)
@@ -209,7 +244,7 @@ def build_part(sweeper: Any, access: Access, fragments: list[int], shared: list[
     check_pylance()
     settings: Parameters = ray.get(shared[0])
     threading.Thread(target=keep_reporting, args=(sweeper,), daemon=True).start()
-    ds = access.open()
+    ds = access.open(sweeper)
     if settings["index_type"] not in OWN_IDS:
         settings = settings | {"index_uuid": str(uuid.uuid4())}
         ray.get(sweeper.note.remote(access, settings["index_uuid"]))
@@ -233,10 +268,14 @@ class Pulse:
 
 @ray.remote(num_cpus=0, lifetime="detached")
 class Sweeper:
-    """Knows whether tasks run, and removes their files. It outlives a build that was killed, by some seconds."""
+    """Knows whether tasks run, and their vended key, and removes their files.
+
+    It outlives a build that was killed, by some seconds.
+    """
 
     def __init__(self, pulse: Any) -> None:
         self.parts: dict[str, Access] = {}
+        self.vended: dict[str, str] = {}
         self.heard = time.monotonic()
         threading.Thread(target=self._watch, args=(pulse,), daemon=True).start()
 
@@ -246,6 +285,12 @@ class Sweeper:
     def idle(self) -> float:
         return time.monotonic() - self.heard
 
+    def renew(self, options: dict[str, str]) -> None:
+        self.vended = options
+
+    def key(self) -> dict[str, str]:
+        return self.vended
+
     def note(self, access: Access, part: str) -> None:
         self.parts[part] = access  # not an argument of __init__, since Ray stores those and it has secrets
 
@@ -254,7 +299,7 @@ class Sweeper:
 
     def sweep(self) -> None:
         for part, access in list(self.parts.items()):
-            access.remove(part)
+            access.remove(part, self.vended)
 
     def _watch(self, pulse: Any) -> None:
         try:

@@ -19,7 +19,7 @@ from engine.damage.versions import History, Version
 from engine.integrity import carried
 from engine.integrity.lineage import deletions
 from engine.integrity.survey import Survey
-from engine.lancelib import disk, transactions
+from engine.lancelib import access, disk, transactions
 from engine.lancelib.fields import leaves
 from engine.lancelib.private import encoded_bitmap
 from engine.lancelib.staging import last_fragment
@@ -95,7 +95,7 @@ class Compacted:
             schema=schema,
             mode="overwrite",
             data_storage_version=ds.data_storage_version,
-            storage_options=table.options,
+            **access.arguments(table.options),
         )
         (new,) = written.files
         if written.physical_rows != fragment.physical_rows or layout(new) != layout(self.file):

@@ -21,7 +21,7 @@ from engine.damage.versions import Version
 from engine.integrity import recovery
 from engine.integrity.lineage import deletions
 from engine.integrity.survey import Survey, of
-from engine.lancelib import disk
+from engine.lancelib import access, disk
 from engine.lancelib.staging import is_placeholder
 from engine.report import Loss
 
@@ -71,7 +71,7 @@ class Write:
             table.uri,
             mode="append",
             data_storage_version=head.ds.data_storage_version,
-            storage_options=table.options,
+            **access.arguments(table.options),
         )
 
     def _size(self) -> int:

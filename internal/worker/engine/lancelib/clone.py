@@ -8,10 +8,10 @@ import uuid
 from collections.abc import Iterator
 from dataclasses import replace
 
-import lance
 from lance import LanceDataset, LanceOperation, Transaction
 from lance.fragment import DataFile, DeletionFile, FragmentMetadata
 
+from engine.lancelib import access
 from engine.lancelib.table import Table, new_session
 
 
@@ -23,7 +23,7 @@ def cloned(table: Table, ds: LanceDataset, cache: int, folder: str = "") -> Iter
     """
     name = uuid.uuid4()
     if table.address != table.uri:  # the clone would commit through the table's DynamoDB, too
-        ds = lance.dataset(table.uri, ds.version, storage_options=table.options)
+        ds = access.dataset(table.uri, table.options, ds.version)
 
     def clone_to(uri: str, options: dict[str, str] | None) -> LanceDataset:
         return ds.shallow_clone(uri, ds.version, options, session=new_session(cache))
@@ -32,7 +32,7 @@ def cloned(table: Table, ds: LanceDataset, cache: int, folder: str = "") -> Iter
         clone = clone_to(folder or f"memory://{name}", {})
         if not folder and lacks_indexes(clone, ds):
             stack.callback(table.files.remove_folder, f"_indices/{name}")
-            clone = clone_to(f"{table.uri}/_indices/{name}", table.options)
+            clone = clone_to(f"{table.uri}/_indices/{name}", access.current(table.options))
         if inherited := [key for key in clone.config() if key.startswith("lance.auto_cleanup.")]:
             clone.delete_config_keys(inherited)  # its commits must not set off a cleanup
         yield clone

@@ -11,6 +11,7 @@ ENDS = 300  # characters that stay at each end of a long error
 DENIED = (
     "lacked the necessary privileges|lacked valid authentication|401 Unauthorized|403 Forbidden"
     "|Permission denied|Operation not permitted|Read-only file system"
+    "|ExpiredToken|InvalidToken"  # with the status 400
     r"|\(code: \w*(AccessDenied|AccessDisabled)\w*\)"  # S3 answers a bulk delete with 200, and an error for each key
 )
 # What stores say to somebody who asks too often. Some say it with the status 403.

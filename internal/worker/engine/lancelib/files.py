@@ -28,7 +28,7 @@ import pyarrow as pa
 from lance import LanceDataset
 from lance.file import LanceFileReader, LanceFileSession, LanceFileWriter
 
-from engine.lancelib import disk, durability, errors
+from engine.lancelib import access, disk, durability, errors
 from engine.outcome import Failure, Outcome
 
 # Patterns for a listing.
@@ -70,7 +70,7 @@ def open_store(uri: str, options: dict[str, str] | None, upload: ConditionalPut 
 @functools.lru_cache(maxsize=8)
 def client(folder: str, options: tuple[tuple[str, str], ...]) -> LanceFileSession:
     """Return a shared client, since a new one costs as much CPU as a small job."""
-    return LanceFileSession(folder, storage_options=dict(options))
+    return LanceFileSession(folder, **access.arguments(dict(options)))
 
 
 class Store:
@@ -84,7 +84,7 @@ class Store:
     def _at(self, path: str) -> tuple[LanceFileSession, str]:
         """Return a client, and the path below it. Lance takes a URI as it is, but escapes a path again."""
         if not re.fullmatch(r"[\w./-]*", path, re.ASCII):
-            return LanceFileSession(f"{self.uri}/{quote(path)}", storage_options=self.options), ""
+            return LanceFileSession(f"{self.uri}/{quote(path)}", **access.arguments(self.options)), ""
         parent, _, name = self.uri.rpartition("/")
         options = tuple((self.options or {}).items())
         if "://" in parent and re.fullmatch(r"[\w.-]+", name, re.ASCII):
@@ -309,7 +309,7 @@ class LocalStore(Store):
 
     def _at(self, path: str) -> tuple[LanceFileSession, str]:
         file = self.folder / path
-        return LanceFileSession(str(file.parent), storage_options=self.options), file.name
+        return LanceFileSession(str(file.parent), **access.arguments(self.options)), file.name
 
     def each(self, items: list[T], work: Callable[[T], R]) -> Iterator[R]:
         return map(work, items)

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 import pyarrow.compute as pc
 from lance import LanceDataset, LanceFragment
 
-from engine.lancelib import fields, manifest
+from engine.lancelib import access, fields, manifest
 from engine.lancelib.conflicts import fragment_id
 from engine.lancelib.deletions import deleted_offsets
 from engine.lancelib.errors import brief
@@ -81,7 +81,7 @@ class BlobReferences:
         branch = path.rpartition("_versions/")[0].removeprefix("tree/").rstrip("/")
         table = self._table.branch(branch) if branch else self._table
         ds = LanceDataset(
-            table.uri, storage_options=table.options, serialized_manifest=stored.message, session=new_session()
+            table.uri, **access.arguments(table.options), serialized_manifest=stored.message, session=new_session()
         )
         columns = frozenset().union(*map(fields.ids, filter(fields.holds_blobs, ds.lance_schema.fields())))
         for fragment in stored.fragments() if columns else ():

@@ -20,7 +20,7 @@ from lance.fragment import DataFile, LanceFragment
 from lance.optimize import CompactionTask, RewriteResult
 
 from engine import budget
-from engine.lancelib import disk, manifest
+from engine.lancelib import access, disk, manifest
 from engine.lancelib.fields import ids, is_blob
 from engine.lancelib.table import Table, new_session
 
@@ -92,7 +92,7 @@ def view(table: Table, ds: LanceDataset, files: list[DataFile]) -> Iterator[Lanc
         sizes = {f.path: scratch.files.size(f.path) or 0 for f in files if copy(table, f, scratch, f.path)}
         moved = manifest.with_files_in(ds, folder, sizes)
         yield LanceDataset(
-            ds.uri, ds.version, storage_options=table.options, serialized_manifest=moved, session=new_session()
+            ds.uri, ds.version, **access.arguments(table.options), serialized_manifest=moved, session=new_session()
         )
 
 

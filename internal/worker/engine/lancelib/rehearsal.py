@@ -12,11 +12,21 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-import lance
 from lance import LanceDataset
 from lance.optimize import Compaction, RewriteResult
 
-from engine.lancelib import deletions, derived, disk, errors, manifest, protobuf, remap, successors, transactions
+from engine.lancelib import (
+    access,
+    deletions,
+    derived,
+    disk,
+    errors,
+    manifest,
+    protobuf,
+    remap,
+    successors,
+    transactions,
+)
 from engine.lancelib.clone import lacks_indexes, previewed
 from engine.lancelib.conflicts import fragment_id
 from engine.lancelib.derived import ObstacleError
@@ -213,7 +223,7 @@ def fetch_legacy_segments(table: Table, stored: ManifestFile, old: set[int], fol
 
 def cloned(table: Table, stored: ManifestFile) -> tuple[Staged, LanceDataset]:
     staged = Staged(table, stored, b"")
-    return staged, lance.dataset(staged.address, storage_options=table.options, session=remap.session())
+    return staged, access.dataset(staged.address, table.options, session=remap.session())
 
 
 def with_details(table: Table, ds: LanceDataset, stored: ManifestFile) -> ManifestFile:

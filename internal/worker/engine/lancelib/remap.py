@@ -5,7 +5,7 @@ from __future__ import annotations
 from lance import LanceDataset, Session
 from lance.optimize import RewriteResult
 
-from engine.lancelib import manifest
+from engine.lancelib import access, manifest
 from engine.lancelib.table import Table
 
 MANY_ROWS = 500_000  # from which the compact mode is worth its extra commit
@@ -56,7 +56,7 @@ def in_compact_mode(table: Table, ds: LanceDataset) -> LanceDataset:
     """
     changed = manifest.with_setting(ds, MODE, "compact")
     return LanceDataset(
-        table.address, ds.version, storage_options=table.options, serialized_manifest=changed, session=session()
+        table.address, ds.version, **access.arguments(table.options), serialized_manifest=changed, session=session()
     )
 
 

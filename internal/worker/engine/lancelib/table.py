@@ -14,13 +14,14 @@ import lance
 from lance import LanceDataset
 
 from engine import budget
-from engine.lancelib import disk, durability, errors
+from engine.lancelib import access, disk, durability, errors
 from engine.lancelib.errors import brief
 from engine.lancelib.files import ConditionalPut, Store, open_store
 from engine.message import Reason
 from engine.outcome import Failure, Outcome, Refusal
 
 OPEN_TIMEOUT = 60  # seconds; Lance itself would ask a silent store for a quarter of an hour
+OPEN_STEPS = 10
 DYNAMODB = "s3+ddb://"
 
 T = TypeVar("T")
@@ -109,7 +110,7 @@ class Table:
     def open(self, session: lance.Session | None = None) -> LanceDataset:
         """Open the newest version."""
         session = session or self._session or new_session()
-        read = functools.partial(lance.dataset, self.address, storage_options=self.options, session=session)
+        read = functools.partial(access.dataset, self.address, self.options, session=session)
         path = disk.local(self.uri)
         try:
             ds = self.bounded(read)
@@ -125,6 +126,13 @@ class Table:
         if self._syncer:
             self._syncer.include(durability.bases(ds))
         return ds
+
+    def renewing(self, landed: LanceDataset) -> LanceDataset:
+        """Open the version that a commit has returned again, if its handle has a vended key that it cannot renew."""
+        if access.is_vended(self.options):
+            with contextlib.suppress(OSError, ValueError):  # the commit has landed all the same
+                return access.dataset(self.address, self.options, landed.version, session=new_session())
+        return landed
 
     def branch(self, name: str) -> Table:
         """Return a branch as a table of its own. Lance finds it by its unescaped name."""
@@ -146,13 +154,16 @@ class Table:
                 answers.put(error)
 
         threading.Thread(target=ask, daemon=True).start()
-        try:
-            answer = answers.get(timeout=OPEN_TIMEOUT)
-        except queue.Empty:
-            raise TimeoutError(f"opening the table timed out after {OPEN_TIMEOUT} s") from None
-        if isinstance(answer, BaseException):
-            raise answer
-        return answer
+        for _ in range(OPEN_STEPS):
+            try:
+                answer = answers.get(timeout=OPEN_TIMEOUT / OPEN_STEPS)
+            except queue.Empty:
+                access.current(self.options)  # the wait for a key does not count
+                continue
+            if isinstance(answer, BaseException):
+                raise answer
+            return answer
+        raise TimeoutError(f"opening the table timed out after {OPEN_TIMEOUT} s")
 
     @functools.cached_property
     def files(self) -> Store:
@@ -181,8 +192,8 @@ def own_bases(table: Table, ds: LanceDataset) -> set[int]:
     def is_table(path: str) -> bool:
         try:
             Table(path, table.options).open()
-        except (Failure, OSError, ValueError):
-            return False
+        except (Failure, OSError, ValueError) as error:
+            return errors.says(error, errors.DENIED)  # so it may be another table
         return True
 
     return {number for number, base in ds.base_paths().items() if not (base.is_dataset_root and is_table(base.path))}

@@ -18,7 +18,7 @@ from lance import LanceDataset, LanceFragment
 from lance.fragment import RowIdSequence
 
 from engine.job import Job
-from engine.lancelib import descriptions, entries, errors, history, manifest, sources
+from engine.lancelib import access, descriptions, entries, errors, history, manifest, sources
 from engine.lancelib.table import Table, new_session
 from engine.maintenance import rebuilds
 from engine.maintenance.segments import Index
@@ -128,7 +128,7 @@ def with_rows_of(table: Table, ds: LanceDataset, earlier: LanceDataset | None) -
     handle = LanceDataset(
         table.address,
         ds.version,
-        storage_options=table.options,
+        **access.arguments(table.options),
         serialized_manifest=mixed.message,
         session=new_session(),
     )

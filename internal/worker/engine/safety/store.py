@@ -11,12 +11,11 @@ import re
 import time
 import uuid
 
-import lance
 import pyarrow as pa
 from lance import LanceDataset, LanceOperation, Transaction
 
 from engine.job import Job
-from engine.lancelib import errors
+from engine.lancelib import access, errors
 from engine.lancelib.errors import brief
 from engine.lancelib.files import Store, open_store
 from engine.lancelib.table import DYNAMODB
@@ -71,7 +70,7 @@ def overwrites(uri: str, options: dict[str, str]) -> bool:
         # With fixed ids, a scratch table that cannot be deleted does not grow.
         empty = LanceOperation.Overwrite(pa.schema({column: pa.int8()}), [])
         tx = Transaction(version - 1, empty, uuid=str(uuid.uuid5(uuid.NAMESPACE_OID, role)))
-        LanceDataset.commit(uri, tx, storage_options=options, max_retries=0)
+        LanceDataset.commit(uri, tx, storage_options=access.current(options), max_retries=0)
 
     there = open_store(uri, options).under("_versions")
     for version in range(sum(file.endswith(".manifest") for file in there), 2):
@@ -82,7 +81,7 @@ def overwrites(uri: str, options: dict[str, str]) -> bool:
     except OSError as error:
         if not errors.says(error, errors.VERSION_TAKEN):
             raise
-    return mark in lance.dataset(uri, version=2, storage_options=options).schema.names
+    return mark in access.dataset(uri, options, 2).schema.names
 
 
 def may_delete(files: Store) -> bool:
