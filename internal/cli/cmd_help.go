@@ -38,7 +38,7 @@ var ruleFlagGroups = []helpGroup{
 	{"Protection Flags", []string{"keep-versions", "never", "hours", "oldest-reader", "fresh-handles", "erase-within", "protect-narrower"}},
 	{"Maintenance Flags", []string{"lag", "rows", "verify", "verify-bytes", "repair"}},
 	{"Rule Flags", []string{"tables", "rules", "forget"}},
-	{"Machine Flags", []string{"job-memory", "slots", "short-slots", "data", "python", "log-level", "stop-with-stdin"}},
+	{"Machine Flags", []string{"job-memory", "slots", "short-slots", "data", "option", "python", "log-level", "stop-with-stdin"}},
 }
 
 // helpCmd is cobra's own, but for a topic that does not exist being an error.

@@ -35,7 +35,8 @@ Each job gets a line with its number, by which lancemaster undo takes back a bui
 Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs attention, 5 timed out.`,
 		Example: `  lancemaster run ~/tables --index vector
   lancemaster run ~/tables --dry-run
-  lancemaster run s3://lake/db --rules rules.yaml --timeout 50m --quiet`,
+  lancemaster run s3://lake/db --rules rules.yaml --timeout 50m --quiet
+  lancemaster run https://catalog.example.com --option rest.header.x-api-key=env:CATALOG_KEY`,
 	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
 		s, err := a.session(cmd, &session)
 		if err != nil {

@@ -24,7 +24,7 @@ func (a *cli) scanCmd() *cobra.Command {
 		Short: "Say which tables below a folder need maintenance, the worst first",
 		Long: `Say which tables below a folder need maintenance, the worst first: missing files, vectors or rows that are in no index,
 many small fragments, deleted rows. With each come the commands that help. It also names the tables that are mostly dead
-space, and what holds that. ADDRESS is a folder, one table, an address such as s3://lake/db, or the URL of a REST catalog.
+space, and what holds that. ADDRESS is a folder, one table, a URI such as s3://lake/db, or a REST catalog's URL.
 
 It needs no master and changes nothing. Of each table it reads the manifest and lists the files: in an object store,
 up to 10,000 in each folder. For S3 it takes the credentials and the endpoint that the aws command takes, such as

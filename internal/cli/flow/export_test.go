@@ -30,7 +30,7 @@ func Replay(s *Session, observer RunObserver, given RunResult) (*RunResult, erro
 
 // ScanOf is a scan that has found one table.
 func ScanOf(ctx context.Context, s *Session, found discover.Found) *ScanResult {
-	scan := &scanner{Session: s, progress: func(*ScanResult) {}}
+	scan := &scanner{Session: s, place: scannedFolder{}, progress: func(*ScanResult) {}}
 	scan.add(ctx, found)
 	scan.advise(ctx)
 	return &scan.result

@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"cmp"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -52,6 +54,70 @@ func TestParseLocation(t *testing.T) {
 	} {
 		if got, refusal := c.ParseLocation(location); got != want || (refusal != nil) != (want == "") {
 			t.Errorf("%s is %q, want %q: %v", location, got, want, refusal)
+		}
+	}
+}
+
+func TestFollowAndOAuth(t *testing.T) {
+	const address = "https://catalog.invalid/api"
+	named := Option{Key: OptionREST, Value: address}
+	follow := func(value string) Option { return Option{Key: OptionRESTFollow, Value: value} }
+	client, secret := Option{Key: OptionOAuthClient, Value: "me"}, Option{Key: OptionOAuthSecret, Ref: "env:SECRET"}
+	all := []*Catalog{{Name: "stored", Root: address, Options: []Option{follow("true"), named}}}
+	for _, c := range []struct {
+		name, root string
+		options    []Option
+		want       string // the root and whether it follows, or a part of the refusal
+	}{
+		{"url", address, nil, "[|true]"},
+		{"declined", address, []Option{follow("false")}, "[|false]"},
+		{"by hand", "s3://b", []Option{named}, "[s3://b|false]"},
+		{"later", "s3://b", []Option{follow("true"), named}, "[s3://b|true]"},
+		{"stored", address, []Option{client, secret, follow("true"), named}, "[" + address + "|true]"},
+		{"stored", address, []Option{named}, "[|false]"},
+		{"maybe", address, []Option{follow("yes")}, "true or false"},
+		{"half", address, []Option{client}, "a client ID and its secret"},
+		{"twice", address, []Option{client, secret, {Key: OptionRESTHeader + "authorization", Ref: "env:KEY"}}, "sets the header"},
+		{"http", "http://h", []Option{client, secret}, "unencrypted"},
+		{"issuer", address, []Option{client, secret, {Key: OptionOAuthURI, Value: "http://h/token"}}, "unencrypted"},
+		{"user", address, []Option{client, secret, {Key: OptionOAuthURI, Value: "https://ann:hunter2@h"}}, "without a user"},
+	} {
+		cat := Catalog{Name: c.name, Root: c.root, Options: c.options}
+		refusal := cat.NormalizeREST(all, levelFollow)
+		got := fmt.Sprintf("[%s|%t]", cat.Root, cat.Follows())
+		if refusal != nil {
+			got = refusal.Error()
+		}
+		if !strings.Contains(got, c.want) || strings.Contains(got, "hunter2") {
+			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
+		}
+	}
+	older := Catalog{Root: address}
+	if older.NormalizeREST(nil, levelFollow-1) != nil || older.Follows() {
+		t.Errorf("beside older masters, the URL gives %+v", older)
+	}
+	if (&Catalog{Root: address, Options: []Option{client, secret}}).NormalizeREST(nil, levelFollow-1) == nil {
+		t.Error("OAuth is accepted beside masters that cannot sign in with it")
+	}
+	if _, refusal := OfREST("local", address, []Option{client, {Key: OptionOAuthSecret, Value: "hunter2"}}); refusal == nil {
+		t.Error("a client secret would be stored")
+	}
+}
+
+func TestByURL(t *testing.T) {
+	at := func(address string) Option { return Option{Key: OptionREST, Value: address} }
+	all := []*Catalog{
+		{Name: "folder", Root: "s3://b"},
+		{Name: "part", Options: []Option{at("https://h/api")}},
+		{Name: "whole", Options: []Option{{Key: OptionRESTFollow, Value: "true"}, at("https://h/api/")}},
+		{Name: "deeper", Options: []Option{at("https://h/api/v2")}},
+	}
+	for address, want := range map[string]string{
+		"https://h/api": "whole ", "https://h/api/a%23/t.lance": "whole whole/a#/t.lance", "https://h/api/v2/t": "deeper deeper/t", "https://h/apis": " ", "s3://b/t": " ",
+	} {
+		c, name := ByURL(all, address)
+		if got := cmp.Or(c, &Catalog{}).Name + " " + name; got != want {
+			t.Errorf("%s: got %q, want %q", address, got, want)
 		}
 	}
 }

@@ -85,19 +85,19 @@ func (o Offer) Exposes(own map[string]string) string {
 	return ""
 }
 
+func isOfKey(name string) bool { return name == Expiry || slices.Contains(keyParts, name) }
+
 // Key returns the options of a vended key, with its expiry.
 func (o Options) Key() Options {
 	key := maps.Clone(o)
-	maps.DeleteFunc(key, func(name, _ string) bool { return name != Expiry && !slices.Contains(keyParts, name) })
+	maps.DeleteFunc(key, func(name, _ string) bool { return !isOfKey(name) })
 	return key
 }
 
 // WithoutKey returns the options that stay the same when a vended key is renewed.
 func (o Options) WithoutKey() Options {
 	rest := maps.Clone(o)
-	for name := range o.Key() {
-		delete(rest, name)
-	}
+	maps.DeleteFunc(rest, func(name, _ string) bool { return isOfKey(name) })
 	return rest
 }
 

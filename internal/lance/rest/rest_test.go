@@ -154,6 +154,84 @@ func TestTablesAreListedByNameOrByWholeID(t *testing.T) {
 	}
 }
 
+// seaweed lists no tables at its root, and elsewhere the whole IDs of all tables below, one a page.
+func seaweed(paths ...string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/table" {
+			_ = json.NewEncoder(w).Encode(map[string][]string{"tables": append([]string{}, paths...)})
+			return
+		}
+		delimiter := r.URL.Query().Get("delimiter")
+		parts := strings.SplitN(r.URL.Path, "/", 5)
+		id := slices.DeleteFunc(strings.Split(parts[3], delimiter), func(name string) bool { return name == "" })
+		namespaces, tables := []string{}, []string{}
+		for _, path := range paths {
+			if whole := strings.Split(path, "/"); len(whole) > len(id) && slices.Equal(whole[:len(id)], id) {
+				namespaces = append(namespaces, whole[len(id):min(len(id)+1, len(whole)-1)]...)
+				tables = append(tables, strings.Join(whole, delimiter))
+			}
+		}
+		switch operation, page := parts[4], len(r.URL.Query().Get("page_token")); {
+		case operation == "list":
+			_ = json.NewEncoder(w).Encode(map[string][]string{"namespaces": namespaces})
+		case len(id) == 0, operation == "describe" && len(id) < 3:
+			answer(400, `{"code":13}`)(w, r)
+		case operation == "describe" && slices.Contains(paths, strings.Join(id, "/")):
+			_ = json.NewEncoder(w).Encode(Table{Location: strings.Join(id, "/")})
+		case operation == "describe":
+			answer(404, `{"code":4}`)(w, r)
+		case page < len(tables):
+			_ = json.NewEncoder(w).Encode(map[string]any{"tables": tables[page : page+1], "page_token": strings.Repeat("n", page+1)})
+		default:
+			answer(200, `{"tables":[]}`)(w, r)
+		}
+	}
+}
+
+func TestANamespaceMayListTheTablesBelowIt(t *testing.T) {
+	for _, want := range [][]string{
+		nil,
+		{"logs/app/events"},
+		{"logs/app/events", "logs/app/old/events", "shop/eu/items"},
+		{"b/a/old/t", "b/a/old$t", "b/a$old/t"},
+	} {
+		listed, err := serve(t, seaweed(want...)).List(t.Context(), nil)
+		var got []string
+		for _, table := range listed.Tables {
+			got = append(got, table.Location)
+		}
+		if err != nil || !listed.Complete || !slices.Equal(got, want) {
+			t.Errorf("listed %q, want %q: %v", got, want, err)
+		}
+	}
+}
+
+func TestOnlyAnAnswerProvesThatThereIsNoTable(t *testing.T) {
+	for _, all := range []http.HandlerFunc{answer(501, `{"code":0}`), answer(200, `{"tables":["t"]}`)} {
+		_, err := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/v1/table" {
+				all(w, r)
+			} else {
+				seaweed()(w, r)
+			}
+		}).List(t.Context(), nil)
+		wantError(t, err, "400 Bad Request", false)
+	}
+}
+
+func TestNotImplementedIsUnsupported(t *testing.T) {
+	listed, err := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/$/list") {
+			answer(501, "")(w, r)
+		} else {
+			answer(200, `{"tables":["t"],"location":"/t"}`)(w, r)
+		}
+	}).List(t.Context(), nil)
+	if err != nil || len(listed.Tables) != 1 {
+		t.Error(listed, err)
+	}
+}
+
 func TestAMissingAnswerHidesNoTable(t *testing.T) {
 	for _, c := range []struct {
 		path    string // its end

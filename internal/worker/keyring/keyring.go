@@ -54,8 +54,7 @@ type Ring struct {
 
 // Open starts to renew and to serve the key. The caller closes the ring.
 func Open(ctx context.Context, cfg Config) (*Ring, error) {
-	r := &Ring{cfg: cfg, renewed: make(chan struct{})}
-	r.put(cfg.Options.Key())
+	r := newRing(cfg)
 	ctx, r.end = context.WithCancel(ctx)
 	var err error
 	if r.server, err = listen(ctx, r); err != nil {
@@ -65,6 +64,12 @@ func Open(ctx context.Context, cfg Config) (*Ring, error) {
 	r.running.Go(r.server.serve)
 	r.running.Go(func() { r.keepRenewing(ctx) })
 	return r, nil
+}
+
+func newRing(cfg Config) *Ring {
+	r := &Ring{cfg: cfg, renewed: make(chan struct{})}
+	r.put(cfg.Options.Key())
+	return r
 }
 
 // Close ends the renewals and the server.

@@ -39,6 +39,7 @@ type Master struct {
 	mu           sync.Mutex
 	fail         int
 	permits      int
+	vend         func() *report.TLanceIndexJobKey
 	results      []*report.TLanceIndexJobReport
 	terminations []*report.TLanceIndexJobTerminationReport
 }
@@ -214,7 +215,16 @@ func (m *Master) FindLanceIndexJobClones(context.Context, *report.TLanceIndexJob
 	return &report.TLanceIndexJobClones{}, nil
 }
 
-// RenewLanceIndexJobKey has no catalog to ask.
+// Vend has a function answer the requests for a new key.
+func (m *Master) Vend(vend func() *report.TLanceIndexJobKey) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.vend = vend
+}
+
+// RenewLanceIndexJobKey answers as Vend has said.
 func (m *Master) RenewLanceIndexJobKey(context.Context, *report.TLanceIndexJobPermitRequest) (*report.TLanceIndexJobKey, error) {
-	return &report.TLanceIndexJobKey{Error: "there is no catalog", Refused: true}, nil
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.vend(), nil
 }

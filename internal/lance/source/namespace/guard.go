@@ -28,7 +28,7 @@ func (s *Source) CheckUnmanaged(ctx context.Context, target job.Target) (v sourc
 	c := s.catalog
 	identity := identityOf(ctx, c, target.Locator)
 	var names []table
-	if target.Catalog == c.Name || uri.Within(target.Locator, c.Root) || uri.Within(identity, identityOf(ctx, c, c.Root)) {
+	if c.Follows() && target.Catalog == c.Name || uri.Within(target.Locator, c.Root) || uri.Within(identity, identityOf(ctx, c, c.Root)) {
 		if names, err = s.registered(ctx, target.Locator, since(time.Now())); err != nil {
 			return v, err
 		}
