@@ -194,7 +194,7 @@ func init() {
 		"secret":    secretVerb,
 		"refresher": func(w *world, a args) string { w.mu.Lock(); w.refresher = a.words[0]; w.mu.Unlock(); return "" },
 		"refresh":   func(w *world, a args) string { w.script("REFRESH "+a.words[0], a.words[1:]); return "" },
-		// store says how the master's own reads of tables end: ok, down, damaged or hangs.
+		// store says how the master's own reads of tables end: ok, down, denied, damaged or hangs.
 		"store":   func(w *world, a args) string { w.mu.Lock(); w.store = a.words[0]; w.mu.Unlock(); return "" },
 		"masters": func(w *world, a args) string { w.mu.Lock(); w.members = int(w.id(a)); w.mu.Unlock(); return "" },
 		"clocks":  func(w *world, a args) string { w.mu.Lock(); w.agree = a.words[0] == "agree"; w.mu.Unlock(); return "" },
@@ -458,6 +458,9 @@ func catalogVerb(w *world, a args) string {
 	w.mu.Unlock()
 	if ref := a.get("secret", ""); ref != "" {
 		c.Options = append(slices.Clone(c.Options), catalog.Option{Key: "secret_access_key", Ref: ref})
+	}
+	if service := a.get("rest", ""); service != "" {
+		c.Change(catalog.Option{Key: catalog.OptionREST, Value: service})
 	}
 	if kind := a.get("refresher", ""); kind != "" {
 		c.Refresher = catalog.Refresher{Kind: catalog.RefresherKind(kind), URL: "http://refresh"}

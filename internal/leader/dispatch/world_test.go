@@ -20,9 +20,12 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/source"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 	"github.com/lancemaster/lancemaster/internal/test/logtest"
@@ -161,6 +164,7 @@ func (w *world) node(name string) *node {
 			Proposer: n, Reader: n, Sender: n, Liveness: n, Term: n, Barrier: n, Membership: n,
 			ClockAgreement: n, Resolver: n, Clock: n, Sends: n.sends,
 			Spare:      n.spare,
+			Access:     n.access,
 			Referenced: func(context.Context, *job.Record) []int64 { return nil },
 			Refreshers: refresh.NewRegistry(map[string]refresh.Refresher{"http": n}),
 			Random:     rand.NewChaCha8(sha256.Sum256([]byte(name))),
@@ -439,6 +443,19 @@ func (n *node) Resolve(ctx context.Context, reference string) (string, error) {
 		return "", fmt.Errorf("%s is missing", reference)
 	}
 	return value, nil
+}
+
+// access is that of a catalog that vends a key with a long token, unless the store is said to fail.
+func (n *node) access(context.Context, job.Target, source.Need) (storage.Options, error) {
+	n.w.mu.Lock()
+	defer n.w.mu.Unlock()
+	switch n.w.store {
+	case "down":
+		return nil, &lance.Error{Code: lance.Unreadable, Reason: "no answer from the catalog", Down: true}
+	case "denied":
+		return nil, &lance.Error{Code: lance.Unreadable, Reason: "the catalog denies access", Denied: true, Step: remedy.Do("check the key")}
+	}
+	return storage.Options{storage.Vended: "lake", storage.S3Token: strings.Repeat("t", maxOptionValue+1)}, nil
 }
 
 func (n *node) spare(ctx context.Context, _ *job.Record, _ bool) (job.Spared, error) {

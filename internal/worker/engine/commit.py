@@ -158,11 +158,11 @@ def prepare(
         with clearance, table.synced():
             permit.require()
             # By address: a handle whose version was cleaned up meanwhile would skip the checks for conflicts.
-            landed = LanceDataset.commit(table.address, tx, storage_options=access.current(table.options))
+            landed = access.commit(table.address, table.options, tx)
             if manifest.flags(landed) - needless != manifest.flags(landed):
                 path, stored = manifest.stored(table, landed.version)
                 table.files.write(path, stored.without_flags(needless).content)
-        return table.renewing(landed)
+        return landed
 
     return send
 
@@ -207,7 +207,7 @@ def prepare_compaction(job: Job, ds: LanceDataset, results: list[RewriteResult])
             handle = ds
             if large:
                 nothing = Transaction(ds.version, transactions.no_change())
-                LanceDataset.commit(table.address, nothing, storage_options=access.current(table.options))
+                access.commit(table.address, table.options, nothing)
                 handle = remap.in_compact_mode(table, ds)
             with writers.unnamed_indexes(job):
                 Compaction.commit(handle, results, {"defer_index_remap": False})
@@ -383,7 +383,7 @@ def barrier_through_dynamodb(job: Job, ds: LanceDataset, needed: Conflicts) -> b
     try:
         with cleared(job, lambda: check(job, job.table.open(), Change())):
             Permit(job, lambda: check(job, job.table.open(), Change())).require()
-            LanceDataset.commit(job.table.address, tx, storage_options=access.current(job.table.options))
+            access.commit(job.table.address, job.table.options, tx)
     except CommitConflictError:
         return False
     return True

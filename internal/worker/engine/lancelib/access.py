@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import lance
-from lance import LanceDataset
+from lance import LanceDataset, Transaction
 from lance.namespace import DescribeTableRequest, RestNamespace
 
 URL = "lancemaster.keyring_url"
@@ -39,7 +39,7 @@ def arguments(options: Options) -> dict[str, Any]:
 def current(options: Options) -> Options:
     """Return options with the key of this moment, and wait while there is none.
 
-    This is for the calls that ask no namespace: a commit by address, and the target of a clone.
+    This is for the calls that ask no namespace: the commit that creates a table, and the target of a clone.
     """
     if not options or not is_vended(options):
         return options
@@ -56,3 +56,10 @@ def dataset(uri: str | Path, options: Options, version: int | None = None, **mor
     if is_vended(options):
         return LanceDataset(uri, version, **arguments(options), **more)
     return lance.dataset(uri, version, storage_options=options, **more)
+
+
+def commit(address: str, options: Options, tx: Transaction, **more: Any) -> LanceDataset:
+    """Commit by address. Lance then opens the newest version, but renews no key; so with a vended one, this does."""
+    if is_vended(options) and tx.read_version:
+        return LanceDataset.commit(dataset(address, options), tx, **more)
+    return LanceDataset.commit(address, tx, storage_options=current(options), **more)

@@ -127,13 +127,6 @@ class Table:
             self._syncer.include(durability.bases(ds))
         return ds
 
-    def renewing(self, landed: LanceDataset) -> LanceDataset:
-        """Open the version that a commit has returned again, if its handle has a vended key that it cannot renew."""
-        if access.is_vended(self.options):
-            with contextlib.suppress(OSError, ValueError):  # the commit has landed all the same
-                return access.dataset(self.address, self.options, landed.version, session=new_session())
-        return landed
-
     def branch(self, name: str) -> Table:
         """Return a branch as a table of its own. Lance finds it by its unescaped name."""
         address, mark, query = self.address.partition("?")

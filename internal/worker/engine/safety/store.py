@@ -12,7 +12,7 @@ import time
 import uuid
 
 import pyarrow as pa
-from lance import LanceDataset, LanceOperation, Transaction
+from lance import LanceOperation, Transaction
 
 from engine.job import Job
 from engine.lancelib import access, errors
@@ -70,7 +70,7 @@ def overwrites(uri: str, options: dict[str, str]) -> bool:
         # With fixed ids, a scratch table that cannot be deleted does not grow.
         empty = LanceOperation.Overwrite(pa.schema({column: pa.int8()}), [])
         tx = Transaction(version - 1, empty, uuid=str(uuid.uuid5(uuid.NAMESPACE_OID, role)))
-        LanceDataset.commit(uri, tx, storage_options=access.current(options), max_retries=0)
+        access.commit(uri, options, tx, max_retries=0)
 
     there = open_store(uri, options).under("_versions")
     for version in range(sum(file.endswith(".manifest") for file in there), 2):
