@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -272,6 +273,9 @@ func (n *Namer) below(ctx context.Context, pattern string) (string, error) {
 	}
 	for _, folder := range folders {
 		locator, err := uri.Normalize(folder)
+		if c, name := catalog.ByURL(n.catalogs, locator); c != nil {
+			return rule.OnlyTable(cmp.Or(name, c.Name)+"/") + strings.TrimSuffix(strings.Join(parts[star:], "/"), lance.Suffix), nil
+		}
 		if c := catalog.Above(n.catalogs, locator+"/"); err == nil && c != nil {
 			name := rule.OnlyTable(c.Name + uri.UnescapePath(strings.TrimPrefix(locator, c.Root)) + "/")
 			return name + strings.TrimSuffix(strings.Join(parts[star:], "/"), lance.Suffix), nil

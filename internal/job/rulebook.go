@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
@@ -62,7 +63,22 @@ func (b Rulebook) RuleFor(r *Record) *rule.Rule {
 	if own != nil || r.Spec.OfRule() {
 		return UsageOf(b.Observed, b.Catalogs, t).Into(own)
 	}
-	return ProtectingRule(b.Rules, b.Catalogs, t.Locator, "")
+	return cmp.Or(ProtectingRule(b.Rules, b.Catalogs, t.Locator, ""), b.ruleInService(r.Spec.Mandate))
+}
+
+// ruleInService returns the rule for a name that a catalog's service gives the table, or nil. What that forbids is still meant
+// once the root of another catalog has taken the table in.
+func (b Rulebook) ruleInService(m *Mandate) *rule.Rule {
+	if m == nil {
+		return nil
+	}
+	for _, name := range m.OtherNames {
+		follows := slices.ContainsFunc(b.Catalogs, func(c *catalog.Catalog) bool { return c.Follows() && strings.HasPrefix(name, c.Name+"/") })
+		if r := rule.For(b.Rules, name); r != nil && follows {
+			return r
+		}
+	}
+	return nil
 }
 
 // LeasesAgainst returns the holds under which a job must not be sent, commit or delete, whoever has submitted it.

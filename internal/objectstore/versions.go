@@ -45,10 +45,10 @@ func (c *Client) Download(ctx context.Context, want ObjectVersion, options map[s
 	key := keyOf(at, want.File)
 	versions, err := inTime(ctx, ReadTime, func(ctx context.Context) ([]types.ObjectVersion, error) { return store.noncurrent(ctx, key) })
 	if err != nil || want.Skip >= len(versions) {
-		return false, needing("s3:ListBucketVersions", err)
+		return false, store.lacksListing(ctx, at, options, err)
 	}
 	err = store.download(ctx, versions[want.Skip], to)
-	return err == nil, needing("s3:GetObjectVersion", err)
+	return err == nil, needing("s3:GetObjectVersion", options, err)
 }
 
 // KeepsNoncurrent reports whether the bucket has a version of a matching file that was deleted or replaced, and was
@@ -68,7 +68,7 @@ func (c *Client) KeepsNoncurrent(ctx context.Context, folder string, options map
 	for {
 		page, err := inTime(ctx, ReadTime, func(ctx context.Context) (*s3.ListObjectVersionsOutput, error) { return store.versions(ctx, in) })
 		if err != nil {
-			return false, needing("s3:ListBucketVersions", err)
+			return false, store.lacksListing(ctx, at, options, err)
 		}
 		if slices.ContainsFunc(page.Versions, func(v types.ObjectVersion) bool {
 			file := strings.TrimPrefix(aws.ToString(v.Key), prefix)
@@ -104,11 +104,38 @@ func (b *s3Store) versions(ctx context.Context, in *s3.ListObjectVersionsInput) 
 }
 
 // needing adds the permission to the error of a request that was denied.
-func needing(permission string, err error) error {
-	if Denied(err) {
-		return &Error{Reason: err.Error() + "; give the workers the permission " + permission}
+func needing(permission string, options map[string]string, err error) error {
+	switch {
+	case !Denied(err):
+		return err
+	case options[storage.Vended] != "":
+		return &Error{Reason: err.Error() + "; have the REST catalog vend keys with the permission " + permission + ", or give the catalog a key that has it"}
 	}
-	return err
+	return &Error{Reason: err.Error() + "; give the workers the permission " + permission}
+}
+
+// lacksListing explains an error in listing versions. Catalogs vend keys without that permission, and their operators cannot
+// add it. That does not matter in a bucket that has no versions.
+func (b *s3Store) lacksListing(ctx context.Context, at storage.Location, options map[string]string, err error) error {
+	if Denied(err) && options[storage.Vended] != "" && b.wasNeverVersioned(ctx, keyOf(at, versionProbe)) {
+		return nil
+	}
+	return needing("s3:ListBucketVersions", options, err)
+}
+
+const versionProbe = "_lancemaster_probe/versions"
+
+// wasNeverVersioned writes and deletes an object. A bucket whose versioning is on, or is suspended, answers with a version or
+// a delete marker, and it cannot return to having none.
+func (b *s3Store) wasNeverVersioned(ctx context.Context, key string) bool {
+	ctx, cancel := context.WithTimeout(ctx, ReadTime)
+	defer cancel()
+	put, err := inRegion(ctx, b.region, b.client.PutObject, &s3.PutObjectInput{Bucket: &b.name, Key: &key, RequestPayer: b.payer})
+	if err != nil {
+		return false
+	}
+	deleted, err := inRegion(ctx, b.region, b.client.DeleteObject, &s3.DeleteObjectInput{Bucket: &b.name, Key: &key, RequestPayer: b.payer})
+	return err == nil && put.VersionId == nil && deleted.VersionId == nil && !aws.ToBool(deleted.DeleteMarker)
 }
 
 // noncurrent lists the earlier versions of exactly one key, the newest first.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/objectstore/s3test"
 )
 
@@ -53,5 +54,30 @@ func TestDownloadOfObjectVersions(t *testing.T) {
 	_, err := download("denied", 0)
 	if e, ok := errors.AsType[*Error](err); !ok || !strings.Contains(e.Reason, "s3:ListBucketVersions") {
 		t.Errorf("a denial does not name the permission: %v", err)
+	}
+}
+
+func TestAVendedKeyProvesThatABucketHasNoVersions(t *testing.T) {
+	for versioning, c := range map[string]struct{ method, header, value string }{
+		"never":     {},
+		"enabled":   {http.MethodPut, "X-Amz-Version-Id", "1"},
+		"suspended": {http.MethodDelete, "X-Amz-Delete-Marker", "true"},
+	} {
+		s := s3test.NewServer(t)
+		s.Front = func(w http.ResponseWriter, r *http.Request) bool {
+			if r.Method == c.method {
+				w.Header().Set(c.header, c.value)
+			}
+			if r.URL.Query().Has("versions") {
+				w.WriteHeader(http.StatusForbidden)
+			}
+			return true
+		}
+		options := s.Options()
+		options[storage.Vended] = "lake"
+		found, err := new(Client).KeepsNoncurrent(t.Context(), "s3://lake/t.lance", options, func(string) bool { return true }, time.Now())
+		if doubted := strings.Contains(fmt.Sprint(err), "vend keys with the permission s3:ListBucketVersions"); found || doubted != (versioning != "never") || !doubted && err != nil {
+			t.Errorf("%s: %v, %v", versioning, found, err)
+		}
 	}
 }

@@ -116,7 +116,9 @@ func (s *scanner) add(ctx context.Context, found discover.Found) {
 	var t ScannedTable
 	if found.Dataset != nil {
 		t = s.examine(ctx, address, found)
-		s.addTableFlags(&t)
+		for i, p := range t.Problems {
+			t.Problems[i].Step = s.withTableFlags(p.Step)
+		}
 		if found.Stored == 0 && local.Folder(found.Locator).OnDisk() { // where that is cheap; a failure leaves out its dead space
 			found.Stored, _ = liveness.Stored(ctx, new(tablefs.FS), found.Locator, nil)
 		}
@@ -141,6 +143,7 @@ func (s *scanner) add(ctx context.Context, found discover.Found) {
 		} else if why.Code != reason.TableDamaged { // the usual steps are about a master's catalog
 			why = why.Then(remedy.Step{})
 		}
+		why.Step = s.withTableFlags(why.Step)
 		s.result.Failures = append(s.result.Failures, ScanFailure{Table: address, Error: why.Line(), Why: why})
 	case skipped.Code != "":
 		s.result.Skipped = append(s.result.Skipped, report.Skip(address, found.Locator, skipped))
@@ -170,13 +173,12 @@ func (s *scanner) examine(ctx context.Context, address string, found discover.Fo
 	return examine(address, found, s.Now())
 }
 
-// addTableFlags lets a repair find a table of a REST catalog. The other cures need a master that has the catalog.
-func (s *scanner) addTableFlags(t *ScannedTable) {
-	for i, p := range t.Problems {
-		if s.Folder.IsURL() && p.Command != nil && !local.NeedsMaster(p.Command) {
-			t.Problems[i].Step = remedy.Run(p.Words(), p.Command.With(s.TableFlags()...))
-		}
+// withTableFlags lets a repair find a table of a REST catalog. The other cures need a master that has the catalog.
+func (s *scanner) withTableFlags(step remedy.Step) remedy.Step {
+	if !s.Folder.IsURL() || step.Command == nil || local.NeedsMaster(step.Command) {
+		return step
 	}
+	return remedy.Run(step.Words(), step.Command.With(s.TableFlags()...))
 }
 
 // advise finds the run that cures the tables and indexes the columns that would gain, if there is anything to do.

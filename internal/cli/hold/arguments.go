@@ -62,6 +62,8 @@ func (a *arguments) add(ctx context.Context, arg string) error {
 	first, _, _ := strings.Cut(arg, "/")
 	isFolder := local.IsFolder(first) || local.IsFolder(first+lance.Suffix)
 	switch {
+	case catalog.IsHTTP(arg):
+		return exit.Usagef("a table of a REST catalog is held through a master; name it as CATALOG/NAME, and give --addr")
 	case uri.IsAddress(arg), filepath.IsAbs(arg), first == ".", first == "..":
 		return a.addPlace(arg)
 	case isFolder && strings.HasSuffix(strings.TrimSuffix(arg, "/"), lance.Suffix) && local.IsFolder(arg):

@@ -65,6 +65,25 @@ func (c *Catalog) MayShareStore(catalog, store, locator string) bool {
 	return catalog == c.Name || store == StoreFor(c, c.Root) || followsThere
 }
 
+// SharesNames reports whether a name in the catalog may stand for the table that another one has at the same address. Not if
+// they name different stores, or if only a service knows the store of one.
+func (c *Catalog) SharesNames(other *Catalog) bool {
+	if c.Follows() || other.Follows() {
+		return false
+	}
+	return c.server() == "" || other.server() == "" || c.server() == other.server() || StoreFor(c, c.Root) == StoreFor(other, other.Root)
+}
+
+// MayShareFiles is MayShareStore for the search for clones. Only its service knows the stores of a catalog that follows one,
+// so they may be any. of is the table's catalog, and may be nil.
+func (c *Catalog) MayShareFiles(of *Catalog, store, locator string) bool {
+	if of == nil {
+		of = &Unnamed
+	}
+	inStore := uri.Scheme(locator) != uri.SchemeFile
+	return c.MayShareStore(of.Name, store, locator) || inStore && (c.Follows() || of.Follows() && uri.Scheme(c.Root) != uri.SchemeFile)
+}
+
 // Locks and statuses go by store and locator. So that a table has one of each, all its spellings become one before they
 // reach the journal. Nothing here is a part of a transition.
 

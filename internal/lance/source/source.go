@@ -51,8 +51,8 @@ type Source interface {
 // Registry is a Source whose service has a say about tables, wherever they lie and however they were reached.
 type Registry interface {
 	Source
-	// Knows reports whether its last listing has a table.
-	Knows(ctx context.Context, locator string) bool
+	// Names returns what tells the names of a table in its last listing. That is fetched at most once.
+	Names(ctx context.Context) func(locator string) []string
 	// CheckUnmanaged refuses to change a table whose versions the service manages, or may manage. The error may also be a
 	// *refuse.Refusal.
 	CheckUnmanaged(ctx context.Context, table job.Target) (Verdict, error)

@@ -95,13 +95,14 @@ func (s *surveys) cost() (sum int64) {
 // stores are rare, and an outage there should not stop all cleanups.
 func (g *Guard) clones(ctx context.Context, table job.Target, fresh freshness) (clones []discover.Clone, err error) {
 	var all []*catalog.Catalog
-	g.state.Read(func(l *job.Live) { all = l.Catalogs() })
+	var own *catalog.Catalog
+	g.state.Read(func(l *job.Live) { all, own = l.Catalogs(), l.Catalog(table.Catalog) })
 	for _, c := range all {
 		if c.Root == "" {
 			continue
 		}
 		found := g.search(ctx, c, g.surveys.get(c, all), fresh)
-		if found.Doubt != nil && c.MayShareStore(table.Catalog, table.Store, table.Locator) {
+		if found.Doubt != nil && c.MayShareFiles(own, table.Store, table.Locator) {
 			cure := "let the master read it"
 			if lance.CodeOf(found.Doubt) == lance.TooNew {
 				cure = "upgrade lancemaster"

@@ -27,7 +27,7 @@ type Found struct {
 	Managed   bool // see [discover.Table]
 
 	Doubt string   // see [discover.Table]
-	links []string // its names by other links, and in a registry
+	links []string // its names by other links, and in registries
 }
 
 // Named reports whether commands find the table by its name.
@@ -68,21 +68,15 @@ func (r *Reader) Find(ctx context.Context, table, in string) (Found, error) {
 		return r.Find(ctx, name, in)
 	}
 	t := discover.Table{Locator: locator}
+	claims, asked := r.claims(ctx, all), r.catalog(in)
 	var err error
 	if named {
-		if t, err = r.resolve(ctx, all, locator, strings.HasSuffix(table, lance.Suffix)); err != nil {
+		if t, asked, err = r.byName(ctx, claims, table, locator); err != nil {
 			return Found{}, err
-		}
-		if t.Aside.Code != "" && !t.Managed {
-			return Found{}, &lance.Error{Code: lance.DatasetMissing, Dataset: t.Locator, Reason: t.Aside.Detail, Step: t.Aside.Step}
 		}
 	}
 	home, links := r.homes(ctx, all, t.Locator)(discover.Table{Locator: t.Locator})
-	asked := r.catalog(in)
-	if named {
-		asked = catalog.Above(all, locator)
-	}
-	owner := r.owner(ctx, all, home, asked)
+	owner := claims.owner(home, asked)
 	if home != t.Locator || !named || owner != asked {
 		t = discover.Table{Locator: home}
 		if owner != nil {
@@ -105,27 +99,43 @@ func (r *Reader) Find(ctx context.Context, table, in string) (Found, error) {
 	if t.Alias != "" {
 		found.Target = job.TargetAs(all, t.Locator, t.Alias)
 	}
+	found.links = append(found.links, claims.otherNames(found.Locator, found.Catalog)...)
 	return found, nil
 }
 
+// byName returns the table of CATALOG/NAME, and the catalog that has told it. place is where that would be as a folder.
+func (r *Reader) byName(ctx context.Context, claims claims, name, place string) (t discover.Table, teller *catalog.Catalog, _ error) {
+	first, _, _ := strings.Cut(name, "/")
+	named, teller := r.catalog(first), catalog.Above(claims.all, place)
+	if named == nil || teller == nil {
+		return discover.Table{Locator: place}, nil, nil
+	}
+	if !named.SharesNames(teller) {
+		teller = named
+	}
+	t, err := resolve(ctx, r.sourceOf(teller), place, strings.HasSuffix(name, lance.Suffix))
+	if err != nil {
+		return t, nil, err
+	}
+	if t.Aside.Code != "" && !t.Managed {
+		return t, nil, &lance.Error{Code: lance.DatasetMissing, Dataset: t.Locator, Reason: t.Aside.Detail, Step: t.Aside.Step}
+	}
+	if why := claims.elsewhere(named, t.Locator); why.Code != "" {
+		return t, nil, &lance.Error{Code: lance.DatasetMissing, Dataset: name, Reason: why.Detail, Step: why.Step}
+	}
+	return t, teller, nil
+}
+
 // resolve finds the table of a name. A suffix on it is optional, unless a table has that as a part of its name.
-func (r *Reader) resolve(ctx context.Context, all []*catalog.Catalog, locator string, suffixed bool) (discover.Table, error) {
+func resolve(ctx context.Context, in source.Source, place string, suffixed bool) (discover.Table, error) {
 	if suffixed {
-		if t, err := r.resolveExactly(ctx, all, locator+lance.Suffix); err == nil && !t.Missing {
+		if t, err := in.Resolve(ctx, place+lance.Suffix); err == nil && !t.Missing {
 			return t, nil
 		} else if lance.StoreDown(err) {
 			return t, err
 		}
 	}
-	return r.resolveExactly(ctx, all, locator)
-}
-
-func (r *Reader) resolveExactly(ctx context.Context, all []*catalog.Catalog, locator string) (discover.Table, error) {
-	c := catalog.Above(all, locator)
-	if c == nil {
-		return discover.Table{Locator: locator}, nil
-	}
-	return r.sourceOf(c).Resolve(ctx, locator)
+	return in.Resolve(ctx, place)
 }
 
 // List finds the tables of a catalog at and below a locator, sorted by name; see [source.Source].
@@ -136,7 +146,7 @@ func (r *Reader) List(ctx context.Context, below job.Target, effort discover.Eff
 	}
 	listed, err := r.sourceOf(c).List(ctx, below.Locator, effort)
 	all := r.catalogs()
-	homeOf := r.homes(ctx, all, below.Locator)
+	homeOf, claims := r.homes(ctx, all, below.Locator), r.claims(ctx, all)
 	// Catalogs of an earlier release may spell one store in two ways.
 	respelled := slices.ContainsFunc(all, func(other *catalog.Catalog) bool {
 		spelled := uri.Scheme(other.Root)
@@ -144,12 +154,14 @@ func (r *Reader) List(ctx context.Context, below job.Target, effort discover.Eff
 	})
 	found := make([]Found, 0, len(listed.Tables))
 	for _, t := range listed.Tables {
-		if why := r.elsewhere(ctx, all, c, t); why.Code != "" {
-			listed.Strays = append(listed.Strays, source.Stray{Name: catalog.NameIn(c, t.Alias), Locator: t.Alias, Why: why})
+		if why := claims.elsewhere(c, t.Locator); why.Code != "" && c.Follows() {
+			name := catalog.NameIn(c, t.Place())
+			listed.Strays = append(listed.Strays, source.Stray{Name: name, Locator: uri.Below(c.REST(), strings.TrimPrefix(name, c.Name+"/")), Why: why})
 			continue
 		}
 		home, links := homeOf(t)
 		f := Found{Target: job.TargetAs(all, t.Locator, t.Alias), Alias: t.Alias, Aside: t.Aside, Doubt: t.Doubt, Managed: t.Managed, links: slices.Concat(links, t.Names)}
+		f.links = append(f.links, claims.otherNames(f.Locator, f.Catalog)...)
 		if respelled {
 			home = catalog.Respell(all, home)
 		}
@@ -167,15 +179,4 @@ func (r *Reader) List(ctx context.Context, below job.Target, effort discover.Eff
 		found = append(found, Found{Target: job.Target{Catalog: c.Name, Name: stray.Name, Locator: stray.Locator}, Aside: stray.Why})
 	}
 	return found, err
-}
-
-// elsewhere says why a table that a catalog has named outside of its root is another catalog's, or nothing.
-func (r *Reader) elsewhere(ctx context.Context, all []*catalog.Catalog, c *catalog.Catalog, t discover.Table) reason.Reason {
-	if !c.Follows() || uri.Within(t.Locator, c.Root) {
-		return reason.Reason{}
-	}
-	if owner := r.owner(ctx, all, catalog.Respell(all, t.Locator), c); owner.Name != c.Name {
-		return reason.TableSkipped.Withf("it is at %s, and so a table of the catalog %s", t.Locator, owner.Name)
-	}
-	return reason.Reason{}
 }

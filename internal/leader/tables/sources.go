@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"slices"
 	"sync"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -64,28 +63,6 @@ func (r *Reader) catalogOf(table job.Target) (*catalog.Catalog, error) {
 	return cmp.Or(c, &catalog.Unnamed), nil
 }
 
-// owner returns the catalog of the table at a locator, or nil: the one above it, or else the oldest that follows its service
-// there. asked is the one that a caller has named, if any. That is not looked up, and one without a root rules the others out.
-func (r *Reader) owner(ctx context.Context, all []*catalog.Catalog, locator string, asked *catalog.Catalog) *catalog.Catalog {
-	if c := catalog.Above(all, locator); c != nil || asked != nil && asked.Name != "" && !asked.Follows() {
-		return c
-	}
-	followers := slices.DeleteFunc(slices.Clone(all), func(c *catalog.Catalog) bool { return !c.Follows() })
-	slices.SortStableFunc(followers, func(a, b *catalog.Catalog) int { return cmp.Compare(a.CreatedAt, b.CreatedAt) })
-	for _, c := range followers {
-		if asked != nil && c.Name == asked.Name {
-			return asked
-		}
-		if registry, ok := r.sourceOf(c).(source.Registry); ok && registry.Knows(ctx, locator) {
-			return c
-		}
-	}
-	if asked != nil && asked.Follows() { // it was removed meanwhile
-		return asked
-	}
-	return nil
-}
-
 // read reads something of a table with the options that its catalog gives for it.
 func read[T any](ctx context.Context, r *Reader, table job.Target, work func(storage.Options) (T, error)) (result T, _ error) {
 	c, err := r.catalogOf(table)
@@ -93,7 +70,7 @@ func read[T any](ctx context.Context, r *Reader, table job.Target, work func(sto
 		return result, err
 	}
 	if c.Name == "" && uri.Scheme(table.Locator) != uri.SchemeFile { // a status has only the locator
-		if owner := r.owner(ctx, r.catalogs(), table.Locator, nil); owner != nil && owner.Follows() {
+		if owner := r.claims(ctx, r.catalogs()).owner(table.Locator, nil); owner != nil && owner.Follows() {
 			c = owner
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
@@ -44,6 +45,7 @@ type vendor struct {
 	describes int
 	vendings  int
 	seen      []string // the keys that the store has got
+	awayFor   string   // the key for which the store is down
 }
 
 func newVendor(t *testing.T) *vendor {
@@ -102,6 +104,10 @@ func (v *vendor) admit(w http.ResponseWriter, r *http.Request) (answered bool) {
 	key, _, _ := strings.Cut(credential, "/")
 	_, object, _ := strings.Cut(r.URL.Path[1:], "/")
 	v.seen = append(v.seen, key)
+	if key != "" && key == v.awayFor {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return true
+	}
 	if folder, valid := v.keys[key]; !valid || !strings.HasPrefix(object+r.URL.Query().Get("prefix"), folder) {
 		http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
 		return true
@@ -214,8 +220,92 @@ func TestATableHasOneCatalog(t *testing.T) {
 			t.Errorf("the tables of %s are those of %v", name, owners)
 		}
 	}
-	if target, err := v.open("second/b"); err != nil || target.Name != "lake/b" {
+	if target, err := v.open("s3://two/b"); err != nil || target.Name != "lake/b" {
 		t.Error(target, err)
+	}
+}
+
+// Staging may have the buckets of production, in another store.
+func TestANameNeverLeadsIntoAnotherStore(t *testing.T) {
+	prod, staging := newVendor(t), newVendor(t)
+	for _, v := range []*vendor{prod, staging} {
+		v.register("a", "s3://one/db/a")
+	}
+	prod.create("lake", prod.url)
+	for _, v := range []*vendor{prod, staging} {
+		v.register("b", "s3://two/b")
+	}
+	prod.create("staging", staging.url)
+	prod.create("outer", "s3://raw", catalog.Option{Key: "endpoint", Value: prod.store.URL}, catalog.Option{Key: "allow_http", Value: "true"}, catalog.Option{Key: "skip_signature", Value: "true"})
+	prod.create("inner", "s3://raw/db", catalog.Option{Key: "endpoint", Value: staging.store.URL})
+	prod.keys[""] = ""
+	for name, owner := range map[string]string{"staging/a": "lake", "staging/b": "lake", staging.url + "/b.lance": "lake", "outer/db/c": "inner"} {
+		if found, err := prod.Find(t.Context(), name, ""); !strings.Contains(fmt.Sprint(err), "a table of the catalog "+owner) {
+			t.Errorf("%s is %+v: %v", name, found, err)
+		}
+	}
+}
+
+func TestAFolderCatalogTakesNoProtectionAway(t *testing.T) {
+	v := newVendor(t)
+	v.register("a", "s3://one/db/a")
+	v.register("audit", "s3://two/audit.lance")
+	v.create("lake", v.url)
+	v.keys[""] = ""
+	v.create("raw", "s3://two", catalog.Option{Key: "endpoint", Value: v.store.URL}, catalog.Option{Key: "allow_http", Value: "true"}, catalog.Option{Key: "skip_signature", Value: "true"})
+	protecting, all := &rule.Rule{Tables: "lake/audit", Never: []string{"CLEANUP"}}, v.state.Catalogs()
+	found, err := v.Find(t.Context(), "raw/audit", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cleanup := &job.Record{Target: found.Target, Spec: job.Spec{Mandate: &job.Mandate{OtherNames: found.OtherNames(all)}}}
+	if got := (job.Rulebook{Rules: []*rule.Rule{protecting}, Catalogs: all}).RuleFor(cleanup); got != protecting {
+		t.Errorf("a person's job keeps to %v", got)
+	}
+	for _, f := range append(v.list("raw", discover.Effort{}), found) {
+		if aside := f.Under([]*rule.Rule{protecting, {Tables: "raw/**"}}, all).Aside; f.Locator == found.Locator && !strings.Contains(aside.Detail, "lake/audit") {
+			t.Errorf("a wider rule takes %+v", f)
+		}
+	}
+}
+
+func TestATableThatIsRegisteredLateGetsItsKey(t *testing.T) {
+	v := newVendor(t)
+	v.register("a", "s3://one/db/a")
+	v.create("lake", v.url)
+	if _, err := v.open("s3://one/db/late"); !strings.Contains(fmt.Sprint(err), "does not list it") {
+		t.Errorf("before: %v", err)
+	}
+	v.register("late", "s3://one/db/late")
+	if _, err := v.open("lake/late"); err != nil {
+		t.Errorf("after: %v", err)
+	}
+}
+
+// Only the machine's key finds a clone that the namespace does not list.
+func TestVendedKeysDoNotReplaceTheSearchOfTheRoot(t *testing.T) {
+	for _, follows := range []string{"true", "false"} {
+		v := newVendor(t)
+		t.Setenv("AWS_ACCESS_KEY_ID", machineKey)
+		t.Setenv("AWS_SECRET_ACCESS_KEY", "s")
+		t.Setenv("AWS_ENDPOINT", v.store.URL)
+		t.Setenv("AWS_ALLOW_HTTP", "true")
+		v.register("a", "s3://one/db/a.lance")
+		v.register("unlisted", "s3://one/db/unlisted.lance")
+		delete(v.tables, "unlisted")
+		lake := v.create("lake", "s3://one/db", catalog.Option{Key: catalog.OptionREST, Value: v.url}, catalog.Option{Key: catalog.OptionRESTFollow, Value: follows})
+		delete(v.keys, machineKey)
+		if found := v.Clones(t.Context(), lake, discover.Survey{}); found.Doubt != nil || found.Tables != 1 {
+			t.Errorf("follows=%s, with a useless key: %+v", follows, found)
+		}
+		v.locked(func() { v.keys[machineKey] = "" })
+		if found := v.Clones(t.Context(), lake, discover.Survey{}); found.Doubt != nil || found.Tables != 3 {
+			t.Errorf("follows=%s: %+v", follows, found)
+		}
+		v.locked(func() { v.awayFor = machineKey })
+		if found := v.Clones(t.Context(), lake, discover.Survey{}); !lance.StoreDown(found.Doubt) {
+			t.Errorf("follows=%s, in an outage: %+v", follows, found)
+		}
 	}
 }
 
@@ -375,6 +465,7 @@ func TestATableWithoutAKeyMayBeAClone(t *testing.T) {
 		v.register("a", "s3://one/db/a")
 		lake := v.create("lake", v.url)
 		v.register("b", location)
+		raw := v.create("raw", "s3://two", catalog.Option{Key: "endpoint", Value: v.store.URL})
 		v.status["b"] = http.StatusForbidden
 		if found := v.Clones(t.Context(), lake, discover.Survey{}); !strings.Contains(fmt.Sprint(found.Doubt), `"lake/b": it may be a clone`) {
 			t.Errorf("at %s: %+v", location, found)
@@ -383,7 +474,7 @@ func TestATableWithoutAKeyMayBeAClone(t *testing.T) {
 		if found := v.Clones(t.Context(), lake, discover.Survey{}); found.Doubt != nil || found.Tables != 2 {
 			t.Errorf("at %s: %+v", location, found)
 		}
-		if !lake.MayShareStore("other", "s3", "s3://three/c") || lake.MayShareStore("other", "file", "file:///c") {
+		if !lake.MayShareFiles(raw, v.store.URL, "s3://two/c") || !raw.MayShareFiles(lake, "s3", "s3://one/db/a") || lake.MayShareFiles(nil, "file", "file:///c") {
 			t.Error("the doubt is about the wrong stores")
 		}
 	}

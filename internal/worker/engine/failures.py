@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from engine.damage import diagnosis
-from engine.lancelib import disk, errors
+from engine.lancelib import access, disk, errors
 from engine.lancelib.errors import DENIED, THROTTLED, UNREACHABLE, UNWRITABLE, brief
 from engine.lancelib.table import Table
 from engine.message import Message, Reason
@@ -30,7 +30,8 @@ def told(error: BaseException, table: Table) -> Failure | None:
     """Return the failure that the text of an error leaves no doubt about."""
     text, cause = str(error), brief(error)
     throttled = re.search(THROTTLED, text)
-    if re.search(DENIED, text) and not throttled:
+    expired = access.is_vended(table.options) and re.search(errors.EXPIRED, text)
+    if expired or (re.search(DENIED, text) and not throttled):
         return Failure(Outcome.DENIED, f"no permission for {table.uri}: {cause}")
     if errors.is_full(text) and not throttled:
         return disk.full(table.uri)

@@ -39,6 +39,11 @@ func (s *Source) Access(ctx context.Context, table job.Target, need source.Need)
 	}
 	vend := !at.SignsIn(own.Options)
 	g, err := s.grantFor(ctx, table, vend, need)
+	if lance.Deleted(err) && need != source.Renewed && uri.Within(table.Locator, s.catalog.Root) && s.ownKeysMayGoToRoot(ctx, s.lastListing(ctx, true)) {
+		own.Cause = "its REST catalog does not list it, and no own key opens it"
+		own.Step = remedy.Do("register it there, or give the catalog a key for the store")
+		return own, nil
+	}
 	if err != nil {
 		return source.Access{}, err
 	}
@@ -60,6 +65,26 @@ func (s *Source) needsNoNamespace(ctx context.Context, locator string, own map[s
 	return at.SignsIn(own) && s.env.Reader.FS.Stores().Endpoint(ctx, at, own) != ""
 }
 
+// ownKeysMayGoToRoot reports whether own keys would reach the store of the root, as far as a table there tells. If only the
+// namespace names its endpoint, they would go to a bucket of that name at the provider.
+func (s *Source) ownKeysMayGoToRoot(ctx context.Context, l *listing) bool {
+	root := job.Target{Locator: s.catalog.Root}
+	at, inStore := storage.Parse(root.Locator)
+	own, err := s.folders.Access(ctx, root, source.Cached)
+	if !inStore || err != nil || s.env.Reader.FS.Stores().Endpoint(ctx, at, own.Options) != "" {
+		return true
+	}
+	t, listed := l.firstIn(root.Locator)
+	switch {
+	case !listed:
+		return !s.catalog.Follows()
+	case s.needsNoNamespace(ctx, t.locator, own.Options):
+		return true
+	}
+	g, err := s.grantFor(ctx, t.target(), !at.SignsIn(own.Options), source.Cached)
+	return err == nil && storage.Server(g.offer.Endpoint()) == ""
+}
+
 const switchVendingOn = "have the REST catalog vend credentials"
 
 func denial(why, next string) *lance.Error {
@@ -71,6 +96,7 @@ func (s *Source) vendedAccess(g grant, options storage.Options, own map[string]s
 		why := fmt.Sprintf("the option %s would go to an endpoint that only the REST catalog has named", safetext.ShortQuote(secret))
 		return source.Access{}, denial(why, "if you trust that endpoint, give it as --option endpoint=URL")
 	}
+	delete(options, storage.OpenDAL) // which would renew no key
 	options[storage.Vended] = s.catalog.Name
 	options.SetExpiry(g.until)
 	return source.Access{
@@ -120,7 +146,7 @@ func (s *Source) vend(ctx context.Context, table job.Target, key bool) (map[stri
 		}
 	}
 	names, err := s.registered(ctx, table.Locator, recent(time.Now()))
-	if len(names) == 0 && err == nil && !uri.Within(table.Locator, s.catalog.Root) {
+	if len(names) == 0 && err == nil {
 		err = &lance.Error{Code: lance.DatasetMissing, REST: true, Reason: "its REST catalog does not list it"}
 	}
 	if len(names) == 0 {

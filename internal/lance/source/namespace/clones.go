@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -18,15 +17,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
-// Clones reads each table that the namespace lists now, with the key for that table. Own keys also reach the folders below
+// Clones reads each table that the namespace lists now, with the key for that table. Own keys may also reach folders below
 // the root that it does not list.
 func (s *Source) Clones(ctx context.Context, earlier discover.Survey) discover.Survey {
 	l := s.await(ctx, since(time.Now()))
-	var found discover.Survey
-	searchesRoot := s.ownKeysOpenRoot(ctx, l)
-	if searchesRoot {
-		found = s.folders.Clones(ctx, earlier)
-	}
+	found, whole := s.clonesInRoot(ctx, l, earlier)
 	found.Doubt = cmp.Or(found.Doubt, l.err)
 	all := s.env.Catalogs()
 	var mu sync.Mutex
@@ -34,9 +29,9 @@ func (s *Source) Clones(ctx context.Context, earlier discover.Survey) discover.S
 	reading.SetLimit(objectstore.AtOnce)
 	for _, names := range l.known {
 		t := names[0]
-		above := catalog.Above(all, t.locator)
-		inRoot := above != nil && above.Name == s.catalog.Name
-		if above != nil && (!inRoot || searchesRoot) || uri.Scheme(t.locator) != uri.Scheme(s.catalog.Root) && !s.has(t.locator) {
+		searched := whole && uri.Within(t.locator, s.catalog.Root)
+		foreign := !s.has(t.locator) && (catalog.Above(all, t.locator) != nil || uri.Scheme(t.locator) != uri.Scheme(s.catalog.Root))
+		if searched || foreign {
 			continue
 		}
 		reading.Go(func() error {
@@ -53,19 +48,30 @@ func (s *Source) Clones(ctx context.Context, earlier discover.Survey) discover.S
 	return found
 }
 
-// ownKeysOpenRoot reports whether the root is a place whose tables get no vended keys.
-func (s *Source) ownKeysOpenRoot(ctx context.Context, l *listing) bool {
-	if _, inStore := storage.Parse(s.catalog.Root); !inStore {
-		return !catalog.IsHTTP(s.catalog.Root)
+// clonesInRoot searches the root with own keys, and reports whether that stands for its listed tables. Where those get
+// vended keys, own ones need not open the root, and only an outage leaves a doubt.
+func (s *Source) clonesInRoot(ctx context.Context, l *listing, earlier discover.Survey) (found discover.Survey, whole bool) {
+	if catalog.IsHTTP(s.catalog.Root) || !s.ownKeysMayGoToRoot(ctx, l) {
+		return found, false
 	}
-	for _, t := range l.tables {
-		if uri.Within(t.locator, s.catalog.Root) {
-			access, err := s.Access(ctx, t.target(), source.Cached)
-			return err == nil && !access.Vended() // an error comes again when the table is read
-		}
+	found = s.folders.Clones(ctx, earlier)
+	if !s.vendsInRoot(ctx, l) {
+		return found, true
 	}
-	own, err := s.folders.Access(ctx, job.Target{Locator: s.catalog.Root}, source.Cached)
-	return err != nil || s.needsNoNamespace(ctx, s.catalog.Root, own.Options)
+	if !lance.StoreDown(found.Doubt) && !lance.TimedOut(found.Doubt) {
+		found.Doubt = nil
+	}
+	return found, false
+}
+
+// vendsInRoot reports whether the tables below the root depend on vended keys. The first one tells.
+func (s *Source) vendsInRoot(ctx context.Context, l *listing) bool {
+	t, listed := l.firstIn(s.catalog.Root)
+	if _, inStore := storage.Parse(s.catalog.Root); !listed {
+		return inStore && s.catalog.Follows()
+	}
+	access, err := s.Access(ctx, t.target(), source.Cached)
+	return err != nil || access.Vended() // an error comes again when the table is read
 }
 
 // clonesIn reads one table. One without files leaves no doubt. Nor does one outside of the catalog that own keys may not

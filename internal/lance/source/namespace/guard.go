@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -51,9 +52,18 @@ func (s *Source) CheckUnmanaged(ctx context.Context, target job.Target) (v sourc
 	return v, nil
 }
 
-// Knows waits a little for a listing if the last one is old.
-func (s *Source) Knows(ctx context.Context, locator string) bool {
-	return s.has(locator) && len(s.lastListing(ctx, true).known[identityOf(ctx, s.catalog, locator)]) > 0
+// Names waits a little for a listing if the last one is old.
+func (s *Source) Names(ctx context.Context) func(locator string) []string {
+	last := sync.OnceValue(func() *listing { return s.lastListing(ctx, true) })
+	return func(locator string) (names []string) {
+		if !s.has(locator) {
+			return nil
+		}
+		for _, t := range last().known[identityOf(ctx, s.catalog, locator)] {
+			names = append(names, t.name)
+		}
+		return names
+	}
 }
 
 // doubt says why a table that a listing does not have may be one of the catalog's all the same.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/rest"
 )
@@ -50,6 +51,14 @@ type listing struct {
 // isUnplaced reports whether the catalog lists a table of this ID without saying where it is.
 func (l *listing) isUnplaced(id []string) bool {
 	return slices.ContainsFunc(l.unplaced, func(t table) bool { return slices.Equal(t.ID, id) })
+}
+
+// firstIn returns a table below a folder.
+func (l *listing) firstIn(folder string) (table, bool) {
+	if i := slices.IndexFunc(l.tables, func(t table) bool { return uri.Within(t.locator, folder) }); i >= 0 {
+		return l.tables[i], true
+	}
+	return table{}, false
 }
 
 // listings is the cache of one catalog.

@@ -11,9 +11,9 @@ ENDS = 300  # characters that stay at each end of a long error
 DENIED = (
     "lacked the necessary privileges|lacked valid authentication|401 Unauthorized|403 Forbidden"
     "|Permission denied|Operation not permitted|Read-only file system"
-    "|ExpiredToken|InvalidToken"  # with the status 400
     r"|\(code: \w*(AccessDenied|AccessDisabled)\w*\)"  # S3 answers a bulk delete with 200, and an error for each key
 )
+EXPIRED = "ExpiredToken|InvalidToken"  # S3 says that of a session's key, with the status 400
 # What stores say to somebody who asks too often. Some say it with the status 403.
 THROTTLED = r"status code: 429 |(<Code>|: )\w*(SlowDown|ServerBusy|Throttling|TooManyRequests|LimitExceeded)"
 # What they say when they are down or overloaded. 501 and 507 do not pass by themselves.

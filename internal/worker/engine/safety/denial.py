@@ -36,5 +36,5 @@ def is_denied(trial: Callable[[], object]) -> bool:
     try:
         trial()
     except (OSError, RuntimeError, ValueError) as error:
-        return errors.says(error, errors.DENIED)
+        return errors.says(error, errors.DENIED, errors.EXPIRED)
     return False
