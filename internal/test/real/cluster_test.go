@@ -28,24 +28,39 @@ type restartable struct {
 
 func newCluster(t testing.TB, settings ...string) *cluster {
 	t.Helper()
-	s3, at, data := programs.LaunchS3(t), programs.FreeAddresses(t, 13), t.TempDir()
+	s3 := programs.LaunchS3(t)
+	c := launchMasters(t, nil)
+	c.s3 = s3
+	c.run(append([]string{"settings", "set", "admission.enabled=true", "backend.heartbeat_interval=500ms", "worker.lost_after=5s"}, settings...)...)
+	c.run(append([]string{"catalog", "create", "lake", s3.Bucket + "/db"}, s3.Options()...)...)
+	c.launchWorkers()
+	return c
+}
+
+// launchMasters returns a cluster that has a leader, but no catalog and no worker.
+func launchMasters(t testing.TB, env []string) *cluster {
+	t.Helper()
+	at, data := programs.FreeAddresses(t, 9), t.TempDir()
 	c := &cluster{addresses: at[:3]}
-	c.table = &table{t: t, s3: s3, env: []string{"LANCEMASTER_ADDR=" + strings.Join(at[:3], ",")}}
+	c.table = &table{t: t, env: []string{"LANCEMASTER_ADDR=" + strings.Join(at[:3], ",")}}
 	members := fmt.Sprintf("m0=%s,m1=%s,m2=%s", at[3], at[4], at[5])
 	for i := range c.masters {
 		c.masters[i] = restart(func() *programs.Process {
 			id := fmt.Sprintf("m%d", i)
-			return programs.Launch(t, id, nil, programs.Path(t, "lancemaster"), "serve", "--node-id", id, "--data-dir", filepath.Join(data, id),
+			return programs.Launch(t, id, env, programs.Path(t, "lancemaster"), "serve", "--node-id", id, "--data-dir", filepath.Join(data, id),
 				"--cluster-members", members, "--http-listen", at[i], "--raft-listen", at[3+i], "--report-listen", at[6+i])
 		})
 	}
 	c.leader()
-	c.run(append([]string{"settings", "set", "admission.enabled=true", "backend.heartbeat_interval=500ms", "worker.lost_after=5s"}, settings...)...)
-	c.run(append([]string{"catalog", "create", "lake", s3.Bucket + "/db"}, s3.Options()...)...)
-	for i := range c.workers {
-		c.workers[i] = restart(func() *programs.Process { return c.worker(at[7+2*i:]) })
-	}
 	return c
+}
+
+func (c *cluster) launchWorkers() {
+	c.t.Helper()
+	for i := range c.workers {
+		at := programs.FreeAddresses(c.t, 4)
+		c.workers[i] = restart(func() *programs.Process { return c.worker(at) })
+	}
 }
 
 func restart(start func() *programs.Process) *restartable {
