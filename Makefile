@@ -21,6 +21,7 @@ include .make/applications.mk   # applications that use LanceDB
 include .make/upgrades.mk       # earlier releases of lancemaster
 include .make/robustness.mk     # random histories of tables
 include .make/engines.mk        # Spark, Daft, Ray and DuckDB
+include .make/catalogs.mk       # REST catalogs that vend keys
 include .make/compatibility.mk  # old and new releases of Lance
 include .make/faults.mk         # kills, bad disks and networks, power cuts
 include .make/model.mk          # model checking
