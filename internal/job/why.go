@@ -2,9 +2,11 @@ package job
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 var outcomeReasons = map[WorkerOutcome]reason.Code{
@@ -37,7 +39,21 @@ func (r *Record) Why() reason.Reason {
 		a := r.Attempts[len(r.Attempts)-1]
 		why = partsOf(a.Message, a.Parts).Reason(reasonOf(a.Why, a.Outcome, a.Code))
 	}
-	return why.For(r.Target.DisplayName())
+	return unprepared(why).For(r.Target.DisplayName())
+}
+
+// The beginnings of the message of a job that the leader could not prepare. The cause and its cure follow.
+const (
+	NothingSent    = "nothing was sent: "
+	NothingRemoved = "no version was removed: "
+)
+
+// unprepared corrects the step of such a job, which no other worker would help.
+func unprepared(why reason.Reason) reason.Reason {
+	if why.Code == reason.NotAccepted && (strings.HasPrefix(why.Detail, NothingSent) || strings.HasPrefix(why.Detail, NothingRemoved)) {
+		return why.Then(remedy.Do("remove that cause, and retry the job"))
+	}
+	return why
 }
 
 // shownCode also finds the code of a refusal that was stored below [reason.Level].
@@ -77,7 +93,7 @@ func (b Backoff) Why() reason.Reason {
 	case b.OutOfMemory:
 		code = reason.OutOfMemory
 	}
-	return partsOf(b.Message, b.Parts).Reason(reasonOf(code, b.Outcome, 0))
+	return unprepared(partsOf(b.Message, b.Parts).Reason(reasonOf(code, b.Outcome, 0)))
 }
 
 // Idle says why the last compaction found nothing to do. Its detail is empty if that is not known.

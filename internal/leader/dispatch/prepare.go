@@ -165,7 +165,7 @@ func (r *run) resolve(rec *job.Record, catalog *catalog.Catalog) (map[string]str
 	options, err := r.d.cfg.Access(ctx, rec.Target, source.Fresh)
 	refused := lance.AccessDenied(err) || lance.Deleted(err) || lance.StoreDown(err) && r.hasWaitedOut(rec)
 	if refused && rec.State == job.StatePending {
-		return nil, r.end(rec, lance.NextOf(err).After("nothing was sent: "+err.Error()), err)
+		return nil, r.end(rec, lance.NextOf(err).After(job.NothingSent+err.Error()), err)
 	}
 	return options, err
 }

@@ -27,7 +27,7 @@ func (r *run) spare(rec *job.Record, recheck bool) (job.Spared, error) {
 	if lance.StoreDown(err) && !r.hasWaitedOut(rec) {
 		return spared, err
 	}
-	return spared, r.end(rec, "no version was removed: "+err.Error(), err)
+	return spared, r.end(rec, job.NothingRemoved+err.Error(), err)
 }
 
 // hasWaitedOut reports whether a job is as old as the time that it may run.

@@ -2,15 +2,19 @@ package spare
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 const (
 	// answerTime is how long one call waits for its search, and recheckTime bounds that search.
 	answerTime, recheckTime = 5 * time.Second, 30 * time.Minute
+	// outagePause is the time between two searches while a REST catalog is down.
+	outagePause = 2 * time.Second
 	// versionsPerTable is how many versions a second job reads for the cost of one table in a search.
 	versionsPerTable = 2
 )
@@ -106,6 +110,14 @@ func (g *Guard) lent(table job.Target, fresh freshness) job.Lent {
 	ctx, cancel := context.WithTimeout(g.rechecks.life, recheckTime)
 	defer cancel()
 	clones, err := g.clones(ctx, table, fresh)
+	for catalogIsDown(err) && ctx.Err() == nil { // the job waits for it, as it does for a key
+		select {
+		case <-time.After(outagePause):
+		case <-ctx.Done():
+		}
+		fresh.asked = time.Now()
+		clones, err = g.clones(ctx, table, fresh)
+	}
 	var versions []int64
 	if err == nil && len(clones) > 0 {
 		versions, err = g.tables.Pinned(ctx, table, clones)
@@ -114,4 +126,9 @@ func (g *Guard) lent(table job.Target, fresh freshness) job.Lent {
 		return job.Lent{Error: err.Error()}
 	}
 	return job.Lent{Versions: versions}
+}
+
+func catalogIsDown(err error) bool {
+	e, ok := errors.AsType[*lance.Error](err)
+	return ok && (e.REST && e.Down || catalogIsDown(e.Err))
 }

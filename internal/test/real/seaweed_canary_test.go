@@ -59,7 +59,10 @@ func (l *lake) findLeaks() []string {
 			c.searchArguments(p.Name, p.Pid())
 		}
 	}
-	c.searchFiles()
+	c.searchFiles(filepath.Dir(l.folder))
+	if l.alsoSearched != "" {
+		c.searchFiles(l.alsoSearched)
+	}
 	c.searchObjects()
 	slices.Sort(c.leaks)
 	return slices.Compact(c.leaks)
@@ -101,9 +104,8 @@ func (c *canary) searchArguments(name string, pid int) {
 	}
 }
 
-// searchFiles searches all temporary folders of the test but the server's: data, TMPDIR, HOME and working directories.
-func (c *canary) searchFiles() {
-	root := filepath.Dir(c.folder)
+// searchFiles searches all folders below a root but the server's. The test's own has data, TMPDIR, HOME and working directories.
+func (c *canary) searchFiles(root string) {
 	c.check(filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if path == c.folder {
 			return fs.SkipDir

@@ -25,6 +25,8 @@ type lake struct {
 	env       []string // of all programs
 	processes []*programs.Process
 	outputs   []output
+
+	alsoSearched string // by the canary: a folder of another program, or ""
 }
 
 type output struct{ command, text string }

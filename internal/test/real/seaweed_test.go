@@ -234,6 +234,58 @@ func TestSeaweedLongJobs(t *testing.T) {
 	l.checkCanary()
 }
 
+// The commit that creates the probe's table cannot renew its key. If that expires, the job gets another attempt.
+func TestSeaweedExpiredKey(t *testing.T) {
+	t.Parallel()
+	l := newLake(t)
+	l.catalog.keyLife.Store(int64(6 * time.Second))
+	tb := l.createTable("shop/eu/items", 100)
+	l.launchCluster(maintainer)
+	l.succeeds("catalog", "create", "lake", l.catalog.URL, withAPIKey)
+	stall := l.store.stallJobs(t, tb.address+"/_lancemaster_probe/")
+	id := l.submit("index", "create", tb.name, "id")
+	await.Until(t, patience, "a request has an expired key", func() bool { return len(l.store.expiredRequests()) > 0 })
+	l.catalog.keyLife.Store(0)
+	stall.lift()
+	if j := l.awaitJob(id); j.State != job.StateCommitted {
+		t.Errorf("the job is %s: %s", j.State, l.succeeds("job", "history", id))
+	}
+	l.checkCanary()
+}
+
+// Tasks on Ray renew the key of their job.
+func TestSeaweedRay(t *testing.T) {
+	t.Parallel()
+	const life = 12 * time.Second
+	l := newLake(t)
+	l.catalog.keyLife.Store(int64(life))
+	tb := l.createTable("shop/eu/items", 100_000)
+	l.launchCluster(maintainer)
+	l.succeeds("catalog", "create", "lake", l.catalog.URL, withAPIKey)
+	withRay := os.Getenv("LANCEMASTER_RAY")
+	ray := programs.Launch(t, "ray", l.env, withRay, script(t, "../../worker/engine/tests/raycluster.py"))
+	l.cluster.env = slices.Concat(l.env, strings.Fields(ray.ExpectLine(`RAY_.*RAY_ADDRESS=\S+\n`)[0]))
+	l.processes = append(l.processes, ray, l.cluster.worker(programs.FreeAddresses(t, 4), "--engine", "ray", "--python", withRay))
+	l.alsoSearched = ray.ExpectLine(`its files are in (\S+)\n`)[1]
+
+	stall := l.store.stallJobs(t, tb.address+"/_indices/") // only tasks write there before the parts are joined
+	id := l.submit("index", "create", tb.name, "id", "--engine", "ray")
+	await.Until(t, patience+3*life, "a task goes on with another key", func() bool { return stall.keysUsed(tb) > 1 })
+	l.catalog.away.Store(true)
+	l.awaitClock(time.Now().Add(life + 5*time.Second))
+	l.checkCanary()
+	stall.lift()
+	l.catalog.away.Store(false)
+
+	l.awaitFirstAttemptCommits(id)
+	if shown := l.succeeds("job", "show", id); strings.Contains(shown, "not spread") || len(l.store.expiredRequests()) > 0 {
+		t.Errorf("%s\nrequests with expired keys: %q", shown, l.store.expiredRequests())
+	}
+	ray.ExpectLine("a node has joined")
+	l.awaitIndexed(tb, "id_idx")
+	l.checkCanary()
+}
+
 // retiredManifest begins the path of the first file that a cleanup writes.
 const retiredManifest = "/_versions/retired."
 
@@ -292,7 +344,7 @@ func TestSeaweedClones(t *testing.T) {
 	l.succeeds("catalog", "create", "lake", l.catalog.URL, withAPIKey)
 
 	all := l.files(source.address + "/")
-	l.says(strings.Join(cleanupOf(source), " ")+" --wait", "clone", "shop/lab/copy", "denies access")
+	l.says(strings.Join(cleanupOf(source), " ")+" --wait", "clone", "shop/lab/copy", "denies access", "next: remove that cause")
 	l.expectFiles(source, all, nil)
 
 	l.catalog.denied.Clear()

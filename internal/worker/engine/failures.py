@@ -30,8 +30,11 @@ def told(error: BaseException, table: Table) -> Failure | None:
     """Return the failure that the text of an error leaves no doubt about."""
     text, cause = str(error), brief(error)
     throttled = re.search(THROTTLED, text)
-    expired = access.is_vended(table.options) and re.search(errors.EXPIRED, text)
-    if expired or (re.search(DENIED, text) and not throttled):
+    if access.is_vended(table.options) and re.search(errors.EXPIRED, text):
+        why = f"the store calls the key expired that the REST catalog has vended: {cause}"
+        cure = "if that happens again, check the clocks of the catalog, the store and the workers"
+        return Failure(Outcome.FAILED, Message(Reason.ACCESS_DENIED, why, cure), retry=True)  # with a new key
+    if re.search(DENIED, text) and not throttled:
         return Failure(Outcome.DENIED, f"no permission for {table.uri}: {cause}")
     if errors.is_full(text) and not throttled:
         return disk.full(table.uri)

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/storage"
+	"github.com/lancemaster/lancemaster/internal/test/await"
+	_ "github.com/lancemaster/lancemaster/internal/test/hermetic"
 )
 
 const life = 15 * time.Minute
@@ -79,7 +81,7 @@ func waits(call func()) bool {
 func TestAKeyIsRenewedAtHalfOfItsLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := start(t)
-		time.Sleep(2*life + time.Second)
+		await.Pass(2*life + time.Second)
 		options, err := l.ring.Current(t.Context())
 		if err != nil || options[storage.S3KeyID] != "id-4" || options[storage.S3Endpoint] != "first" || len(l.ring.secrets) != 10 {
 			t.Errorf("got %v, and the secrets %v: %v", options, l.ring.secrets, err)
@@ -93,20 +95,20 @@ func TestAJobWaitsOutAnOutage(t *testing.T) {
 		l.locked(func() { l.err = errors.New("the catalog is away") })
 		current := func() { _, _ = l.ring.Current(t.Context()) }
 		lasting := func() { _ = l.ring.AwaitLasting(t.Context()) }
-		time.Sleep(life * 2 / 3)
+		await.Pass(life * 2 / 3)
 		if waits(current) || waits(lasting) || l.ring.Lack() != nil {
 			t.Error("the job waits although its key is good")
 		}
-		time.Sleep(life / 6)
+		await.Pass(life / 6)
 		if waits(current) || !waits(lasting) {
 			t.Error("near the end of its key, a job must go on, but begin no commit")
 		}
-		time.Sleep(10 * life)
+		await.Pass(10 * life)
 		if !waits(current) || l.ring.Lack() == nil {
 			t.Error("the job got a key that has expired")
 		}
 		l.locked(func() { l.err = nil })
-		time.Sleep(longestPause + time.Second)
+		await.Pass(longestPause + time.Second)
 		if waits(lasting) || l.failed != 1 || l.refusals != 0 {
 			t.Errorf("after the outage, %d failures and %d refusals were told", l.failed, l.refusals)
 		}
@@ -121,7 +123,7 @@ func TestARefusalCountsOnceTheKeyHasExpired(t *testing.T) {
 			after    time.Duration
 			refusals int
 		}{{life - time.Second, 0}, {longestPause, 1}, {life, 1}} {
-			time.Sleep(step.after)
+			await.Pass(step.after)
 			l.locked(func() {
 				if l.refusals != step.refusals {
 					t.Errorf("%d refusals were told, want %d", l.refusals, step.refusals)

@@ -32,7 +32,10 @@ def cloned(table: Table, ds: LanceDataset, cache: int, folder: str = "") -> Iter
         clone = clone_to(folder or f"memory://{name}", {})
         if not folder and lacks_indexes(clone, ds):
             stack.callback(table.files.remove_folder, f"_indices/{name}")
-            clone = clone_to(f"{table.uri}/_indices/{name}", access.current(table.options))
+            beside = f"{table.uri}/_indices/{name}"
+            clone = clone_to(beside, access.current(table.options))
+            if access.is_vended(table.options):  # that handle renews no key
+                clone = access.dataset(beside, table.options, session=new_session(cache))
         if inherited := [key for key in clone.config() if key.startswith("lance.auto_cleanup.")]:
             clone.delete_config_keys(inherited)  # its commits must not set off a cleanup
         yield clone

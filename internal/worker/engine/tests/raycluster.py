@@ -1,7 +1,7 @@
 """Runs a Ray cluster on loopback until SIGTERM: a head without processors, and Ray's autoscaler with up to two nodes.
 
-It prints the variables that a client needs, in one line, and later that a node has joined. With --single, the head is
-the only node: those of one machine would install a runtime environment into the same folder.
+It prints the variables that a client needs, in one line, then its folder, and later that a node has joined. With
+--single, the head is the only node: those of one machine would install a runtime environment into the same folder.
 """
 
 from __future__ import annotations
@@ -93,6 +93,7 @@ def main(folder: str, single: bool) -> None:
         ray.init(address, log_to_driver=False)
         signal.signal(signal.SIGTERM, lambda *_: stop.set())
         print(*(f"{name}={value}" for name, value in (client | {"RAY_ADDRESS": address}).items()), flush=True)
+        print("its files are in", folder, flush=True)
         while not stop.wait(0.5):
             if "CPU" in ray.cluster_resources():
                 print("a node has joined", flush=True)
