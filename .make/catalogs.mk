@@ -9,6 +9,11 @@ catalogs: build pylance $(BIN)/tools/weed $(BIN)/ray/$(RAY) $(BIN)/engines/spark
 	LANCEMASTER_BIN='$(BIN)' LANCEMASTER_SEAWEEDFS='$(BIN)/tools/weed' LANCEMASTER_SPARK='$(BIN)/engines/spark/bin/python3' \
 		LANCEMASTER_RAY='$(BIN)/ray/bin/python3' LANCEMASTER_KEY_LIFE='$(KEY_LIFE)' $(GO) test -tags real -count=1 -v -parallel 2 -timeout $(if $(KEY_LIFE),3h,25m) -run '$(or $(ONLY),^Test(Seaweed|RESTCatalog))' ./internal/test/real/
 
+.PHONY: bench-catalog
+bench-catalog: build pylance $(BIN)/tools/weed ## The requests that idle tables cost a REST catalog; TABLES=10000
+	LANCEMASTER_BIN='$(BIN)' LANCEMASTER_SEAWEEDFS='$(BIN)/tools/weed' LANCEMASTER_TABLES='$(TABLES)' \
+		$(GO) test -tags real -count=1 -v -timeout 2h -run '^$$' -bench '^BenchmarkIdleCatalog$$' -benchtime 1x ./internal/test/real/
+
 # `go install` and `go tool` cannot heed the module's replace directives, so it is built in its own folder.
 # That folder is the same for all clones, which therefore share Go's cache without -trimpath.
 $(BIN)/tools/weed: .make/catalogs.mk

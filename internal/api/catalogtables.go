@@ -69,9 +69,7 @@ func (s *Server) catalogTables(ctx context.Context, in *tablesQuery) (TableNames
 	own := []*catalog.Catalog{&cat.Catalog} // the tables of a catalog inside it have a name here, too
 	folder := in.Name + uri.UnescapePath(strings.TrimPrefix(below, cat.Root)) + "/"
 	for _, f := range found {
-		if uri.Within(f.Locator, cat.Root) && (f.Name == "" || f.Alias != "") { // other names lead elsewhere, or nowhere
-			f.Target = job.TargetAs(own, f.Locator, f.Alias)
-		}
+		f.Target = namedIn(&cat.Catalog, f)
 		name, inside := strings.CutPrefix(f.FullName(own), folder)
 		if inside && f.Named() && (in.Deep || !strings.Contains(name, "/")) && name > in.PageToken {
 			out.Tables = append(out.Tables, name)
@@ -89,6 +87,14 @@ func (s *Server) catalogTables(ctx context.Context, in *tablesQuery) (TableNames
 		out.Next = out.Tables[in.Limit-1]
 	}
 	return out, nil
+}
+
+// namedIn returns a table under the name that a catalog gives it. One that leads elsewhere, or nowhere, keeps its name.
+func namedIn(c *catalog.Catalog, f tables.Found) job.Target {
+	if uri.Within(f.Locator, c.Root) && (f.Name == "" || f.Alias != "") {
+		return job.TargetAs([]*catalog.Catalog{c}, f.Locator, f.Alias)
+	}
+	return f.Target
 }
 
 // visible leaves out the tables that a limited caller may not see, and those that are set aside: the reason may name another.

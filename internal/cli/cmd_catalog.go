@@ -29,7 +29,8 @@ func (a *cli) catalogCmd() *cobra.Command {
 
 const catalogHelp = `--option says how the store is reached. A secret is given as a reference, file:/absolute/path or env:NAME, which
 each master resolves when it needs it; secrets themselves are never stored. The master then tries the access, and
-warns if that fails or an option is unknown. The catalog is stored all the same.
+warns if that fails or an option is unknown. The catalog is stored all the same, unless it is a new REST catalog that
+cannot be listed.
 
 If your writers commit through DynamoDB (s3+ddb://), give --option ddbTableName=TABLE, or their address as the root.
 Such writers cannot be detected, and without the option maintenance corrupts their tables.

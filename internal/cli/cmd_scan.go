@@ -48,6 +48,7 @@ Exit status: 0 all are healthy, 1 failed or a table could not be read, 2 wrong u
 		}
 		s.Flags = optionFlags(flags.catalog) // no flag of a master counts here
 		s.Folder = local.Folder(locator)
+		s.FindService(ctx)
 		result, err := flow.Scan(ctx, s, listing, view.ScanProgress(a.Console))
 		if result == nil {
 			return err

@@ -31,6 +31,7 @@ func (s *Session) Enter(ctx context.Context, path string) (err error) {
 	if s.Folder, err = s.ParseFolder(path); err != nil {
 		return err
 	}
+	s.FindService(ctx)
 	if err := s.Options.CheckFor(s.Folder); err != nil || s.Folder.IsURL() {
 		return err
 	}
@@ -215,7 +216,7 @@ func (s *Session) useNamedMaster(ctx context.Context) error {
 		return err
 	}
 	return exit.With(exit.Failed, "the master at %s has no catalog with %s in it", s.Address, s.Folder).
-		Next("run without "+s.Remote.NamedBy+", or add one with", remedy.Lancemaster("catalog", "create", "NAME", s.Folder.String())...)
+		Next("run without "+s.Remote.NamedBy+", or add one with", s.createCatalog()...)
 }
 
 // Dial connects to the master that other commands call.

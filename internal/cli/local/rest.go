@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -8,8 +9,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/source/namespace"
+	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 )
 
 // The URL of a REST catalog stands for a folder. Its namespaces and tables are below it, as URL/shop/orders.lance.
@@ -20,7 +24,7 @@ func (f Folder) IsURL() bool { return catalog.IsHTTP(string(f)) }
 // CheckFor refuses options for a folder that takes none.
 func (o Options) CheckFor(f Folder) error {
 	if len(o.Catalog) > 0 && !f.IsURL() {
-		return exit.Usagef("--option is for the URL of a REST catalog; for %s, the credentials and the endpoint are those of the environment", f)
+		return exit.Usagef("--option is for the URL of a REST catalog, which begins with https:// or http://; for %s, the credentials and the endpoint are those of the environment", f)
 	}
 	return nil
 }
@@ -32,6 +36,33 @@ func (o Options) service(f Folder) Folder {
 		return Folder(named)
 	}
 	return f
+}
+
+// FindService asks where the catalog's URL ends in the session's folder, unless an option tells. That takes the key, so
+// without options only a journal or a master knows.
+func (s *Session) FindService(ctx context.Context) {
+	_, deeper := s.Folder.Parent()
+	if !s.Folder.IsURL() || !deeper || len(s.Options.Catalog) == 0 || s.Options.namesService() {
+		return
+	}
+	for at, more := s.Folder, true; more; at, more = at.Parent() {
+		c, refusal := catalog.OfREST("local", string(at), s.Options.Catalog)
+		if refusal != nil {
+			return // the catalog is refused later
+		}
+		found, err := namespace.Answers(ctx, dispatch.NewReferences(), c)
+		if found && at != s.Folder {
+			s.Options.Catalog = append(s.Options.Catalog, catalog.Option{Key: catalog.OptionREST, Value: string(at)})
+			s.Flags = slices.Concat(s.Flags, []string{"--option", catalog.OptionREST + "=" + string(at)})
+		}
+		if found || err != nil {
+			return
+		}
+	}
+}
+
+func (o Options) namesService() bool {
+	return slices.ContainsFunc(o.Catalog, func(o catalog.Option) bool { return o.Key == catalog.OptionREST })
 }
 
 // RESTCatalog returns the catalog that the session's folder is in, as its options alone describe it. It is nil unless that is a URL.
@@ -48,11 +79,22 @@ func (s *Session) RESTCatalog() (*catalog.Catalog, error) {
 
 // TableFlags are the flags of a command for one table. Without a journal, only an option tells where the catalog's URL ends.
 func (s *Session) TableFlags() []string {
-	named := slices.ContainsFunc(s.Options.Catalog, func(o catalog.Option) bool { return o.Key == catalog.OptionREST })
-	if !s.Folder.IsURL() || named || s.Master != nil && !s.Temporary {
+	if !s.Folder.IsURL() || s.Options.namesService() || s.Master != nil && !s.Temporary {
 		return s.Flags
 	}
 	return slices.Concat(s.Flags, []string{"--option", catalog.OptionREST + "=" + s.Folder.String()})
+}
+
+// createCatalog returns the command that gives a master a catalog for the session's folder. Only references are repeated, since
+// a value may be a secret.
+func (s *Session) createCatalog() remedy.Command {
+	create := remedy.Lancemaster("catalog", "create", "NAME", s.Options.service(s.Folder).String())
+	for _, o := range s.Options.Catalog {
+		if o.Key != catalog.OptionREST {
+			create = create.With("--option", o.Key+"="+cmp.Or(o.Ref, "VALUE"))
+		}
+	}
+	return create
 }
 
 // findRESTCatalog takes the catalog whose namespace the session's folder is in. It prefers one that has all its tables.
@@ -66,12 +108,23 @@ func (s *Session) findRESTCatalog(ctx context.Context, all []api.Catalog) {
 		return
 	}
 	s.Catalog = all[slices.Index(catalogs, c)]
+	s.warnOfUnusedOptions(c)
 	s.Catalog.Root, _ = uri.Normalize(c.REST()) // names are taken from the root
 	if name == "" || s.Folder.IsTable() {
 		return
 	}
 	if _, err := s.Master.Inspect(ctx, api.Inspect{Table: name}); err == nil {
 		s.Folder += lance.Suffix
+	}
+}
+
+// warnOfUnusedOptions names those that differ from a running master's.
+func (s *Session) warnOfUnusedOptions(c *catalog.Catalog) {
+	for _, given := range s.Options.Catalog {
+		if stored := c.Option(given.Key); given.Key != catalog.OptionREST && (stored.Value != given.Value || stored.Ref != given.Ref) {
+			update := remedy.Lancemaster("catalog", "update", c.Name, "--option", given.Key+"="+cmp.Or(given.Ref, "VALUE"))
+			s.Warn(remedy.Run("change it there with", update).After("the option " + given.Key + " is not used, since the master has its own"))
+		}
 	}
 }
 

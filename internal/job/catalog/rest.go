@@ -88,6 +88,10 @@ func (c *Catalog) NormalizeREST(all []*Catalog, level int32) *refuse.Refusal {
 			c.Change(Option{Key: OptionRESTFollow, Value: "true"})
 		}
 	}
+	return c.checkREST(level)
+}
+
+func (c *Catalog) checkREST(level int32) *refuse.Refusal {
 	for _, o := range c.Options {
 		if level < levelFollow && (o.Key == OptionRESTFollow || slices.Contains(oauthOptions, o.Key)) {
 			return refuse.AboveLevel("the option "+o.Key, levelFollow, level)

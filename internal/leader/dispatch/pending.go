@@ -84,7 +84,7 @@ func (r *run) consider(
 	if !ready {
 		st.prep = nil
 	}
-	prepares := !ready && (needsSecrets(catalog) || asksService(rec, catalog) || searchesClones(rec))
+	prepares := !ready && needsPreparing(rec, catalog)
 	if prepares && r.preparing[laneOf(rec)] >= maxPreparing {
 		return nil, hold{HoldPreparing, "other jobs of its catalog are being prepared"}, time.Time{}
 	}

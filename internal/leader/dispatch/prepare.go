@@ -170,6 +170,11 @@ func (r *run) resolve(rec *job.Record, catalog *catalog.Catalog) (map[string]str
 	return options, err
 }
 
+// needsPreparing reports whether something must be fetched before a job can be sent.
+func needsPreparing(rec *job.Record, catalog *catalog.Catalog) bool {
+	return needsSecrets(catalog) || asksService(rec, catalog) || searchesClones(rec)
+}
+
 // asksService reports whether the catalog's service has a say in how a job reaches its table.
 func asksService(rec *job.Record, catalog *catalog.Catalog) bool {
 	return catalog.Registered() && uri.Scheme(rec.Target.Locator) != uri.SchemeFile

@@ -369,6 +369,7 @@ func TestSeaweedReadOnlyKey(t *testing.T) {
 	l.launchCluster(spectator)
 	l.succeeds("catalog", "create", "lake", l.catalog.URL, withAPIKey)
 	l.succeeds("verify", tb.name)
+	l.says("verify "+l.catalog.URL+" --option=rest.header.x-api-key=env:OTHER", "is not used", "catalog update lake")
 
 	id := l.submit("index", "create", tb.name, "id")
 	why := l.awaitJob(id).Why
@@ -472,5 +473,7 @@ func TestSeaweedWithoutCluster(t *testing.T) {
 		l.awaitIndexed(tb, "vec_idx")
 	}
 	l.succeeds(strings.Fields(scan + " --listing")...)
+	l.says(fmt.Sprint("scan ", l.catalog.URL, "/shop/eu/items.lance ", withAPIKey, " --addr ", noMaster), "1 table read")
+	l.says(fmt.Sprint("reclaim ", l.catalog.URL, "/shop ", withAPIKey, " --erase --yes --data ", t.TempDir(), " --python ", python), "Erased 1 of 1 table")
 	l.checkCanary()
 }

@@ -21,7 +21,7 @@ const Host = "127.0.0.1"
 // The options by which engine/lancelib/access.py finds a ring.
 const (
 	optionURL   = "lancemaster.keyring_url"
-	optionToken = "lancemaster.keyring_token" //nolint:gosec // only its name
+	optionToken = "lancemaster.keyring_token"
 	// optionOffset is how long before a key's expiry Lance asks for another. The leader has left a margin already.
 	optionOffset = "refresh_offset_millis"
 )

@@ -105,10 +105,10 @@ func (s *Source) cached(ctx context.Context, fresh freshness) (newest, running *
 	if cache.running == nil {
 		l := &listing{began: time.Now(), done: make(chan struct{}), reused: fresh.routine && newest != nil && len(newest.tables) > smallListing}
 		cache.running = l
-		go func() {
-			s.fill(context.WithoutCancel(ctx), l, newest)
+		go func(before *listing) {
+			s.fill(context.WithoutCancel(ctx), l, before)
 			cache.finish(l)
-		}()
+		}(newest)
 	}
 	return newest, cache.running
 }

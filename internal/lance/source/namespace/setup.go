@@ -61,6 +61,17 @@ func (s *Source) tryRoot(ctx context.Context) (remark string, err error) {
 	return s.folders.Try(ctx)
 }
 
+// Answers reports whether a namespace is at the catalog's URL, and takes its key.
+func Answers(ctx context.Context, secrets source.Resolver, c *catalog.Catalog) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, tryTime)
+	defer cancel()
+	_, err := New(source.Env{Secrets: secrets}, c).client.Try(ctx)
+	if lance.StoreDown(err) {
+		return false, err
+	}
+	return err == nil, nil
+}
+
 func withoutTable(err error) error {
 	if failure, ok := errors.AsType[*lance.Error](err); ok {
 		plain := *failure
