@@ -215,6 +215,7 @@ func (s *scanner) readJournal(ctx context.Context) rule.Rule {
 		return all
 	}
 	peek := &Session{Session: new(*s.Session.Session)}
+	peek.Peeks = true
 	_ = peek.Run(ctx, peek.StartOnCopy, func(ctx context.Context) error { // see above
 		rules, err := readRuleSet(ctx, peek.Master)
 		if err != nil {

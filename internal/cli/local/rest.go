@@ -108,7 +108,9 @@ func (s *Session) findRESTCatalog(ctx context.Context, all []api.Catalog) {
 		return
 	}
 	s.Catalog = all[slices.Index(catalogs, c)]
-	s.warnOfUnusedOptions(c)
+	if !s.Peeks {
+		s.warnOfUnusedOptions(c)
+	}
 	s.Catalog.Root, _ = uri.Normalize(c.REST()) // names are taken from the root
 	if name == "" || s.Folder.IsTable() {
 		return

@@ -55,6 +55,7 @@ type Session struct {
 	Resumes string // what to do after the session's own master was stopped early; default: run it again
 	Rescues bool   // it goes on with a copy of the journal, if that has no room
 	Quiet   bool
+	Peeks   bool // it only asks a master for its rules, and reaches the tables by itself
 
 	Manner   Manner
 	Beside   bool          // it runs beside an application, whose signals are not meant for it
