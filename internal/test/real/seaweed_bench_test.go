@@ -24,7 +24,7 @@ func BenchmarkIdleCatalog(b *testing.B) {
 	l := newLake(b)
 	count, err := strconv.Atoi(cmp.Or(os.Getenv("LANCEMASTER_TABLES"), "10000"))
 	l.check(err)
-	l.createCopies(l.createTable("shop/n0/t0", 10), count)
+	l.createCopies(l.createTable("shop0/n0/t0", 10), count)
 	l.launchCluster(maintainer)
 	l.succeeds("settings", "set", "upkeep.interval=10m")
 	began := time.Now()
@@ -49,7 +49,7 @@ func BenchmarkIdleCatalog(b *testing.B) {
 	}
 }
 
-// createCopies adds copies of a table until there are count, a hundred in each namespace.
+// createCopies adds copies of a table until there are count, 100 in each namespace and 1,000 in each bucket.
 func (l *lake) createCopies(tb *table, count int) {
 	files := map[string][]byte{}
 	for _, uri := range l.files(tb.address + "/") {
@@ -60,7 +60,7 @@ func (l *lake) createCopies(tb *table, count int) {
 		l.check(cmp.Or(err, object.Body.Close()))
 	}
 	for i := 1; i < count; i++ {
-		name := fmt.Sprintf("shop/n%d/t%d", i/100, i)
+		name := fmt.Sprintf("shop%d/n%d/t%d", i/1000, i/100, i)
 		if i%100 == 0 {
 			l.createNamespaces(name)
 		}

@@ -26,16 +26,20 @@ def classify(error: BaseException, table: Table, index: str | None) -> Failure:
     return Failure(Outcome.FAILED, brief(error), retry=True)
 
 
+def denied(text: str, cause: str, table: Table) -> Failure | None:
+    if access.is_vended(table.options) and re.search(errors.EXPIRED, text):
+        why = f"the store says that the key which the REST catalog has vended has expired: {cause}"
+        cure = "if that happens again, check the clocks of the catalog, the store and the workers"
+        return Failure(Outcome.FAILED, Message(Reason.ACCESS_DENIED, why, cure), retry=True)  # with a new key
+    return Failure(Outcome.DENIED, f"no permission for {table.uri}: {cause}") if re.search(DENIED, text) else None
+
+
 def told(error: BaseException, table: Table) -> Failure | None:
     """Return the failure that the text of an error leaves no doubt about."""
     text, cause = str(error), brief(error)
     throttled = re.search(THROTTLED, text)
-    if access.is_vended(table.options) and re.search(errors.EXPIRED, text):
-        why = f"the store calls the key expired that the REST catalog has vended: {cause}"
-        cure = "if that happens again, check the clocks of the catalog, the store and the workers"
-        return Failure(Outcome.FAILED, Message(Reason.ACCESS_DENIED, why, cure), retry=True)  # with a new key
-    if re.search(DENIED, text) and not throttled:
-        return Failure(Outcome.DENIED, f"no permission for {table.uri}: {cause}")
+    if not throttled and (failure := denied(text, cause, table)):
+        return failure
     if errors.is_full(text) and not throttled:
         return disk.full(table.uri)
     if throttled or re.search(UNREACHABLE, text):
