@@ -74,7 +74,6 @@ func (c *Client) azure(at storage.Location, options storage.Options) (Bucket, er
 
 // azureEndpoint returns the address of the account. For the emulator, it adds the options that go without saying.
 func azureEndpoint(at storage.Location, options storage.Options) (string, error) {
-	const fabric = ".fabric.microsoft.com" // a namespace may have named the host, and no other one may get our key
 	account := options[storage.AzureAccount]
 	switch {
 	case options.On(storage.AzureEmulator):
@@ -83,13 +82,13 @@ func azureEndpoint(at storage.Location, options storage.Options) (string, error)
 			options[storage.AzureKey] = emulatorKey
 		}
 		return strings.TrimRight(cmp.Or(os.Getenv("AZURITE_BLOB_STORAGE_URL"), emulator), "/") + "/" + options[storage.AzureAccount], nil
-	case strings.HasPrefix(at.Host, account+".z") && strings.HasSuffix(at.Host, fabric): // a private link to a workspace of Fabric
+	case strings.HasPrefix(at.Host, account+".z"): // a private link to a workspace of Fabric
 		return "https://" + at.Host, nil
 	case options.Endpoint() != "":
 		return options.Endpoint(), nil
 	case account == "":
 		return "", misconfigured("no Azure account; give azure_storage_account_name in the catalog or the environment")
-	case options.On(storage.AzureFabric), strings.HasSuffix(at.Host, fabric):
+	case options.On(storage.AzureFabric), strings.HasSuffix(at.Host, ".fabric.microsoft.com"):
 		return "https://" + account + ".blob.fabric.microsoft.com", nil
 	}
 	return "https://" + account + ".blob.core.windows.net", nil

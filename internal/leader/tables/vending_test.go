@@ -273,7 +273,7 @@ func TestATableThatIsRegisteredLateGetsItsKey(t *testing.T) {
 	v := newVendor(t)
 	v.register("a", "s3://one/db/a")
 	v.create("lake", v.url)
-	if _, err := v.open("s3://one/db/late"); !strings.Contains(fmt.Sprint(err), "does not list it") {
+	if _, err := v.open("s3://one/db/late"); !lance.Deleted(err) || !strings.Contains(err.Error(), "does not list it") {
 		t.Errorf("before: %v", err)
 	}
 	v.register("late", "s3://one/db/late")
@@ -392,6 +392,11 @@ func TestAnIdleTableCostsOneVendingInAKeysLife(t *testing.T) {
 		t.Errorf("%d vendings, and %d requests after the first round", vendings, describes-before)
 	}
 	before, _ = v.counts()
+	v.list("lake", discover.Effort{})
+	if describes, _ := v.counts(); describes-before != count+1 {
+		t.Errorf("a person's listing has described %d tables", describes-before)
+	}
+	before, _ = v.counts()
 	v.Clones(t.Context(), v.state.Catalog("lake"), discover.Survey{})
 	if describes, vendings := v.counts(); vendings != count+1 || describes-before != count+1 {
 		t.Errorf("a search for clones takes %d requests, with %d vendings in all", describes-before, vendings)
@@ -438,14 +443,14 @@ func TestANewLeaderRenewsAKeyWithoutAListing(t *testing.T) {
 	v := newVendor(t)
 	v.register("a", "s3://one/db/a")
 	v.register("b", "s3://two/b")
-	v.create("lake", v.url)
+	v.create("lake", v.url, catalog.Option{Key: storage.OpenDAL, Value: "true"})
 	target, _ := v.open("lake/b")
 	renew := func() (storage.Options, error) {
 		return tables.New(v.state, dispatch.NewReferences()).Access(t.Context(), target, source.Renewed)
 	}
 	before, _ := v.counts()
 	options, err := renew()
-	if after, _ := v.counts(); err != nil || after != before+1 || v.keys[options[storage.S3KeyID]] != "b/" {
+	if after, _ := v.counts(); err != nil || after != before+1 || options.On(storage.OpenDAL) || v.keys[options[storage.S3KeyID]] != "b/" {
 		t.Errorf("%d requests: %v", after-before, err)
 	}
 
