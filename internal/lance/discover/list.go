@@ -29,7 +29,7 @@ type Table struct {
 	EmptyDatabase bool
 
 	Managed bool     // a REST catalog manages its versions, so it is set aside, but can be read by its name
-	Names   []string // all that a REST catalog has for it, as CATALOG/NAME
+	Names   []string // all that a REST catalog has or may have had for it, as CATALOG/NAME
 }
 
 // Why tables are set aside.

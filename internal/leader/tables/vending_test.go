@@ -269,6 +269,19 @@ func TestAFolderCatalogTakesNoProtectionAway(t *testing.T) {
 	}
 }
 
+func TestARenameInANamespaceTakesNoProtectionAway(t *testing.T) {
+	v := newVendor(t)
+	v.register("renamed", "s3://one/db/audit")
+	v.register("plain", "s3://two/ns/plain")
+	v.create("lake", v.url)
+	rules := []*rule.Rule{{Tables: "lake/**"}, {Tables: "lake/audit", Never: []string{"CLEANUP"}}}
+	for _, f := range v.list("lake", discover.Effort{}) {
+		if aside := f.Under(rules, v.state.Catalogs()).Aside; (aside.Code == "") != (f.Name == "lake/plain") {
+			t.Errorf("%s: %+v", f.Name, aside)
+		}
+	}
+}
+
 func TestATableThatIsRegisteredLateGetsItsKey(t *testing.T) {
 	v := newVendor(t)
 	v.register("a", "s3://one/db/a")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -36,6 +37,13 @@ type table struct {
 
 func (t table) target() job.Target { return job.Target{Locator: t.locator, Name: t.name} }
 
+// names returns its name, and the one that it may have had before a rename: that moves no file, and servers call a folder after
+// its table. The guess can only keep a protection.
+func (t table) names() []string {
+	folder := strings.TrimSuffix(uri.UnescapePath(path.Base(t.locator)), lance.Suffix)
+	return slices.Compact([]string{t.name, path.Dir(t.name) + "/" + safetext.WithoutControls(folder)})
+}
+
 func identityOf(ctx context.Context, c *catalog.Catalog, locator string) string {
 	return cmp.Or(tablefs.RealLocator(ctx, locator), catalog.Respell([]*catalog.Catalog{c}, locator))
 }
@@ -43,8 +51,8 @@ func identityOf(ctx context.Context, c *catalog.Catalog, locator string) string 
 // place relates a table to its catalog.
 func (s *Source) place(ctx context.Context, described rest.Table) table {
 	c := s.catalog
-	path := strings.Join(described.ID, "/")
-	t := table{Table: described, name: c.Name + "/" + safetext.WithoutControls(path), alias: uri.Below(c.Root, path+lance.Suffix)}
+	id := strings.Join(described.ID, "/")
+	t := table{Table: described, name: c.Name + "/" + safetext.WithoutControls(id), alias: uri.Below(c.Root, id+lance.Suffix)}
 	if t.Location == "" {
 		t.unusable = reason.TableSkipped.With("its REST catalog lists it, but does not describe it")
 		return t
@@ -65,7 +73,7 @@ func (s *Source) place(ctx context.Context, described rest.Table) table {
 	switch {
 	case !s.has(t.locator):
 		t.unusable = s.outside(t.locator)
-	case malformed != nil, slices.Contains(t.ID, ""), strings.Count(path, "/") >= len(t.ID):
+	case malformed != nil, slices.Contains(t.ID, ""), strings.Count(id, "/") >= len(t.ID):
 		t.unusable = reason.TableSkipped.With("its name cannot be a part of a path").Then(remedy.Do("rename it, or submit jobs for " + t.locator))
 	}
 	return t
@@ -105,7 +113,7 @@ func merge(locator string, names []table) discover.Table {
 			t.Alias = n.alias
 			t.Aside = reason.Reason{}
 			t.Link = n.identity != locator
-			t.Names = append(t.Names, n.name)
+			t.Names = append(t.Names, n.names()...)
 		} else if t.Alias == "" {
 			t.Aside = n.unusable
 		}
