@@ -141,7 +141,7 @@ def tasks(monkeypatch, tmp_path):
     build_part = spread.build_part
 
     def observed(sweeper, access, fragments, settings):
-        ds = access.open()
+        ds = access.open(sweeper)
         with mock.patch.object(lance, "dataset", return_value=ds):
             part = build_part(sweeper, access, fragments, settings)
         assert "engine" not in sys.modules, "other machines do not have it"
