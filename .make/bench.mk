@@ -23,7 +23,7 @@ $(BIN)/recall/matplotlib: $(BIN)/recall/$(LANCEDB_PYTHON)
 	touch '$@'
 
 .PHONY: bench-learn
-bench-learn: build pylance $(BIN)/recall/$(LANCEDB_PYTHON) ## An application's calls after learn, beside the right flags, a grid and no index; ROWS=500000, ONLY=calls|scalars|wrapper|choice (Linux, apt, Hugging Face)
+bench-learn: build pylance $(BIN)/tools/versitygw $(BIN)/recall/$(LANCEDB_PYTHON) ## An application's calls after learn, beside the right flags, a grid and no index; ROWS=500000, ONLY=calls|keys|scalars|wrapper|choice|cold (Linux, apt, Hugging Face)
 	LANCEDB_LOG=error $(call MODULE,$(BIN)/recall/env/bin/python3) learn.bench '$(BIN)/recall/data' \
 		$(if $(ROWS),--rows '$(ROWS)') --only '$(ONLY)'
 

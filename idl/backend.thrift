@@ -145,7 +145,7 @@ struct TLanceIndexJobDispatch {
   /** With choose and filter_columns: how many of 100 searches have a prefilter. Unset: half. */
   20036: optional i32 filtered_percent
   /**
-   * CREATE of an index that nobody has named: a JSON object with the application's calls. Unless
+   * The build of an index that nobody has named: a JSON object with the application's calls. Unless
    * one of them uses the index and none gets worse, build nothing, and report nothing_to_do.
    */
   20037: optional string calls_json
@@ -166,6 +166,11 @@ struct TLanceIndexJobDispatch {
    * With "default_retention", a cleanup keeps the table's lance.auto_cleanup.older_than if that is longer.
    */
   20044: optional string others_json
+  /**
+   * With choose: the evidence that no search has a prefilter. With "known", the index need not hold its
+   * recall under one. "so_far" only says that the table's columns are no reason to expect one.
+   */
+  20045: optional string unfiltered
 }
 
 /**

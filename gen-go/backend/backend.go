@@ -106,7 +106,7 @@ var _ = shared.GoUnusedProtection__
 //   - FilesOnly: CLEANUP: remove no further version, only the files of those that are retired.
 //   - AllWorn: COMPACT: the space budget has room for all fragments with many deleted rows, so none waits for the small ones.
 //   - FilteredPercent: With choose and filter_columns: how many of 100 searches have a prefilter. Unset: half.
-//   - CallsJSON: CREATE of an index that nobody has named: a JSON object with the application's calls. Unless
+//   - CallsJSON: The build of an index that nobody has named: a JSON object with the application's calls. Unless
 //
 // one of them uses the index and none gets worse, build nothing, and report nothing_to_do.
 //   - SkipGraphs: With choose: an HNSW graph of the whole table has missed this target before, so build none.
@@ -119,6 +119,9 @@ var _ = shared.GoUnusedProtection__
 //
 // a writer that cannot retry, unless its last commit fell into "held_ms", the span of the last hold.
 // With "default_retention", a cleanup keeps the table's lance.auto_cleanup.older_than if that is longer.
+//   - Unfiltered: With choose: the evidence that no search has a prefilter. With "known", the index need not hold its
+//
+// recall under one. "so_far" only says that the table's columns are no reason to expect one.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -183,6 +186,7 @@ type TLanceIndexJobDispatch struct {
 	GuardsKeys       *bool    `thrift:"guards_keys,20042" db:"guards_keys" json:"guards_keys,omitempty"`
 	RequestedColumns []string `thrift:"requested_columns,20043" db:"requested_columns" json:"requested_columns,omitempty"`
 	OthersJSON       *string  `thrift:"others_json,20044" db:"others_json" json:"others_json,omitempty"`
+	Unfiltered       *string  `thrift:"unfiltered,20045" db:"unfiltered" json:"unfiltered,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -659,6 +663,15 @@ func (p *TLanceIndexJobDispatch) GetOthersJSON() string {
 	}
 	return *p.OthersJSON
 }
+
+var TLanceIndexJobDispatch_Unfiltered_DEFAULT string
+
+func (p *TLanceIndexJobDispatch) GetUnfiltered() string {
+	if !p.IsSetUnfiltered() {
+		return TLanceIndexJobDispatch_Unfiltered_DEFAULT
+	}
+	return *p.Unfiltered
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -853,6 +866,10 @@ func (p *TLanceIndexJobDispatch) IsSetRequestedColumns() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetOthersJSON() bool {
 	return p.OthersJSON != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetUnfiltered() bool {
+	return p.Unfiltered != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1497,6 +1514,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20044:
 			if fieldTypeId == thrift.STRING {
 				if err := p.ReadField20044(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20045:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20045(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -2195,6 +2222,15 @@ func (p *TLanceIndexJobDispatch) ReadField20044(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20045(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20045: ", err)
+	} else {
+		p.Unfiltered = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -2381,6 +2417,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20044(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20045(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -3338,6 +3377,21 @@ func (p *TLanceIndexJobDispatch) writeField20044(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20045(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetUnfiltered() {
+		if err := oprot.WriteFieldBegin(ctx, "unfiltered", thrift.STRING, 20045); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20045:unfiltered: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.Unfiltered)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.unfiltered (20045) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20045:unfiltered: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -3775,6 +3829,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.OthersJSON) != (*other.OthersJSON) {
+			return false
+		}
+	}
+	if p.Unfiltered != other.Unfiltered {
+		if p.Unfiltered == nil || other.Unfiltered == nil {
+			return false
+		}
+		if (*p.Unfiltered) != (*other.Unfiltered) {
 			return false
 		}
 	}

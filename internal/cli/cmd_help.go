@@ -34,7 +34,7 @@ var tasks = []helpGroup{
 // ruleFlagGroups group the flags of run and keep.
 var ruleFlagGroups = []helpGroup{
 	{"Common Flags", []string{"index", "dry-run", "quiet", "timeout"}},
-	{"Vector Index Flags", []string{"metric", "recall", "filter", "max-size"}},
+	{"Vector Index Flags", []string{"metric", "recall", "filter", "unfiltered", "max-size"}},
 	{"Protection Flags", []string{"keep-versions", "never", "hours", "oldest-reader", "fresh-handles", "erase-within", "protect-narrower"}},
 	{"Maintenance Flags", []string{"lag", "rows", "verify", "verify-bytes", "repair"}},
 	{"Rule Flags", []string{"tables", "rules", "forget"}},

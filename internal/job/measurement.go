@@ -66,6 +66,8 @@ type Measurement struct {
 
 	GraphMissed bool `cbor:"30,keyasint,omitzero" json:"graph_missed,omitzero" level:"6" doc:"the worker first built an HNSW graph of the whole table, which missed the target"`
 
+	MovedQueries bool `cbor:"31,keyasint,omitzero" json:"moved_queries,omitzero" level:"7" doc:"the queries were moved off the stored vectors, which a graph finds more easily than new ones"`
+
 	// Remarks are stored in place of Warnings. Read them with Notices.
 	Remarks reason.Remarks `cbor:"29,keyasint,omitzero" json:"notices,omitzero" level:"5" doc:"the warnings with their fields; missing: only texts are known"`
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/lease"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
@@ -205,6 +206,8 @@ func (m *Mandate) withdrawn(r *Record, now *rule.Rule) string {
 		return "has no deadline for erasure"
 	case s.Mutation == mutation.Cleanup && now.FreshHandles && !m.Rule.FreshHandles: // see FreshHandles
 		return "no longer " + keepsForHandles
+	case s.Goal.Unfiltered == indextype.UnfilteredKnown && (len(now.UseOf(s.Column).Filters) > 0 || m.Rule.Unfiltered && !now.Unfiltered):
+		return "expects filters in the searches of " + s.Column
 	case !asked.StillAsksFor(&m.Rule):
 		return "no longer asks for this index on " + s.Column
 	}

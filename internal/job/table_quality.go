@@ -53,6 +53,11 @@ type Quality struct {
 
 	// Author is kept of the indexes through which upserts can match rows, since the job that tells it is soon removed.
 	Author Author `cbor:"16,keyasint,omitzero" level:"7"`
+
+	// Unfiltered is that of the goal of its build.
+	Unfiltered indextype.Unfiltered `cbor:"17,keyasint,omitzero" level:"7"`
+	// AwaitsProof marks a BLOOMFILTER that stands in for a BTREE, since nothing had proven which columns the upserts send.
+	AwaitsProof bool `cbor:"18,keyasint,omitzero" level:"7"`
 }
 
 // Author says who has wanted an index. Empty: nobody has looked yet.
@@ -95,6 +100,13 @@ type Sample struct {
 	WorstLimit *LimitTrial `cbor:"23,keyasint,omitzero" json:"worst_limit,omitzero" level:"5" doc:"the lowest recall at the limits of the application's queries"`
 
 	GuardedKeys bool `cbor:"24,keyasint,omitzero" json:"-" level:"7"` // see Spec.GuardsKeys
+
+	MovedQueries bool `cbor:"25,keyasint,omitzero" json:"-" level:"7"`
+}
+
+// Compares reports whether two samples had equally hard queries.
+func (s *Sample) Compares(other *Sample) bool {
+	return s.FetchesRows == other.FetchesRows && s.MovedQueries == other.MovedQueries
 }
 
 // MeasuredUnder reports whether the sample's job had exactly these filter columns.
@@ -176,7 +188,8 @@ func (q Quality) with(s Sample) Quality {
 	if q.Baseline == nil || q.Baseline.Recall == nil || q.Baseline.OtherKind(s.Type, s.Metric) {
 		q.Baseline = &baseline
 	}
-	if s.FetchesRows && !q.Baseline.FetchesRows { // earlier releases tested with easier queries, and timed only the search
+	// Earlier releases tested with easier queries, and timed only the search.
+	if s.FetchesRows && !q.Baseline.FetchesRows || s.MovedQueries && !q.Baseline.MovedQueries {
 		q.Baseline = &baseline
 		q.BuiltFor = 0
 	}
@@ -195,6 +208,8 @@ func (q Quality) afterBuild(r *Record) Quality {
 	next.BuiltFor = goal.Recall
 	next.AskedExact = goal.Choose && goal.ExactDistances
 	next.FilteredPercent = goal.FilteredPercent
+	next.Unfiltered = goal.Unfiltered
+	next.AwaitsProof = goal.LacksProof && !r.Spec.GuardsKeys && m.Type == string(indextype.BloomFilter)
 	next.GraphMissed = m.GraphMissed || goal.SkipGraphs
 	next.MetricSource = r.Spec.MetricSource
 	next.Repaired = r.Creator == ActorSystem && (q.wrongRows() || q.Repaired)
@@ -277,7 +292,7 @@ func SampleOf(r *Record, m Measurement) Sample {
 		Version: r.Snapshot.DatasetVersion, Transaction: r.Snapshot.Transaction,
 		FilteredRecall: m.FilteredRecall, FilteredRecallError: m.FilteredRecallError, FilterKey: indextype.FilterKey(r.Spec.Goal.Filters),
 		ColdBytes: m.ColdBytes, FetchesRows: m.FetchesRows, DistanceScale: m.DistanceScale,
-		Limits: r.Spec.Goal.Limits, WorstLimit: m.WorstLimit(), GuardedKeys: r.Spec.GuardsKeys,
+		Limits: r.Spec.Goal.Limits, WorstLimit: m.WorstLimit(), GuardedKeys: r.Spec.GuardsKeys, MovedQueries: m.MovedQueries,
 	}
 	for _, pair := range m.Set {
 		if name, ok := strings.CutPrefix(safetext.Lower(pair), "metric="); ok {

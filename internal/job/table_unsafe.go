@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
@@ -22,9 +21,9 @@ var SafeUpserts = readers.Lance(15, 0)
 // learnedReason is in Origin.Reason of release 0.6.0's builds for what was learned. They have no other sign of that.
 const learnedReason = "the application finds rows by "
 
-// BuiltUnnamed reports whether a rule has ordered the job to create an index that nobody had named. The job may be nil.
+// BuiltUnnamed reports whether a rule has ordered the job to build an index that nobody had named. The job may be nil.
 func (r *Record) BuiltUnnamed() bool {
-	if r == nil || r.Creator != ActorSystem || r.Spec.Mutation != mutation.Create {
+	if r == nil || r.Creator != ActorSystem || !r.Spec.Mutation.Builds() {
 		return false
 	}
 	return r.Spec.Goal.Calls != nil || r.Spec.Mandate == nil && strings.HasPrefix(r.Spec.Origin.Reason, learnedReason)

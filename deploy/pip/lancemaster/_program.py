@@ -35,6 +35,7 @@ class Rule(TypedDict, total=False):
     recall: float
     filter: str | Sequence[str]
     metric: str
+    unfiltered: bool
     max_size: str | int
     lag: Duration
     rows: int | str

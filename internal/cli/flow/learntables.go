@@ -99,7 +99,11 @@ func (l *Learner) distribute(queries []planlog.Query, last bool) {
 		if last && l.Wrapped {
 			l.add(t, t.seen.End())
 		}
-		if !reflect.DeepEqual(t.history, t.writes()) {
+		hasNewKey := len(t.key.Columns) == 0 && len(t.seen.Key) > 0
+		if hasNewKey {
+			t.key.Columns = t.seen.Key
+		}
+		if hasNewKey || !reflect.DeepEqual(t.history, t.writes()) {
 			t.history = t.writes()
 			l.add(t, t.seen.SetHistory(t.history, t.key, t.content.At))
 		}

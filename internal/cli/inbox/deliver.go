@@ -78,7 +78,7 @@ func firstRequest(list Entries, most int) Entries {
 func (r *Receipt) send(ctx context.Context, c *client.Client, list Entries, level int32, ifNew bool) (saved bool, _ error) {
 	body := api.Observations{IfNew: ifNew}
 	for _, e := range list {
-		body.Reports = append(body.Reports, e.Report)
+		body.Reports = append(body.Reports, e.AtLevel(level))
 		if e.Adopt {
 			body.Adopt = append(body.Adopt, e.Table)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
@@ -36,9 +37,21 @@ func (t *Table) counted(c Call, q planlog.Query) usage.Seen {
 		if !c.searchesIndex && (c.Kind == usage.Search || t.alone || !t.reader.Before(namesTextTables)) {
 			searches.ScannedAt = q.LastAt
 		}
+		if len(q.Conditions)+len(q.Verbatim) > 0 && !q.Postfilter && c.Kind == usage.Search {
+			searches.FilteredAt = q.LastAt
+		}
 		seen.Searches = []usage.Searches{searches}
 	}
 	return seen
+}
+
+// sentColumns returns what the plans of some upserts show.
+func sentColumns(q planlog.Query) usage.Seen {
+	if q.Partial {
+		return usage.Seen{Upserts: usage.Upserts{PartialAt: q.LastAt}}
+	}
+	whole := indextype.WholeUpserts{First: int64(q.FirstAt), Last: int64(q.LastAt), Count: q.Count}
+	return usage.Seen{Upserts: usage.Upserts{Whole: whole}}
 }
 
 // handle is whether the searches of one column in this log use an index by now. The log may be that of several processes, of which

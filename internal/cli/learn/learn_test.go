@@ -171,3 +171,47 @@ func TestARollingRestartEndsTheScans(t *testing.T) {
 		t.Errorf("searches scan: %t, and after the old instance's end %t", before, after)
 	}
 }
+
+func TestWhatTheLogShowsOfUpserts(t *testing.T) {
+	const second = times.Millis(1000)
+	upserts := func(first, last times.Millis, count int64) planlog.Query {
+		return planlog.Query{Kind: planlog.Upsert, Key: []string{"tenant"}, Count: count, FirstAt: first * second, LastAt: last * second}
+	}
+	partial := upserts(1, 1, 1)
+	partial.Partial = true
+	const week = 7 * 86400
+	for name, c := range map[string]struct {
+		log  []planlog.Query
+		want string
+	}{
+		"a series":              {[]planlog.Query{upserts(1, 2, 3), upserts(9, 9, 1)}, "{1000 9000 4}"},
+		"a pause":               {[]planlog.Query{upserts(1, 2, 3), upserts(900, 900, 1)}, "{900000 900000 1}"},
+		"a long series":         {[]planlog.Query{upserts(1, 2, 50), upserts(3, 4, 9)}, "{3000 4000 9}"},
+		"two instances":         {[]planlog.Query{upserts(1, 8, 50), upserts(3, 4, 9)}, "{1000 8000 59}"},
+		"some columns":          {[]planlog.Query{partial, upserts(9, 9, 1)}, "{0 0 0}"},
+		"some columns long ago": {[]planlog.Query{partial, upserts(week+9, week+9, 1)}, "{604809000 604809000 1}"},
+	} {
+		table := newTable(0)
+
+		seen := table.AddQueries(c.log...)
+
+		if got := fmt.Sprint(seen.Upserts.Proof()); got != c.want || !slices.Equal(table.Key, []string{"Tenant"}) || len(seen.Calls) > 0 {
+			t.Errorf("%s: got %s and the key %q, want %s", name, got, table.Key, c.want)
+		}
+	}
+}
+
+func TestAFilterThatCannotBeReadIsOneAllTheSame(t *testing.T) {
+	for _, postfilter := range []bool{false, true} {
+		q := scan("cosine")
+		q.Conditions = []predicate.Condition{{Column: "garbled", Operator: predicate.Equals}}
+		q.Postfilter = postfilter
+		q.LastAt = 1
+
+		seen := &usage.Table{Seen: newTable(0).AddQueries(q)}
+
+		if got := seen.Unfiltered(&rule.Rule{Unfiltered: true}, "vector", 0); (got != "") != postfilter {
+			t.Errorf("postfilter %t: got %q", postfilter, got)
+		}
+	}
+}

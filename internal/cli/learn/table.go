@@ -56,7 +56,8 @@ type Table struct {
 
 	Notes []string `json:"notes,omitzero"` // what the log cannot tell
 
-	Fragments int `json:"-"` // when it was first seen
+	Fragments int      `json:"-"` // when it was first seen
+	Key       []string `json:"-"` // of the first upserts in the log
 
 	schema  *lance.Dataset
 	indexes []api.Index
@@ -81,6 +82,11 @@ func (t *Table) Refresh(now api.Table, alone bool) {
 func (t *Table) AddQueries(queries ...planlog.Query) (seen usage.Seen) {
 	var calls []Call
 	for _, q := range queries {
+		if q.Kind == planlog.Upsert { // the history counts them, since the log lacks those that use an index
+			seen = seen.Plus(sentColumns(q))
+			t.noteKey(q.Key)
+			continue
+		}
 		q.Count = q.Queries(t.Fragments)
 		c := t.callOf(q)
 		if c.Column != "" || q.Kind == planlog.Text || q.Kind != planlog.Search && len(c.Conditions) > 0 {

@@ -12,6 +12,16 @@ type Calls struct {
 	Key       []string             `cbor:"2,keyasint,omitzero" json:"key,omitzero" doc:"the columns by which upserts match rows"`
 	Text      bool                 `cbor:"3,keyasint,omitzero" json:"text,omitzero" doc:"text searches scan the column"`
 	Filters   []string             `cbor:"4,keyasint,omitzero" json:"filters,omitzero" doc:"the columns by which those prefilter"`
+
+	Whole WholeUpserts `cbor:"5,keyasint,omitzero" json:"whole_upserts,omitzero" level:"7" doc:"that a log has shown to send all columns"`
+}
+
+// WholeUpserts are a series of upserts, by the times of their plans. The application's clock also dates its commits, so a worker
+// can find them in the table's history.
+type WholeUpserts struct {
+	First int64 `cbor:"1,keyasint,omitzero" json:"first_ms" doc:"since 1970"`
+	Last  int64 `cbor:"2,keyasint,omitzero" json:"last_ms"`
+	Count int64 `cbor:"3,keyasint,omitzero" json:"count"`
 }
 
 // MatchesKeys reports whether upserts find their rows through an index of this type, once each column of their key has one.

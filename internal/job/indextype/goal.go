@@ -42,12 +42,17 @@ type Goal struct {
 	// FilteredPercent and SkipGraphs only guide a choice, and bind no dispatch either.
 	FilteredPercent int32 `cbor:"11,keyasint,omitzero" json:"filtered_percent,omitzero" level:"6" doc:"of the application's searches, how many have a prefilter; missing: half"`
 	SkipGraphs      bool  `cbor:"12,keyasint,omitzero" json:"skip_graphs,omitzero" level:"6" doc:"an HNSW graph of the whole table has missed this target before, so the worker builds none"`
+
+	// LacksProof is set beside Calls if no log has shown which columns the upserts send.
+	LacksProof bool `cbor:"15,keyasint,omitzero" json:"-" level:"7"`
+
+	Unfiltered Unfiltered `cbor:"14,keyasint,omitzero" json:"unfiltered,omitzero" level:"7" enum:"so_far,known" doc:"the evidence that no search has a prefilter; if that is known, the worker may choose partitions that fail one"`
 }
 
 // IsZero reports whether nothing is asked for.
 func (g Goal) IsZero() bool {
 	return !g.Choose && !g.Binding() && !g.NoWorse && !g.Inherited && !g.InheritedFilters && !g.NoFilters && g.Calls == nil &&
-		len(g.Limits) == 0 && !g.ExactDistances && g.FilteredPercent == 0 && !g.SkipGraphs
+		len(g.Limits) == 0 && !g.ExactDistances && g.FilteredPercent == 0 && !g.SkipGraphs && g.Unfiltered == ""
 }
 
 // Binding reports whether somebody has set a bound, which only a worker can keep. Choose alone aims at DefaultRecall on a

@@ -39,8 +39,8 @@ func LimitWords(limits []int64) string {
 
 // checkLearned refuses what a rule has learned of queries on a job that cannot use it.
 func (g Goal) checkLearned(m mutation.Kind) *refuse.Refusal {
-	if g.Calls != nil && m != mutation.Create {
-		return refuse.Invalid("only a CREATE is tried on the application's calls")
+	if g.Calls != nil && !m.Builds() {
+		return refuse.Invalid("only a build is tried on the application's calls")
 	}
 	if !m.Builds() && (g.ExactDistances || len(g.Limits) > 0 && m != mutation.Check) {
 		return refuse.Invalid("%s takes no limits or distance ranges", m)

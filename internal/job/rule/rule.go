@@ -44,6 +44,8 @@ type Rule struct {
 
 	EraseWithin times.Duration `cbor:"17,keyasint,omitzero" json:"erase_within,omitzero" level:"5" doc:"how soon deleted and overwritten values are gone from all files of a table; it needs fresh_handles; default: no deadline"`
 
+	Unfiltered bool `cbor:"19,keyasint,omitzero" json:"unfiltered,omitzero" level:"7" doc:"no vector search has a prefilter, so an index may have partitions that read far fewer bytes, and that would fail one"`
+
 	Implied string `cbor:"18,keyasint,omitzero" json:"implied,omitzero" level:"6" doc:"nobody has written it: it has what was learned of one table, and else follows the wider rule or the defaults. The value is a checksum, so one that you edit becomes the table's own"`
 
 	UpdatedAt times.Millis `cbor:"8,keyasint,omitzero" json:"updated_at,omitzero"`

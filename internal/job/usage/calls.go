@@ -92,6 +92,12 @@ func newest[T any](list []T, n int, at func(T) times.Millis) []T {
 // AddsKinds reports whether there are calls that an earlier observation lacks, or has never seen to use an index. Once the list
 // is full they only displace each other, which is no news.
 func (s Seen) AddsKinds(earlier Seen) bool {
+	isNewlyFiltered := func(some Searches) bool {
+		return some.FilteredAt != 0 && earlier.SearchesOf(some.Column, some.Metric).FilteredAt == 0
+	}
+	if s.Upserts.HasProof() != earlier.Upserts.HasProof() || slices.ContainsFunc(s.Searches, isNewlyFiltered) {
+		return true
+	}
 	return len(earlier.Calls) < maxCalls && slices.ContainsFunc(s.Calls, func(c Call) bool {
 		i := slices.IndexFunc(earlier.Calls, c.sameKind)
 		return i < 0 || c.Indexed > 0 && earlier.Calls[i].Indexed == 0

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -61,7 +62,7 @@ func (r Report) Check() *refuse.Refusal {
 		return refuse.Invalid("%s has more than %d kinds of calls", of, maxCalls)
 	case slices.ContainsFunc(r.columns(), func(name string) bool { return !Keeps(name) }):
 		return refuse.Invalid("%s has a column whose name is longer than %d bytes", of, maxName)
-	case slices.ContainsFunc(r.Calls, Call.invalid):
+	case slices.ContainsFunc(r.Calls, Call.invalid), r.Upserts.invalid():
 		return refuse.Invalid("%s has a call with an unknown kind, metric or operator, too many conditions, or an impossible count", of)
 	case slices.ContainsFunc(r.Searches, func(s Searches) bool { return unknownMetric(s.Metric) }):
 		return refuse.Invalid("%s has searches with an unknown metric", of)
@@ -80,7 +81,21 @@ func (c Call) invalid() bool {
 		c.Indexed < 0 || c.Count < c.Indexed || c.Count > maxCount
 }
 
-// Until returns the report without times after the present one, as from a clock that is ahead.
+// AtLevel returns the report without what the masters of a feature level do not know.
+func (r Report) AtLevel(level int32) Report {
+	if level >= indextype.UnfilteredLevel {
+		return r
+	}
+	r.Upserts = Upserts{}
+	r.Searches = slices.Clone(r.Searches)
+	for i := range r.Searches {
+		r.Searches[i].FilteredAt = 0
+	}
+	return r
+}
+
+// Until returns the report without times after the present one, as from a clock that is ahead. Those of upserts stay, since they
+// are compared with the times of commits.
 func (r Report) Until(now times.Millis) Report {
 	r.Calls = slices.Clone(r.Calls)
 	r.Searches = slices.Clone(r.Searches)
@@ -90,7 +105,7 @@ func (r Report) Until(now times.Millis) Report {
 	}
 	for i := range r.Searches {
 		s := &r.Searches[i]
-		all = append(all, &s.FirstAt, &s.LastAt, &s.ScannedAt, &s.IndexedSince, &s.EndedAt)
+		all = append(all, &s.FirstAt, &s.LastAt, &s.ScannedAt, &s.IndexedSince, &s.EndedAt, &s.FilteredAt)
 	}
 	var ahead times.Millis
 	for _, at := range all {

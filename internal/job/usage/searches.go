@@ -26,6 +26,8 @@ type Searches struct {
 	// IndexedSince does not move while an instance keeps using the index, so one that is healthy hides no other.
 	IndexedSince times.Millis `cbor:"6,keyasint,omitzero" json:"indexed_since,omitzero" doc:"when an instance of the application last began to use the index"`
 	EndedAt      times.Millis `cbor:"7,keyasint,omitzero" json:"ended_at,omitzero" doc:"the last search of an instance that scanned, and has ended since"`
+
+	FilteredAt times.Millis `cbor:"8,keyasint,omitzero" json:"last_filtered_at,omitzero" level:"7" doc:"the last one with a prefilter, also if its columns could not be read"`
 }
 
 func addSearches(list, more []Searches) []Searches {
@@ -43,6 +45,7 @@ func addSearches(list, more []Searches) []Searches {
 		}
 		sum.LastAt = max(sum.LastAt, s.LastAt)
 		sum.ScannedAt = max(sum.ScannedAt, s.ScannedAt)
+		sum.FilteredAt = max(sum.FilteredAt, s.FilteredAt)
 		sum.EndedAt = max(sum.EndedAt, s.EndedAt)
 		sum.IndexedSince = max(sum.IndexedSince, s.IndexedSince)
 	}

@@ -27,11 +27,18 @@ type Seen struct {
 	Learned  []rule.Use `cbor:"1,keyasint,omitzero" json:"learned,omitzero" doc:"as in a rule"`
 	Calls    []Call     `cbor:"2,keyasint,omitzero" json:"calls,omitzero" doc:"the 32 kinds that were seen last"`
 	Searches []Searches `cbor:"3,keyasint,omitzero" json:"searches,omitzero" doc:"by column and metric"`
+
+	Upserts Upserts `cbor:"9,keyasint,omitzero" json:"upserts,omitzero" level:"7"`
 }
 
 // Plus returns the sum of two observations.
 func (s Seen) Plus(more Seen) Seen {
-	return Seen{Learned: rule.Union(s.Learned, more.Learned), Calls: addCalls(s.Calls, more.Calls), Searches: addSearches(s.Searches, more.Searches)}
+	return Seen{
+		Learned:  rule.Union(s.Learned, more.Learned),
+		Calls:    addCalls(s.Calls, more.Calls),
+		Searches: addSearches(s.Searches, more.Searches),
+		Upserts:  s.Upserts.plus(more.Upserts),
+	}
 }
 
 // Table is all that was seen of one. A nil Table was never observed.
@@ -64,13 +71,14 @@ func (t *Table) Add(r Report, at times.Millis) *Table {
 	for i, u := range next.Learned {
 		next.Learned[i].FilteredPercent = next.filteredPercent(u)
 	}
-	if !rule.SameUses(next.Learned, was.Learned) {
+	if !rule.SameUses(next.Learned, was.Learned) || next.Upserts.HasProof() && !was.Upserts.HasProof() {
 		next.LearnedAt = at
 	}
 	return &next
 }
 
-// Corrected returns the table with other uses, or itself if they are the same. Searches with a metric that was taken out go, too.
+// Corrected returns the table with other uses, or itself if they are the same. What was seen of a metric or of the filters goes
+// with them.
 func (t *Table) Corrected(name string, uses []rule.Use, at times.Millis) *Table {
 	next := t.Value()
 	if rule.SameUses(next.Learned, uses) {
@@ -80,6 +88,11 @@ func (t *Table) Corrected(name string, uses []rule.Use, at times.Millis) *Table 
 		return slices.Contains(rule.UseIn(list, s.Column).Metrics, s.Metric)
 	}
 	next.Searches = slices.DeleteFunc(slices.Clone(next.Searches), func(s Searches) bool { return has(next.Learned, s) && !has(uses, s) })
+	for i, s := range next.Searches {
+		if len(rule.UseIn(next.Learned, s.Column).Filters) > 0 && len(rule.UseIn(uses, s.Column).Filters) == 0 {
+			next.Searches[i].FilteredAt = 0
+		}
+	}
 	if len(next.Searches) == 0 {
 		next.Searches = nil // as it is read back
 	}

@@ -41,9 +41,17 @@ func SegmentsToMerge(d *lance.Dataset, index string, floor int64) int {
 	return 0
 }
 
-// PaysAsOne predicts whether an optimize merges all segments of an idle table's index, since each query probes all of its rows.
+const (
+	// AlwaysProbed are the partitions that each search goes through, whatever its filter.
+	AlwaysProbed = 4
+	// NarrowRows is below how many a partition is narrow, as those that are chosen for the bytes of a cold search.
+	NarrowRows = 3000
+)
+
+// PaysAsOne predicts whether an optimize merges all segments of an idle table's index, since each query probes all of its rows, or
+// reads the centroids of its narrow partitions once for each segment.
 func PaysAsOne(d *lance.Dataset, x IndexHealth, partitions int, room float64) bool {
-	if partitions < 1 || partitions > alwaysProbed || strings.Contains(string(x.Type), "HNSW") {
+	if partitions < 1 || strings.Contains(string(x.Type), "HNSW") {
 		return false
 	}
 	var rows int64
@@ -52,7 +60,8 @@ func PaysAsOne(d *lance.Dataset, x IndexHealth, partitions int, room float64) bo
 		rows += s.rows
 		size += s.weight
 	}
-	return rows >= manyProbed && size <= min(room, fullSegment)
+	pays := partitions <= AlwaysProbed && rows >= manyProbed || partitions > AlwaysProbed && rows/int64(partitions) < NarrowRows
+	return pays && size <= min(room, fullSegment)
 }
 
 func segmentsOf(d *lance.Dataset, index string) (segments []*segment) {

@@ -19,7 +19,6 @@ const (
 	graphCost           = 16
 	eagerness           = 32
 	manyProbed          = 75_000
-	alwaysProbed        = 4
 
 	// HighestFloor is the size below which segments and fragments are merged eagerly, if the space budget allows.
 	HighestFloor = 16e6

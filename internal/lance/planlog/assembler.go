@@ -26,7 +26,8 @@ type assembler struct {
 // line reports whether a line belongs to a plan. Its first sent bytes were passed on already.
 func (a *assembler) line(raw string, sent int) bool {
 	line := plain(strings.TrimRight(raw, "\r\n"))
-	start, isPlan := findHeader(raw)
+	start, title := findHeader(raw)
+	isPlan := title != ""
 	if a.begin(line, isPlan) {
 		return true
 	}
@@ -45,7 +46,7 @@ func (a *assembler) line(raw string, sent int) bool {
 		return true
 	}
 	lead := plain(raw[:start])
-	a.open(&plan{at: headerTime(raw[start:]), lead: strings.Clone(lead[:min(len(lead), 2*maxPrefix)]), unsent: strings.Clone(unsent)})
+	a.open(&plan{record: recordOf(title), at: headerTime(raw[start:]), lead: strings.Clone(lead[:min(len(lead), 2*maxPrefix)]), unsent: strings.Clone(unsent)})
 	return true
 }
 
@@ -112,7 +113,7 @@ func (a *assembler) continues(p *plan, text string, hasHeader bool) bool {
 		if a.collected() > maxCollected {
 			p.discard()
 		}
-		if p.hasEnd && p.mustEnd() {
+		if p.blankLines >= p.record.blankLines() && p.mustEnd() {
 			a.finish(p)
 		}
 		return true
@@ -152,7 +153,9 @@ func (a *assembler) mayClaim(line []byte) bool {
 func (a *assembler) finish(p *plan) {
 	a.plans = slices.DeleteFunc(a.plans, func(other *plan) bool { return other == p })
 	a.release(p.unsent)
-	a.finished(p)
+	if p.counts() {
+		a.finished(p)
+	}
 }
 
 func (a *assembler) finishIf(condition func(*plan) bool) {

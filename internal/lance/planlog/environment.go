@@ -13,33 +13,39 @@ const (
 	PylanceVariable = "LANCE_LOG"
 
 	// Setting is the value of either that adds plans to the default log.
-	Setting = defaultLevel + "," + target + "=debug," + olderTarget + "=debug"
+	Setting = defaultLevel + "," + target + "=debug," + olderTarget + "=debug," + plannerTarget + "=debug"
 
 	defaultLevel = "warn"
 	target       = "lance_datafusion_exec::exec" // since Lance 15
 	olderTarget  = "lance_datafusion::exec"
+	// plannerTarget has the plans of upserts that use no index, and no query.
+	plannerTarget = "datafusion::physical_planner"
 )
 
 // Environment returns env with the plan log turned on. All else is logged as before.
 func Environment(env []string) []string {
-	env = withPlans(env, Variable)
+	modules := []string{target, olderTarget, plannerTarget}
+	if AsksForPlans(env) { // that log is passed on whole, and must not grow by 25 plans for each upsert
+		modules = modules[:2]
+	}
+	env = withPlans(env, Variable, modules)
 	// Plans hold values, and we could not take them out of a file.
 	if _, toFile := lookup(env, "LANCE_LOG_FILE"); toFile {
 		return env
 	}
-	return withPlans(env, PylanceVariable)
+	return withPlans(env, PylanceVariable, modules)
 }
 
-func withPlans(env []string, name string) []string {
+func withPlans(env []string, name string, modules []string) []string {
 	setting, isSet := lookup(env, name)
 	if !isSet {
-		return with(env, name, Setting)
+		setting = defaultLevel
 	}
 	directives, filter, hasFilter := strings.Cut(setting, "/")
 	if strings.Trim(directives, ", ") == "" {
 		directives = "error" // what the logger makes of an empty setting
 	}
-	for _, module := range []string{target, olderTarget} {
+	for _, module := range modules {
 		if !logsPlans(directives, module) {
 			directives += "," + module + "=debug"
 		}

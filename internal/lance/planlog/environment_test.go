@@ -6,7 +6,8 @@ import (
 )
 
 func TestEnvironmentKeepsWhatElseIsLogged(t *testing.T) {
-	const added = ",lance_datafusion_exec::exec=debug,lance_datafusion::exec=debug"
+	const queries = ",lance_datafusion_exec::exec=debug,lance_datafusion::exec=debug"
+	const added = queries + ",datafusion::physical_planner=debug"
 	for _, c := range []struct {
 		setting, want string
 		asks          bool
@@ -15,16 +16,21 @@ func TestEnvironmentKeepsWhatElseIsLogged(t *testing.T) {
 		{"off", "off" + added, false},
 		{"lance=info,object_store=trace", "lance=info,object_store=trace" + added, false},
 		{"info/commit", "info" + added + "/commit", false},
-		{"debug,lance_datafusion=warn", "debug,lance_datafusion=warn" + added, false},
+		{"debug,lance_datafusion=warn", "debug,lance_datafusion=warn" + queries, false},
 		{"TRACE", "TRACE", true},
 		{"warn,lance", "warn,lance", true},
 		{Setting, Setting, true},
+		{"warn" + queries, "warn" + queries, true},
 	} {
 		env := []string{"LANCEDB_LOG=" + c.setting, "HOME=/"}
 
 		got := Environment(env)
 
-		equal(t, strings.Join(got, " "), "HOME=/ LANCEDB_LOG="+c.want+" LANCE_LOG=warn"+added)
+		other := added
+		if c.asks {
+			other = queries
+		}
+		equal(t, strings.Join(got, " "), "HOME=/ LANCEDB_LOG="+c.want+" LANCE_LOG=warn"+other)
 		equal(t, AsksForPlans(env), c.asks)
 	}
 }

@@ -67,7 +67,7 @@ func (f *findings) repeats(p *plan, q Query) bool {
 	scan := first(nodes, (*node).isScan)
 	previous := f.lastPart
 	f.lastPart = 0
-	if q.Kind == Search || q.Kind == Text || scan == nil || !scan.has(", num_fragments=1, ") {
+	if q.Kind == Search || q.Kind == Text || q.Kind == Upsert || scan == nil || !scan.has(", num_fragments=1, ") {
 		return false
 	}
 	var hash maphash.Hash
@@ -129,6 +129,9 @@ func read(p *plan) (q Query, result verdict) {
 	}()
 	if !p.isWhole() {
 		return Query{}, isUnreadable
+	}
+	if p.record == plannerInput {
+		return upsertShape(p.root)
 	}
 	return shape(p.root)
 }

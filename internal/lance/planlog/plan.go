@@ -27,7 +27,8 @@ type plan struct {
 	unsent string // the part of that which the application may have written, and is held back
 	prefix prefix // nil before the first node
 
-	at times.Millis // by its header
+	at     times.Millis // by its header
+	record recordKind
 
 	root *node
 	path []*node // from the root to the last node
@@ -41,10 +42,16 @@ type plan struct {
 	isLast      bool // the log ends with it
 	isGarbled   bool
 	isTooLarge  bool
+	blankLines  int // at its end
 	otherLines  int // since its last line
 }
 
 func (p *plan) last() *node { return p.path[len(p.path)-1] }
+
+// counts reports whether the plan stands for a call. Of the planner's, that is only the first one of an upsert.
+func (p *plan) counts() bool {
+	return p.record == executed || p.record == plannerInput && p.root != nil && p.root.is("MergeInsert")
+}
 
 // add takes a line without the indent, and reports false if the application wrote it.
 func (p *plan) add(line string) bool {
@@ -70,6 +77,10 @@ func (p *plan) add(line string) bool {
 		return false
 	}
 	p.hasEnd = line == ""
+	p.blankLines++
+	if !p.hasEnd {
+		p.blankLines = 0
+	}
 	p.otherLines = 0
 	return true
 }

@@ -1,7 +1,9 @@
 package planlog
 
 import (
+	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -47,5 +49,42 @@ for rows in 0, 2:
 
 	if len(got) != 1 || got[0].Count != 2 || got[0].MinLimit != 5 || got[0].Pylance {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestThePlanOfAnUpsertShowsItsColumns(t *testing.T) {
+	const application = `
+import os, sys
+os.dup2(1, 2)
+import lance, pyarrow as pa
+rows = pa.table({"doc": [1], "my part": [2], "text": ["a"], "meta": [{"a": 1, "b": 2}]})
+table = lance.write_dataset(rows, sys.argv[1])
+def upsert(source, where=None):
+    table.merge_insert(["doc", "my part"]).when_matched_update_all(where).when_not_matched_insert_all().execute(source)
+    print("    the application's own line", flush=True)
+upsert(rows)
+upsert(rows, "target.text != 'secret'")
+upsert(rows.drop_columns("text"))
+upsert(rows.set_column(3, "meta", pa.array([{"a": 5}])))
+table.merge_insert("doc").when_not_matched_insert_all().execute(rows.select(["doc"]))
+`
+	t.Setenv(PylanceVariable, Setting)
+	log := pylance.Run(t, "-c", application, filepath.Join(t.TempDir(), "t.lance"))
+
+	for _, size := range []int{1, 100, len(log)} {
+		var rest strings.Builder
+		r := NewReader(&rest)
+		for piece := range slices.Chunk(log, size) {
+			_, _ = r.Write(piece)
+		}
+		ok(t, r.Close())
+
+		var got []string
+		for _, q := range r.Queries() {
+			got = append(got, fmt.Sprint(q.Kind, q.Key, q.Partial, q.Count))
+		}
+		equal(t, strings.Join(got, "; "), "upsert[doc my part] false 2; upsert[doc my part] true 1")
+		equal(t, rest.String(), strings.Repeat("    the application's own line\n", 4))
+		equal(t, r.Stats().Unreadable, 0)
 	}
 }

@@ -21,6 +21,7 @@ const (
 	Lookup = usage.Lookup
 	Count  = usage.Count
 	Delete = usage.Delete
+	Upsert = usage.Upsert // only those that use no index, and update what they match
 )
 
 // Unnamed is the Index of a search whose plan uses one without naming it, as for a batch of query vectors.
@@ -51,6 +52,9 @@ type Query struct {
 	Postfilter    bool                  `json:"postfilter,omitempty"`
 	ScalarIndexes []string              `json:"scalar_indexes,omitempty"` // older releases name none
 	Indexed       []string              `json:"indexed,omitempty"`        // the columns that scalar indexes answer
+
+	Key     []string `json:"key,omitempty"`     // by which an upsert matches rows
+	Partial bool     `json:"partial,omitempty"` // it sends only some of the table's columns
 
 	Count int64 `json:"count"`
 	// Repeats are those of them that read one fragment, and have the very text of the plan before. Spark logs one for each fragment.

@@ -13,6 +13,7 @@ import (
 var (
 	uriField        = regexp.MustCompile(`^uri=(.*?)/?data, projection=\[`)
 	projectionField = regexp.MustCompile(`, projection=\[(.*?)\](?:, |$)`)
+	keyField        = regexp.MustCompile(`^on=\[(.*?)\], when_matched=`)
 	takenField      = regexp.MustCompile(`^columns="(.*)"`)
 	metricField     = regexp.MustCompile(`\bmetric=(\w+)(?:, |$)`)
 	indexField      = regexp.MustCompile(`^name=(.*?), k=\d`)
@@ -57,6 +58,20 @@ func shape(root *node) (Query, verdict) {
 		return q, isNoQuery
 	}
 	q.MaxLimit = q.MinLimit
+	return q, isQuery
+}
+
+// upsertShape reads the plan of an upsert. Lance reads from the table each column that its source lacks.
+func upsertShape(root *node) (Query, verdict) {
+	nodes := root.all(nil)
+	source := first(nodes, func(n *node) bool { return n.is("ProjectionExec") && n.has(", true as __merge_source_sentinel]") })
+	q := Query{Kind: Upsert, Count: 1}
+	q.readTable(nodes)
+	if source == nil || q.Table == "" || !root.has(", when_matched=Update") {
+		return Query{}, isNoQuery
+	}
+	q.Key = strings.Split(root.find(keyField), ", ")
+	q.Partial = slices.ContainsFunc(columnsRead(nodes), func(column string) bool { return !source.has(" as " + column + ", ") })
 	return q, isQuery
 }
 

@@ -7,6 +7,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -22,11 +24,38 @@ func (s *Service) takeUse(p *plan, d *lance.Dataset) {
 		goal.FilteredPercent = use.FilteredPercent
 		rescores := d != nil && p.level >= rule.LearnedLevel && d.Application().NeedsExactHits(p.spec.Column)
 		goal.ExactDistances = use.ExactDistances || rescores
-	case p.sub.Mutation == mutation.Create && p.sub.Origin.Rule != "" && p.level >= indextype.TrialLevel:
-		goal.Calls = s.ruleOf(p).CallsFor(p.spec.Column, p.spec.IndexType)
+		if goal.Choose && len(goal.Filters) == 0 && p.level >= indextype.UnfilteredLevel {
+			goal.Unfiltered = s.usageOf(p).Unfiltered(s.ruleOf(p), p.spec.Column, times.MillisOf(s.now()))
+		}
+	case p.isTried(d):
+		s.takeCalls(p)
 	case p.sub.Mutation == mutation.Check && d != nil:
 		goal.Limits = checkedLimits(p, d, s.ruleOf(p))
 	}
+}
+
+// isTried reports whether the job gives a column a scalar or full-text index for a rule: its first, or a BTREE for its BLOOMFILTER.
+func (p *plan) isTried(d *lance.Dataset) bool {
+	if p.sub.Origin.Rule == "" || p.level < indextype.TrialLevel {
+		return false
+	}
+	isStandIn := func(x lance.Index) bool { return x.Name == p.target.IndexName && x.Type == indextype.BloomFilter }
+	upgrades := p.level >= indextype.UnfilteredLevel && p.spec.IndexType.MatchesKeys() && d != nil && slices.ContainsFunc(d.Indexes, isStandIn)
+	return p.sub.Mutation == mutation.Create || p.sub.Mutation == mutation.Replace && upgrades
+}
+
+func (s *Service) takeCalls(p *plan) {
+	goal := &p.spec.Goal
+	goal.Calls = s.ruleOf(p).CallsFor(p.spec.Column, p.spec.IndexType)
+	if goal.Calls != nil && p.spec.IndexType.MatchesKeys() && p.level >= indextype.UnfilteredLevel {
+		goal.Calls.Whole = s.usageOf(p).Value().Upserts.Proof()
+		goal.LacksProof = goal.Calls.Whole.Count == 0
+	}
+}
+
+func (s *Service) usageOf(p *plan) (seen *usage.Table) {
+	s.state.Read(func(l *job.Live) { seen = job.UsageOf(l.Observed(), l.Catalogs(), p.target) })
+	return seen
 }
 
 // guardKeys is for the indexes that nobody has named. mayLoseRows says that the application's Lance is too old to upsert

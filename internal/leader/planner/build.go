@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job/hint"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -90,6 +91,10 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
 	case !kept:
 	case st.Futile > 0 && !st.Rebuilt:
 		short, c.Reason = "it covers nothing", "the index covered nothing after an optimize"
+	case p.earnsBTree(want, st):
+		short, c.Reason = "upserts can use a BTREE", "the application's upserts were seen to send whole rows"
+		c.build.Type = indextype.BTree
+		c.Optional = true
 	case holdsVectors(p.Manifest, want.Column):
 		if short, c.Reason = p.retraining(st); p.escapes(want) && p.stale(x) {
 			short, c.Reason = "it cannot take new rows", ruinedByOptimize

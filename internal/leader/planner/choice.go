@@ -65,6 +65,9 @@ func (p *planner) choosingAgain(q IndexQuality, st job.IndexStatus) (short, why 
 	if err != nil || q.Target == 1 || p.report.Rows <= estimate.LosslessRows {
 		return "", ""
 	}
+	if waste := p.readsTooMuch(q, st, int64(column.Type().Dimension)); waste != "" {
+		return "narrower partitions would read less", waste
+	}
 	drawback := p.drawback(q, st, int64(column.Type().Dimension))
 	if drawback == "" {
 		return "", ""

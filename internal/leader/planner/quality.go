@@ -202,7 +202,7 @@ func (q IndexQuality) lowAtLimits() string {
 }
 
 func fallen(s, baseline *job.Sample) bool {
-	return baseline != nil && baseline.Recall != nil && baseline.FetchesRows == s.FetchesRows &&
+	return baseline != nil && baseline.Recall != nil && baseline.Compares(s) &&
 		*baseline.Recall-*s.Recall > clearFall+math.Hypot(s.RecallError, baseline.RecallError)
 }
 

@@ -40,6 +40,12 @@ func (p *planner) findKey() []Chore {
 	}}
 }
 
+// earnsBTree reports whether a log has now proven what a BLOOMFILTER was waiting for. The worker tries the BTREE again.
+func (p *planner) earnsBTree(x rule.Index, st job.IndexStatus) bool {
+	isOurs := p.optional(x) && p.builtByJob(st.Name) && p.quality(st.Name).Current != nil
+	return st.Quality.AwaitsProof && isOurs && p.Usage.Value().Upserts.HasProof() && !p.reader.Before(job.SafeUpserts)
+}
+
 // keyIndexes returns the indexes of our jobs through which upserts find their rows. Without a learned key, all that could.
 func (p *planner) keyIndexes() (ours []lance.Index) {
 	key := p.Rule.Key()

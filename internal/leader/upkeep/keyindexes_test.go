@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -99,6 +101,52 @@ func TestKeysAreGuardedUnlessTheApplicationIsKnownToBeCurrent(t *testing.T) {
 
 			if built := len(w.show("t").Health.Indexes) > 0; built == want {
 				t.Errorf("with the writer %d, a BTREE is built: %t", writer, built)
+			}
+		})
+	}
+}
+
+func TestABloomFilterBecomesABTreeOnceALogProvesWholeRows(t *testing.T) {
+	whole := func() usage.Upserts {
+		now := time.Now().UnixMilli()
+		return usage.Upserts{Whole: indextype.WholeUpserts{First: now, Last: now, Count: 1}}
+	}
+	partial := func() usage.Upserts { return usage.Upserts{PartialAt: times.MillisOf(time.Now())} }
+	for name, c := range map[string]struct {
+		logged []func() usage.Upserts
+		passes bool
+		want   []string
+	}{
+		"no log":            {nil, true, []string{"BLOOMFILTER"}},
+		"whole rows":        {[]func() usage.Upserts{whole, whole}, true, []string{"BLOOMFILTER", "BTREE"}},
+		"some columns, too": {[]func() usage.Upserts{partial, whole}, true, []string{"BLOOMFILTER"}},
+		"the trial fails":   {[]func() usage.Upserts{whole, whole}, false, []string{"BLOOMFILTER", "BLOOMFILTER"}},
+	} {
+		play(t, func(w *world) {
+			w.largeTable(readers.CurrentLance)
+			var built []string
+			w.amend = func(r *job.Record, end *job.Complete) {
+				if !r.Spec.Mutation.Builds() {
+					return
+				}
+				kind := indextype.BloomFilter
+				if r.Spec.Goal.Calls.Whole.Count > 0 && c.passes {
+					kind = indextype.BTree
+				}
+				built = append(built, string(kind))
+				w.tables["s3://lake/t.lance"].Indexes[0].Type = kind
+				end.Measurements = []job.Measurement{{Index: "id_idx", Column: "id", Type: string(kind)}}
+			}
+			w.keep(learnedRule(key))
+			w.wait(day)
+
+			for _, upserts := range c.logged {
+				w.observe(usage.Seen{Upserts: upserts()})
+				w.wait(day)
+			}
+
+			if !slices.Equal(built, c.want) {
+				t.Errorf("%s: got %q, want %q", name, built, c.want)
 			}
 		})
 	}

@@ -26,6 +26,7 @@ def shape(kind: str, limit: int, *conditions: str, **others: object) -> Query:
 
 
 SEARCH = shape("search", 5)
+UPSERT = shape("upsert", 0)
 EXPECTED = {
     "search": [SEARCH],
     "prefilter": [shape("search", 5, "n range", "tenant equals")],
@@ -68,7 +69,7 @@ def logged(environment: Path) -> str:
 
 def faults(stage: str, call: str, queries: list[Query]) -> list[str]:
     found = []
-    expected = EXPECTED.get(call, [])
+    expected = EXPECTED.get(call, [UPSERT] if call == "upsert" else [])  # not each release logs that
     for query in queries:
         conditions = [f"{c['column']} {c['operator']}" for c in query.get("conditions", [])]
         seen = shape(query["kind"], query["max_limit"], *conditions) | {
@@ -84,6 +85,7 @@ def faults(stage: str, call: str, queries: list[Query]) -> list[str]:
             "metric": not is_search or query.get("metric", "cosine" if has_index else "") == "cosine",
             "vector column": not is_search or "vector" in query.get("read", ["vector"] if has_index else []),
             "vector index": bool(query.get("index")) == (is_search and has_index),
+            "upsert": query["kind"] != "upsert" or (query["key"], query.get("partial")) == (["id"], None),
             "scalar indexes": query.get("indexed", []) == indexed,
         }
         found += [f"{stage}, {call}: wrong {name} in {query}" for name, is_right in checks.items() if not is_right]

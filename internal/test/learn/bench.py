@@ -1,6 +1,6 @@
 """Measures what `lancemaster learn` gains an application, and what it costs: make bench-learn.
 
-The modes "calls" and "choice" have goals. They are ratios between twins that take turns, so they hold on any machine.
+All modes but "scalars" and "wrapper" have goals. They are ratios between twins, so they hold on any machine.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from learn import calls, choice, scalars, wrapper
+from learn import calls, choice, cold, keys, scalars, wrapper
 from learn.twin import Twin
 from learn.workload import Workload
 from recall import sets
@@ -23,7 +23,8 @@ def main() -> int:
     parser.add_argument("--rows", type=int, default=500_000)
     parser.add_argument("--only", default="")
     args = parser.parse_args()
-    known = ("calls", "scalars", "wrapper", *(f"choice {name}" for name in choice.TABLES))
+    tables = {"choice": choice.TABLES, "cold": cold.TABLES, "keys": keys.APPLICATIONS}
+    known = ("calls", "scalars", "wrapper", *(f"{mode} {name}" for mode, names in tables.items() for name in names))
     modes = [mode for mode in known if re.search(args.only, mode)]
     if not modes:
         parser.error(f"--only matches none of {', '.join(known)}")
@@ -38,9 +39,13 @@ def main() -> int:
             scalars.bench(Twin(folder / "scalars/without"), args.data)
         if "wrapper" in modes:
             wrapper.bench(Twin(folder / "wrapper/alone"), args.data)
-        for name in choice.TABLES:
-            if f"choice {name}" in modes:
+        for mode, _, name in (mode.partition(" ") for mode in modes):
+            if mode == "keys":
+                missed += keys.bench(folder / mode, name)
+            elif mode == "choice":
                 missed += choice.bench(Twin(folder / name / "learn"), args.data, name)
+            elif mode == "cold":
+                missed += cold.bench(Twin(folder / name / "learn"), args.data, name)
     for goal in missed:
         print(f"goal missed: {goal}")
     return 1 if missed else 0

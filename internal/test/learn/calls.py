@@ -35,7 +35,8 @@ def run(twin: Twin, *flags: str) -> Usage:
     cost = twin.run(*flags)
     print(f"{twin.database.name}, in {cost.cpu:.0f} s of CPU:")
     for job in cost.value["jobs"]:
-        print(f"  {job['result']['message']}")
+        settings = [pair for found in job["result"].get("measurements", []) for pair in found.get("set", [])]
+        print(f"  {job['result']['message']}", *settings)
     return cost
 
 

@@ -38,11 +38,15 @@ for index in ds.describe_indices():
 
 def build(original: Twin, chosen: dict[str, Any], name: str) -> Twin:
     """Return a copy with an index of the grid. One that the original has is not built again."""
-    twin = original.copy(name)
     kind = name.partition(",")[0]
     if kind == chosen["type"] and all(f"{key}={value}" in chosen["set"] for key, value in GRID[name].items()):
-        return twin
-    cost = twin.execute(run, PYTHON, "-c", BUILD, twin.table, kind, json.dumps(GRID[name]))
+        return original.copy(name)
+    return with_index(original, name, kind, GRID[name])
+
+
+def with_index(original: Twin, name: str, kind: str, settings: dict[str, Any]) -> Twin:
+    twin = original.copy(name)
+    cost = twin.execute(run, PYTHON, "-c", BUILD, twin.table, kind, json.dumps(settings))
     print(f"{name}, in {cost.cpu:.0f} s of CPU")
     return twin
 

@@ -299,6 +299,9 @@ func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 	if spec.Goal.SkipGraphs {
 		d.SkipGraphs = new(true)
 	}
+	if spec.Goal.Unfiltered != "" {
+		d.Unfiltered = new(string(spec.Goal.Unfiltered))
+	}
 	if spec.MetricSource.IsSent(spec.Properties()[indextype.Metric]) {
 		d.MetricIsSent = new(true)
 	}

@@ -52,6 +52,7 @@ class Reason(str, Enum):
     TABLE_DAMAGED = "TABLE_DAMAGED"
     TOO_FEW_ROWS = "TOO_FEW_ROWS"
     WORKER_OUTDATED = "WORKER_OUTDATED"
+    WRITES_SCAN = "WRITES_SCAN"
 
 
 class Severity(str, Enum):

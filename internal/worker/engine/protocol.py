@@ -70,6 +70,7 @@ class Request(TypedDict, total=False):
     exact_distances: bool
     filtered_percent: int
     skip_graphs: bool
+    unfiltered: str
     metric_is_sent: bool
     metric_is_named: bool
     queries: str
@@ -118,6 +119,14 @@ class Interruption(TypedDict):
     data: bool
 
 
+class WholeUpserts(TypedDict):
+    """Those that a log has shown to send all columns."""
+
+    first_ms: int
+    last_ms: int
+    count: int
+
+
 class Calls(TypedDict, total=False):
     """What an index that nobody has named is tried on; see internal/job/indextype/calls.go."""
 
@@ -125,6 +134,7 @@ class Calls(TypedDict, total=False):
     key: list[str]
     text: bool
     filters: list[str]
+    whole_upserts: WholeUpserts
 
 
 class QueryOptions(TypedDict, total=False):
@@ -180,6 +190,7 @@ class Measurement(TypedDict, total=False):
     options: list[QueryOptions]
     long_texts: bool
     graph_missed: bool
+    moved_queries: bool
     wrong: str
     notices: list[Message]
 

@@ -1,7 +1,8 @@
 """Reads the shapes of the application's recent writes.
 
 Without an index on its key, an upsert of some columns commits just what one of all columns does. So only its values
-tell what it has sent: a column that has changed in a matched row, or has a value in a new one.
+tell what it has sent: a column that has changed in a matched row, or has a value in a new one. Whole rows may look the
+same, unless the application's log has proven them; see logged.py.
 """
 
 from __future__ import annotations
@@ -11,7 +12,6 @@ import contextlib
 import copy
 import itertools
 import pickle
-import statistics
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -21,15 +21,17 @@ import pyarrow as pa
 from lance import LanceDataset, Transaction
 
 from engine import budget
-from engine.calls import miniature
+from engine.calls import logged, miniature
 from engine.keys.faults import indexed_keys
 from engine.keys.upserts import rewritten
 from engine.lancelib import errors, sources, transactions
 from engine.lancelib.deletions import Deletions
 from engine.lancelib.table import Table
+from engine.protocol import WholeUpserts
 
 LOOK_BACK, PAGE = 1024, 128  # versions
 UPSERTS, INSERTS = 32, 8  # that are read; the latter have matched no row
+LARGEST, PROVEN = 4, 8  # that are read too, however old they are
 DELETES, KINDS = 3, 4  # that are played
 LOOKALIKES = 3  # upserts, for which one of whole rows vouches
 KEYS, FRAGMENTS = 1 << 16, 256  # of one upsert; beyond these, its new rows are not told from the others
@@ -39,16 +41,16 @@ LONGEST = 1 << 18  # characters of a predicate
 
 @dataclass(frozen=True)
 class Upsert:
-    """One, or the median of a kind."""
-
     sent: frozenset[str]  # the columns that it is known to have had
     matched: int
     inserted: int
+    stretches: int = 1  # of neighbouring rows, in which the matched ones lie
     kept: frozenset[str] = frozenset()  # the columns that have stayed the same in a row that it has changed
     nulls: frozenset[str] = frozenset()  # those that have no value in a row that it has inserted
     deletes: bool = False  # rows that it does not match
     null_keys: bool = False
     in_place: bool = False  # it has rewritten columns, so it had no others
+    proven: bool = False  # a log shows that it had all columns
 
 
 class Writes:
@@ -57,14 +59,23 @@ class Writes:
         self.predicates: list[str] = []  # of deletes; they hold the application's values
         self.updates: dict[int, Any] = {}  # that may be upserts, by their versions, the newest first
         self.is_whole = ds.version <= LOOK_BACK  # no write is unknown
-        versions = range(ds.version, max(ds.version - LOOK_BACK, 1), -1)
+        for version, tx in self._foreign(range(ds.version, max(ds.version - LOOK_BACK, 1), -1)):
+            operation: Any = tx.operation
+            if self._may_be_upsert(tx):
+                self.updates[version] = operation
+            elif transactions.kind(tx) == "Delete" and len(self.predicates) < PAGE:
+                self.predicates += [operation.predicate] if len(operation.predicate) <= LONGEST else []
+
+    def _foreign(self, versions: range) -> Iterator[tuple[int, Transaction]]:
+        """Yield the commits that are not ours, until a whole page of them is gone."""
         for start in range(0, len(versions), PAGE):
             page = list(versions[start : start + PAGE])
-            found = list(table.files.each(page, self._transaction))
+            found = list(self.table.files.each(page, self._transaction))
+            if not any(found):
+                return
             for version, tx in zip(page, found, strict=True):
-                self._add(version, tx)
-            if len(self._matching()) >= UPSERTS or not any(found):
-                break
+                if tx and not transactions.is_ours(f"-{tx.uuid}.txn"):
+                    yield version, tx
 
     def _transaction(self, version: int) -> Transaction | None:
         with self._unless_cleaned_up():
@@ -80,17 +91,28 @@ class Writes:
                 raise
             self.is_whole = False
 
-    def _add(self, version: int, tx: Transaction | None) -> None:
-        if not tx or transactions.is_ours(f"-{tx.uuid}.txn"):
-            return
+    def _may_be_upsert(self, tx: Transaction) -> bool:
+        if transactions.kind(tx) != "Update":
+            return False
         operation: Any = tx.operation
-        if transactions.kind(tx) == "Delete" and len(self.predicates) < PAGE and len(operation.predicate) <= LONGEST:
-            self.predicates.append(operation.predicate)
-        elif transactions.kind(tx) == "Update":
-            written = {n for f in operation.new_fragments for file in f.files for n in file.fields}
-            listed = operation.fields_for_preserving_frag_bitmap  # update() lists those that it sets
-            if not listed or len(listed) >= min(len(written), len(self.ds.schema)):
-                self.updates[version] = operation
+        written = {n for f in operation.new_fragments for file in f.files for n in file.fields}
+        listed = operation.fields_for_preserving_frag_bitmap  # update() lists those that it sets
+        return not listed or len(listed) >= min(len(written), len(self.ds.schema))
+
+    def _proven(self, seen: WholeUpserts | None) -> dict[int, Any]:
+        """Return the newest updates that a log has shown to send whole rows."""
+        updates = {}
+
+        def upserts(versions: range) -> Iterator[int]:
+            for version, tx in self._foreign(versions):
+                if self._may_be_upsert(tx):
+                    updates[version] = tx.operation
+                    yield version
+
+        was_whole = self.is_whole
+        versions = logged.versions(self.ds, seen, upserts) if seen else []
+        self.is_whole = was_whole
+        return {version: updates[version] for version in versions}
 
     def _matching(self) -> list[int]:
         return [version for version, one in self.updates.items() if one.updated_fragments or one.removed_fragment_ids]
@@ -98,13 +120,17 @@ class Writes:
     def deletes_by(self, name: str) -> tuple[str, ...]:
         return tuple([where for where in self.predicates if name.lower() in where.lower()][:DELETES])
 
-    def upserts(self, key: Sequence[str]) -> tuple[Upsert, ...]:
-        """Return their kinds. Those from before the columns last changed count only until there are newer ones."""
+    def upserts(self, key: Sequence[str], seen: WholeUpserts | None = None) -> tuple[Upsert, ...]:
+        """Return those to play. Those from before the columns last changed count only until there are newer ones."""
+        proven = self._proven(seen)
+        updates = self.updates | proven
         in_place = [version for version, update in self.updates.items() if update.fields_modified]
+        largest = sorted(self._matching(), key=lambda version: -rows_written(updates[version]))[:LARGEST]
+        read = {*self._matching()[:UPSERTS], *itertools.islice(self.updates, INSERTS), *in_place[:KINDS], *largest}
+        read.update(list(proven)[-PROVEN:])
         found = []
         names: list[str] = []
         current = set(self.ds.schema.names)
-        read = {*self._matching()[:UPSERTS], *itertools.islice(self.updates, INSERTS), *in_place[:KINDS]}
         for version in sorted(read, reverse=True):
             with self._unless_cleaned_up():
                 before, after = self.ds.checkout_version(version - 1), self.ds.checkout_version(version)
@@ -113,8 +139,13 @@ class Writes:
                 if after.schema.names != names or is_renamed or not set(key) <= set(names):
                     self.is_whole = False
                     break
-                found.append(Commit(self.table, before, after, self.updates[version], key).upsert())
-        return kinds(list(filter(None, found)), frozenset(names))
+                if upsert := Commit(self.table, before, after, updates[version], key).upsert():
+                    found.append(replace(upsert, proven=version in proven and not upsert.in_place))
+        return tuple(one for kind in kinds(found, frozenset(names)) for one in extremes(kind))
+
+
+def rows_written(update: Any) -> int:
+    return sum(f.physical_rows for f in update.new_fragments)
 
 
 class Commit:
@@ -123,7 +154,7 @@ class Commit:
     def __init__(self, table: Table, before: LanceDataset, after: LanceDataset, update: Any, key: Sequence[str]):
         self.table, self.before, self.after, self.update, self.key = table, before, after, update, key
         self.touched = {*(f.id for f in update.updated_fragments), *update.removed_fragment_ids}
-        self.written = sum(f.physical_rows for f in update.new_fragments)
+        self.written = rows_written(update)
         self.gained = after.count_rows() - before.count_rows()
 
     def upsert(self) -> Upsert | None:
@@ -150,6 +181,7 @@ class Commit:
             sent=(columns - columns.intersection(*same, *nulls)).union(self.key),
             matched=self.written - inserted,
             inserted=inserted,
+            stretches=1 + sum(later > earlier + 1 for earlier, later in itertools.pairwise(removed)),
             kept=frozenset[str]().union(*(row for row in same if row != columns)),
             nulls=frozenset[str]().union(*nulls),
             null_keys=0 in new,
@@ -197,33 +229,38 @@ def equal(one: pa.Scalar, other: pa.Scalar) -> bool:
     return False
 
 
-def kinds(upserts: list[Upsert], columns: frozenset[str]) -> tuple[Upsert, ...]:
+def kinds(upserts: list[Upsert], columns: frozenset[str]) -> list[list[Upsert]]:
     """Group upserts by their columns, and keep the kinds with the fewest, and the most frequent one.
 
-    One counts as an upsert of whole rows if it has left only such columns blank as those are seen to leave, too,
-    and they are not rare.
+    One counts as an upsert of whole rows if it has left only such columns blank as those are seen to leave, too.
+    Unless a log has proven them, they must not be rare.
     """
     whole = [one for one in upserts if one.sent == columns]
     if LOOKALIKES * len(whole) < sum(bool((one.kept | one.nulls) - one.sent) for one in upserts):
         whole = []
+    whole += [one for one in upserts if one.proven]
     kept = set[str]().union(*(one.kept for one in whole))
     nulls = set[str]().union(*(one.nulls for one in whole))
-    groups: dict[Upsert, list[Upsert]] = defaultdict(list)
+    groups: dict[tuple[frozenset[str], bool, bool], list[Upsert]] = defaultdict(list)
     for one in upserts:
         is_whole = one.kept - one.sent <= kept and one.nulls - one.sent <= nulls and not one.in_place
-        kind = Upsert(columns if is_whole else one.sent, 0, 0, deletes=one.deletes, in_place=one.in_place)
-        groups[kind].append(one)
-    narrow = sorted(groups, key=lambda kind: (kind.deletes, not kind.in_place, len(kind.sent)))[: KINDS - 1]
+        sent = columns if is_whole else one.sent
+        groups[sent, one.deletes, one.in_place].append(replace(one, sent=sent))
+    narrow = sorted(groups, key=lambda kind: (kind[1], not kind[2], len(kind[0])))[: KINDS - 1]
     frequent = sorted(groups, key=lambda kind: -len(groups[kind]))[:1]
-    return tuple(median(kind, groups[kind]) for kind in dict.fromkeys(narrow + frequent))
+    return [groups[kind] for kind in dict.fromkeys(narrow + frequent)]
 
 
-def median(kind: Upsert, upserts: list[Upsert]) -> Upsert:
-    """Any upsert may match a row, also if none has so far."""
-    matching = [one for one in upserts if one.matched] or upserts
-    return replace(
-        kind,
-        matched=max(1, statistics.median_low(one.matched for one in matching)),
-        inserted=statistics.median_low(one.inserted for one in upserts),
-        null_keys=any(one.null_keys for one in upserts),
+def extremes(kind: list[Upsert]) -> list[Upsert]:
+    """Return the smallest, the largest and the most scattered ones. An index costs the others something in between.
+
+    Any upsert may match a row, also if none has so far.
+    """
+    chosen = (
+        min(kind, key=lambda one: one.matched + one.inserted),
+        max(kind, key=lambda one: one.matched + one.inserted),
+        max(kind, key=lambda one: one.matched),
+        max(kind, key=lambda one: one.stretches),
     )
+    null_keys = any(one.null_keys for one in kind)
+    return [replace(one, matched=max(1, one.matched), null_keys=null_keys) for one in dict.fromkeys(chosen)]

@@ -22,6 +22,14 @@ from engine.outcome import Failure, Outcome
 from engine.protocol import Calls
 
 
+class HarmsUpserts(Failure):
+    """The index would serve lookups, but upserts may be worse off. One that they ignore can take its place."""
+
+    def __init__(self, index: str, harm: str) -> None:
+        super().__init__(Outcome.NOTHING_TO_DO, f"{index} is not built, since {harm}")
+        self.harm = harm
+
+
 def require(job: Job, ds: LanceDataset, arguments: Parameters) -> None:
     """End the job unless somebody has named the index, or it passes. `arguments` are those of its build."""
     if "calls_json" not in job.request:
@@ -29,7 +37,10 @@ def require(job: Job, ds: LanceDataset, arguments: Parameters) -> None:
     job.supervisor.progress("choosing")
     if not ds.count_rows() or not ds.lance_schema.field_case_insensitive(job.request["column_name"]):
         raise Failure(Outcome.STALE, "the column or its rows are gone")
-    if objection := Trial(job, ds, arguments).objection():
+    trial = Trial(job, ds, arguments)
+    if objection := trial.objection():
+        if trial.serves_lookups:
+            raise HarmsUpserts(job.index, objection)
         raise Failure(Outcome.NOTHING_TO_DO, f"{job.index} is not built, since {objection}")
 
 
@@ -45,6 +56,7 @@ class Trial:
         self.calls: Calls = json.loads(job.request["calls_json"])
         self.column = fieldpaths.spelled(ds, job.request["column_name"])
         self.path = fieldpaths.path(ds, self.column)
+        self.serves_lookups = False  # and only upserts are left to object
 
     def objection(self) -> str:
         verdict = self.of_texts() if self.calls.get("text") else self.of_values()
@@ -73,6 +85,7 @@ class Trial:
             return reads
         if reads.used and not faults.completes(self.ds, self.column, key):
             return reads
+        self.serves_lookups = reads.used
         return together([reads, self.of_upserts(writes, key)])
 
     def stands_in(self) -> bool:
@@ -105,7 +118,7 @@ class Trial:
         rows = upserts.unique(sample, key)
         if len(rows) <= (0 if is_learned else NEARLY_ALL * len(sample)):
             return Verdict()
-        kinds = writes.upserts(key)
+        kinds = writes.upserts(key, self.calls.get("whole_upserts"))
         has_nulls = any(sample[name].null_count for name in key) or any(kind.null_keys for kind in kinds)
         if has_nulls and faults.apply_to(self.job):
             return Verdict(harm=faults.DROPS)

@@ -36,7 +36,7 @@ def play(ds: LanceDataset, rows: pa.Table, key: Definitions, upsert: Upsert) -> 
     can_insert = all(field.nullable or field.name in sent for field in rows.schema)
     inserted = min(len(rows) - matched, math.ceil(upsert.inserted / scale)) if can_insert else 0
     kept = len(rows) - inserted
-    batch = rows.select(sent).take([*random.Random(0).sample(range(kept), matched), *range(kept, len(rows))])
+    batch = rows.select(sent).take([*places(kept, matched, upsert), *range(kept, len(rows))])
     definitions = {fieldpaths.quoted_name(name): arguments for name, arguments in key.items()}
     plain, indexed = (
         work(twin, list(key), batch, inserts=bool(inserted), deletes=upsert.deletes)
@@ -53,8 +53,26 @@ def play(ds: LanceDataset, rows: pa.Table, key: Definitions, upsert: Upsert) -> 
     row = batch.nbytes / len(batch)
     write = keys * (WRITTEN_ROW + row)
     join = scale * (plain.bytes_read + JOINED_ROW * kept)
-    lookup = keys * LOOKED_UP_KEY + upsert.matched * (indexed.bytes_read / matched + FETCHED_BYTE * row)
+    fetch = indexed.bytes_read / matched + FETCHED_BYTE * row * fetched_per_match(rows.select(list(key)), upsert)
+    lookup = keys * LOOKED_UP_KEY + upsert.matched * fetch
     return Verdict.of_work(call, write + join, write + lookup)
+
+
+def places(rows: int, matched: int, upsert: Upsert) -> list[int]:
+    """Draw the rows to match, in stretches as long as the application's."""
+    length = min(matched, math.ceil(upsert.matched / upsert.stretches))
+    starts = random.Random(0).sample(range(0, rows, length), math.ceil(matched / length))
+    return [place for start in starts for place in range(start, min(rows, start + length))][:matched]
+
+
+def fetched_per_match(keys: pa.Table, upsert: Upsert) -> float:
+    """Lance looks up each column of a key by itself, and fetches every row that has some of the sent values in all."""
+    sent = keys.take(places(len(keys), min(len(keys), upsert.matched), upsert))
+    fetched = keys
+    for name in keys.column_names:
+        wanted = set(miniature.keys_of(sent.select([name])))
+        fetched = fetched.filter([value in wanted for value in miniature.keys_of(fetched.select([name]))])
+    return len(fetched) / len(sent)
 
 
 def work(ds: LanceDataset, key: list[str], batch: pa.Table, *, inserts: bool, deletes: bool) -> Work:

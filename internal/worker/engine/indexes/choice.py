@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import itertools
 import math
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
@@ -14,6 +15,7 @@ from engine.indexes import parts
 from engine.indexes.build import COPIES
 from engine.indexes.candidates import CODES, NARROW, WHOLE, WIDE, Candidate, ladder, slow_builds
 from engine.indexes.forecast import forecast
+from engine.indexes.narrowing import Narrowing
 from engine.indexes.prices import FILTERED_PERCENT, Prices
 from engine.indexes.recipe import Recipe
 from engine.indexes.training import Trainer
@@ -39,6 +41,8 @@ RATE, ITERATIONS = 128, 15
 CENTROID_GRAPH, STRETCH = 1_000_000, 1.5
 PRICE = 1.5  # times the query time, which a recall that holds under filters may cost unasked
 GRAPH_PRICE = 3  # times the query time, up to which codes come first: each optimize and merge of a graph is slow
+KNOWN = "known"  # of a request's `unfiltered`; see indextype.Unfiltered
+NARROW_BUILDS = 2  # the others are kept for wider partitions
 
 
 class Chooser:
@@ -55,6 +59,14 @@ class Chooser:
         self.trial = functools.cache(self._trial)
         self.forecast = functools.cache(self._forecast)
         self.sample = functools.cache(functools.partial(Sample, space, workload))
+
+    @functools.cached_property
+    def narrowing(self) -> Narrowing:
+        return Narrowing(self.space, self.rows, self.bar, NARROW, self.probes)
+
+    def probes(self, partition: int) -> Trial | None:
+        """Try uncompressed partitions, which miss only what a search does not probe."""
+        return self.trial(Candidate("IVF_FLAT", partition), False)
 
     def recipes(self) -> Iterator[Recipe]:
         """Yield what is worth building, the best first."""
@@ -82,6 +94,8 @@ class Chooser:
         if self.bar.binds_filters:
             yield from self.cheapest(unpruned)
         else:
+            if self.job.request.get("unfiltered") == KNOWN:
+                yield from self.search(self.sparing(allowed), filters=False)
             yield from self.search((c for c in unpruned if self.affordable(c, allowed[0])), filters=True)
             yield from self.partitioned(allowed)
         too_large = [c for c in wanted if self.exceeds_budget(c)]
@@ -115,10 +129,30 @@ class Chooser:
     def partitioned(self, allowed: list[Candidate]) -> Iterator[Candidate]:
         """Yield those that hold without filters, in the order of the ladder."""
         fitting = self.distinct(self.within_budget(c) for c in allowed if not (c.graph and self.exceeds_budget(c)))
-        yield from self.search(filter(self.promising, fitting), filters=False)
+        yield from self.search(self.narrowed(filter(self.promising, fitting)), filters=False)
         if not self.recalls:  # none is promising, but the user is to hear what the best one reaches
             ranked = sorted(fitting, key=lambda c: (c.partition, c.finest_code, c.bits))
             yield from self.search(ranked[-1:], filters=False)
+
+    def sparing(self, allowed: list[Candidate]) -> Iterator[Candidate]:
+        """Yield the partitions that read so little that they are worth the loss of recall under filters."""
+        has_codes = any(c.bits for c in allowed)
+        usual = [c for c in allowed if c.partition == NARROW and bool(c.bits) == has_codes]
+        fitting = (c for c in usual if not self.exceeds_budget(c) and self.promising(c))
+        return filter(self.narrowing.saves, self.narrowed(fitting))
+
+    def narrowed(self, ladder: Iterable[Candidate]) -> Iterator[Candidate]:
+        """Put narrower partitions before the ladder's narrowest.
+
+        They find still less under a filter. So a table whose columns suggest filters gets none until it is watched.
+        """
+        is_wary = not self.job.request.get("unfiltered") and any(case.column for case in self.workload.filtered)
+        for (partition, _), alike in itertools.groupby(ladder, lambda c: (c.partition, bool(c.bits))):
+            group = list(alike) if partition == NARROW and not is_wary else []
+            for candidate in self.narrowing.candidates(group) if group else []:
+                if len(self.offered) < NARROW_BUILDS and self.fits(candidate):
+                    yield candidate
+            yield from group or alike
 
     def search(self, candidates: Iterable[Candidate], filters: bool) -> Iterator[Candidate]:
         """Yield those that clear the bar. One that barely does comes before a costly one, and before none."""
@@ -132,7 +166,9 @@ class Chooser:
             if self.bar.cleared(trial):
                 barely.clear()
                 yield candidate
-            elif self.bar.barely_cleared(trial, self.worth_an_even_chance(candidate)):
+            elif self.bar.barely_cleared(
+                self.narrowing.for_questions(candidate, trial), self.worth_an_even_chance(candidate)
+            ):
                 barely.append(candidate)
         yield from self.finest(barely)
 
@@ -145,11 +181,18 @@ class Chooser:
 
     def too_coarse(self, candidate: Candidate) -> bool:
         """Say whether fewer bits have missed the target by too much. A further bit halves the misses at best."""
-        misses = {
-            c.bits: 1 - recall for c, recall in self.recalls.items() if replace(c, bits=candidate.bits) == candidate
-        }
-        least = self.bar.aim if self.has_finer(candidate) else self.bar.target
-        return any(missed > (1 - least) * 2 ** (candidate.bits - bits) for bits, missed in misses.items())
+        loss = self.narrowing.loss
+
+        def is_alike(c: Candidate) -> bool:
+            are_narrow = max(c.partition, candidate.partition) < self.narrowing.widest
+            return (
+                replace(c, bits=candidate.bits, partition=candidate.partition if are_narrow else c.partition)
+                == candidate
+            )
+
+        misses = [(c.bits, 1 - recall - loss(c)) for c, recall in self.recalls.items() if is_alike(c)]
+        room = 1 - loss(candidate) - (self.bar.aim if self.has_finer(candidate) else self.bar.target)
+        return any(missed > room * 2 ** (candidate.bits - bits) for bits, missed in misses)
 
     def has_finer(self, candidate: Candidate) -> bool:
         """Say whether one more bit is allowed and cheap. It is then preferred to barely clearing the bar."""
@@ -163,7 +206,7 @@ class Chooser:
         cost = candidate.cost(self.space, self.rows)
         if not PRICE < cost <= PRICE * fastest.cost(self.space, self.rows):  # however much that one probes
             return cost <= PRICE
-        probes = self.trial(Candidate("IVF_FLAT", fastest.partition), False)
+        probes = self.probes(fastest.partition)
         return probes is not None and cost <= PRICE * fastest.cost(self.space, probes.probed * self.rows)
 
     def exceeds_budget(self, candidate: Candidate) -> bool:
@@ -285,12 +328,12 @@ class Chooser:
         if candidate.type in ("IVF_PQ", "IVF_HNSW_FLAT"):
             return True
         aim = max(self.bar.aim, self.bar.floor)
-        narrow = self.trial(Candidate("IVF_FLAT", NARROW), False)
+        narrow = self.probes(NARROW)
         if candidate.bits and candidate.partition > NARROW and narrow and narrow.unfiltered >= max(ALL_FOUND, aim):
             return False
         if candidate.graph or self.partitions(candidate) == 1:
             return True
-        probes = self.trial(Candidate("IVF_FLAT", candidate.partition), False)
+        probes = self.probes(candidate.partition)
         return not probes or min(probes.plain.value - probes.plain.error, probes.limited) >= min(aim, ALL_FOUND)
 
     def recipe(self, candidate: Candidate) -> Recipe:

@@ -14,7 +14,7 @@ from engine.indexes.parameters import column_of
 from engine.job import Job
 from engine.keys import faults
 from engine.lancelib import fieldpaths, tokenizers
-from engine.message import TABLE, Message, Reason, lancemaster
+from engine.message import TABLE, Message, Reason, lancemaster, note
 from engine.quality import columns
 from engine.safety import readers
 
@@ -59,11 +59,18 @@ def choose(job: Job, ds: LanceDataset) -> tuple[str, list[Message]]:
 
 def takes_bloom_filter(job: Job, ds: LanceDataset) -> bool:
     """Say whether the column is better off without a BTREE or a BITMAP, and a BLOOMFILTER is safe in their place."""
+    return faults.apply_to(job) and allows_bloom_filter(job, ds) and faults.avoids(job, ds, job.request["column_name"])
+
+
+def allows_bloom_filter(job: Job, ds: LanceDataset) -> bool:
     kind = column_of(job, ds).to_arrow().type
-    if not faults.apply_to(job) or not any(is_kind(kind) for is_kind in HASHED):
-        return False
-    is_safe = readers.Build(job, ds).flawless("BLOOMFILTER", {})
-    return is_safe and faults.avoids(job, ds, job.request["column_name"])
+    return any(is_kind(kind) for is_kind in HASHED) and readers.Build(job, ds).flawless("BLOOMFILTER", {})
+
+
+def stands_in(harm: str) -> Message:
+    """Say why a column has got a BLOOMFILTER."""
+    what = f"it is a BLOOMFILTER, which serves = and IN, and which upserts ignore; with a BTREE, {harm}"
+    return note(Reason.WRITES_SCAN, what)
 
 
 def has_few(values: pa.ChunkedArray) -> bool:

@@ -47,8 +47,23 @@ class Verifier:
 
     def build(self, passed: Drafts) -> Index:
         """Return a segment that has passed. The job has its measurement, or that of the last one that failed."""
+        try:
+            return self.first_passing(self.recipes(), passed)
+        except trial.HarmsUpserts as declined:
+            if not scalars.allows_bloom_filter(self.job, self.ds):
+                raise
+            self.job.warnings.append(scalars.stands_in(declined.harm))
+            try:
+                return self.first_passing(self.bloom_filter(), passed)
+            except Failure as failure:
+                raise declined if failure.outcome == Outcome.NOTHING_TO_DO else failure from None
+
+    def bloom_filter(self) -> Iterator[Recipe]:
+        yield self.checkpoint.resumed(requested(self.job, self.ds, "BLOOMFILTER"))
+
+    def first_passing(self, recipes: Iterator[Recipe], passed: Drafts) -> Index:
         objection = Message(Reason.INDEX_REJECTED, "")
-        for recipe in itertools.islice(self.recipes(), BUILDS):
+        for recipe in itertools.islice(recipes, BUILDS):
             trial.require(self.job, self.ds, recipe.arguments())
             faults.check_build(self.job, self.ds, recipe.type)
             with contextlib.closing(Drafts.of_build(self.job)) as drafts:
@@ -78,7 +93,7 @@ class Verifier:
     def recipes(self) -> Iterator[Recipe]:
         request = self.job.request
         if not self.chooses and request.get("guards_keys") and scalars.takes_bloom_filter(self.job, self.ds):
-            yield self.checkpoint.resumed(requested(self.job, self.ds, "BLOOMFILTER"))
+            yield from self.bloom_filter()
         elif not self.chooses:
             yield self.checkpoint.resumed(requested(self.job, self.ds))
         elif not descriptions.is_vector(request["index_type"].upper()):

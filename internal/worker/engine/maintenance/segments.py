@@ -84,7 +84,9 @@ class Index:
         counts = [tiers.segments_to_merge(self.segments, self.new_rows, floor // cost, new_bytes // cost)]
         room = self.job.request.get("merge_room_bytes", math.inf)
         idle = self.job.request.get("merge_only", False) and not self.new_rows  # only then does such a job get room
-        if not graph and tiers.pays_as_one(self.segments, self.new_rows, room, idle) and partitions() <= ALWAYS_PROBED:
+        narrow = ((self.description.details or {}).get("target_partition_size") or math.inf) < tiers.NARROW_ROWS
+        pays = not graph and tiers.pays_as_one(self.segments, self.new_rows, room, idle, narrow)
+        if pays and (partitions() > ALWAYS_PROBED if narrow else partitions() <= ALWAYS_PROBED):
             counts.insert(0, len(self.segments))
         for count in counts:
             held = COPIES * sum(s.size for s in self.segments[len(self.segments) - count :])

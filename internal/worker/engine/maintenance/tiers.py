@@ -31,6 +31,9 @@ WRITE_SHARE = 0.1  # of the new rows' bytes, up to which a segment below the flo
 # With several segments, Lance tests each row that a query probes against its segment's fragments. From so many rows on,
 # that costs a third of a query, which is worth a merge of much less growth.
 MANY_PROBED, GROWTH_IF_PROBED = 75_000, 1.1
+# Partitions of fewer rows are narrow. Each segment has all of their centroids, which are half of what a cold search
+# reads. That is worth the same merge.
+NARROW_ROWS = 3000
 CROWD = 25  # fragments that merging must save before a rule compacts
 DELETED_SHARE = 0.1  # of a fragment's rows; with more it is rewritten
 MAX_SEGMENTS = 10  # of one index
@@ -202,11 +205,14 @@ def worthwhile_tail(segments: list[Segment], new_rows: int, floor: int, new_byte
     return 0
 
 
-def pays_as_one(segments: list[Segment], new_rows: int, room: float, idle: bool) -> bool:
-    """Say whether to merge all of an index whose queries probe every row. `room` is what merges may still write."""
+def pays_as_one(segments: list[Segment], new_rows: int, room: float, idle: bool, narrow: bool = False) -> bool:
+    """Say whether to merge all of an index that is narrow, or whose queries probe every row.
+
+    `room` is what merges may still write.
+    """
     largest = max(segments, key=lambda s: s.rows)
     rows = new_rows + sum(s.rows for s in segments)
-    if not largest.rows or rows < max(MANY_PROBED, 0 if idle else GROWTH_IF_PROBED * largest.rows):
+    if not largest.rows or rows < max(0 if narrow else MANY_PROBED, 0 if idle else GROWTH_IF_PROBED * largest.rows):
         return False
     return 0 < largest.size * rows / largest.rows <= min(room, FULL_SEGMENT)
 

@@ -16,7 +16,7 @@ from engine.lancelib import descriptions, fieldpaths, pages
 from engine.message import Message, Reason
 from engine.outcome import share
 from engine.protocol import Measurement, QueryOptions
-from engine.quality import columns, filters, options, vectors
+from engine.quality import columns, filters, options, truth, vectors
 from engine.quality.space import GOOD_GRAPHS, Space
 from engine.quality.workload import Workload, draw
 
@@ -28,7 +28,7 @@ MANY_ROWS = 100_000  # from which the exact search is a stage of its own
 
 
 class Exam:
-    """The queries of a job. All indexes of a column get the same, so one pass finds their exact neighbours."""
+    """The queries of a job. The indexes of a column share them, and so the pass that finds their neighbours."""
 
     def __init__(self, job: Job, ds: LanceDataset) -> None:
         self.job, self.ds = job, ds
@@ -36,7 +36,7 @@ class Exam:
         self.done = self.total = 0  # indexes, where a job measures several
         self._fetches = True  # whole rows can be read
         self._rows = ds.count_rows()
-        self._workloads: dict[tuple[str, str, bool], Workload] = {}
+        self._workloads: dict[tuple[str, str, bool, bool], Workload] = {}
 
     @contextmanager
     def timed(self) -> Iterator[None]:
@@ -48,8 +48,8 @@ class Exam:
 
     def workload(self, space: Space, few: bool = False) -> Workload:
         """Return the queries of a column. Few are drawn only if the job has no more yet."""
-        key = (space.column, space.metric, False)
-        key = key if key in self._workloads else (space.column, space.metric, few)
+        subject = (space.column, space.metric, truth.moves(space))
+        key = (*subject, few and (*subject, False) not in self._workloads)
         if key not in self._workloads:
             with self.timed():
                 table = replace(space, ds=self.ds, segments=None)

@@ -1,14 +1,15 @@
 """Makes the filters under which a vector index is tested.
 
 Lance probes the partitions near a query, and further ones only until enough rows have passed the filter. So recall
-falls where a filter keeps few rows, and most where it keeps those of another part of the space.
+falls where a filter keeps few rows, and most where it keeps those of another part of the space. A graph is the
+opposite: Lance searches it exactly below a tenth of its rows, so only wide filters show what it misses.
 """
 
 from __future__ import annotations
 
 import itertools
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 import pyarrow as pa
@@ -24,13 +25,17 @@ from engine.quality.query import K
 from engine.quality.selection import Selection, in_share
 from engine.quality.space import Space
 
-SHARES = (0.1, 0.01, 0.001)
+SHARES = (0.4, 0.1, 0.01, 0.001)
 HANDFUL = 6  # rows: fewer than a query asks for
 COLUMNS, VALUES, SAMPLE = 4, 8, 256
+HALVED = 2  # columns, which also get wide filters
 GUESSED, SAMPLED = 2, 32  # columns without an index: so many are tested, of so many that are looked at
 MOST_ROWS = 2_000_000  # of a larger table, the filters choose from a random share
 FILTERING = ("BTREE", "BITMAP", "ZONEMAP", "BLOOMFILTER", "LABEL_LIST")
 BATCH = 65_536
+HALVES = ("<", ">=")
+
+Conditions = Callable[[str, pa.Array], list[str]]  # writes filters on a column, from a sample of its values
 
 
 @dataclass(frozen=True)
@@ -45,12 +50,13 @@ class Prefilter:
 def choose(space: Space, named: Sequence[str]) -> list[Prefilter]:
     """Return random filters, and those of the named columns, or else of the columns that an application may use."""
     share = min(1, MOST_ROWS / space.ds.count_rows())
-    real = [
-        Prefilter(f"a value of {column} unlike the query's", selections, column)
-        for column in [spelled(space.ds, name) for name in named] or likely_columns(space.ds)
-        if (selections := by_value(space.ds, column, share))
-    ]
-    return [*random_filters(space.ds, share), *real]
+    found = random_filters(space.ds, share)
+    for place, column in enumerate([spelled(space.ds, name) for name in named] or likely_columns(space.ds)):
+        if selections := by_value(space.ds, column, share, conditions):
+            found.append(Prefilter(f"a value of {column} unlike the query's", selections, column))
+        if place < HALVED and len(selections) > len(HALVES) and (wide := by_value(space.ds, column, share, halves)):
+            found.append(Prefilter(f"half of the values of {column}, without the query's", wide, column))
+    return found
 
 
 def random_filters(ds: LanceDataset, most: float) -> list[Prefilter]:
@@ -101,11 +107,11 @@ def is_category(ds: LanceDataset, column: str) -> bool:
     return 1 < len(values.unique()) <= len(values) // 2
 
 
-def by_value(ds: LanceDataset, column: str, share: float) -> list[Selection]:
+def by_value(ds: LanceDataset, column: str, share: float, written: Conditions) -> list[Selection]:
     """Select rows by sampled values of a column. One that cannot be read or compared gives no selection."""
     try:
         values = columns.sample(ds, fieldpaths.quoted(column), SAMPLE)["value"].combine_chunks()
-        tests = {f"test{i}": where for i, where in enumerate(conditions(fieldpaths.quoted(column), values))}
+        tests = {f"test{i}": where for i, where in enumerate(written(fieldpaths.quoted(column), values))}
         selections = {name: Selection() for name in tests}
         for batch in ds.scanner(tests, with_row_id=True, batch_size=BATCH, **STREAMED).to_batches() if tests else []:
             kept = in_share(batch["_rowid"], share)
@@ -129,6 +135,15 @@ def conditions(column: str, values: pa.Array) -> list[str]:
         bounds = predicates.spaced(predicates.literals(values), VALUES + 1)
         return [f"{column} >= {low} AND {column} < {high}" for low, high in itertools.pairwise(bounds)]
     return [f"{column} = {value}" for value in predicates.spaced(ranked, VALUES)]
+
+
+def halves(column: str, values: pa.Array) -> list[str]:
+    """Write two filters that share the values between them."""
+    if pa.types.is_list(values.type) or pa.types.is_large_list(values.type):
+        labels = by_frequency(pc.list_flatten(values))
+        return [f"array_has_any({column}, [{', '.join(labels[start::2])}])" for start in (0, 1)]
+    known = predicates.literals(values)
+    return [f"{column} {operator} {known[len(known) // 2]}" for operator in HALVES]
 
 
 def by_frequency(values: pa.Array) -> list[str]:

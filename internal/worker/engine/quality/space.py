@@ -43,6 +43,7 @@ class Space:
     segments: list[str] | None = None  # of the index to search, where the column has several
     large_pages: bool = False  # so a search without the index would exceed the budget
     exhaustive: bool = False  # a search goes through all rows of the index, whatever its limit and its filter
+    graph: bool = False  # the index links each stored vector to its neighbours, so that is too easy a query
     batched: bool = False  # queries share searches, since the job has no room to cache the index
     threads: int = THREADS  # searches at a time
 

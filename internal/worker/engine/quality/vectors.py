@@ -98,7 +98,7 @@ def searched(space: Space, index: IndexDescription) -> Space:
     threads = max(1, min(space.threads, budget.current().cache // max(loads, 1)))
     exhaustive = is_exhaustive(type_of(index), count) and not space.multivector
     batched = uncached and type_of(index) != "IVF_RQ"  # whose batches find rows that a single query misses
-    return replace(space, exhaustive=exhaustive, batched=batched, threads=threads)
+    return replace(space, exhaustive=exhaustive, graph="HNSW" in type_of(index), batched=batched, threads=threads)
 
 
 def is_exhaustive(index_type: str, partitions: int) -> bool:
@@ -142,6 +142,8 @@ def examine(request: Request, space: Space, index: IndexDescription, workload: W
     graded = truth.hardest(lists)
     recall = truth.recall(graded)
     found |= {"queries": len(graded), "recall": round(recall.value, 4), "recall_error": round(recall.error, 4)}
+    if truth.moves(space) and not request.get("queries"):
+        found["moved_queries"] = True
     if wrong := flaw(space, graded, recall.value):
         return found | {"wrong": wrong}
     found |= scores.error(lists, scores.correction(request, space, index))

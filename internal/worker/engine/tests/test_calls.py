@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import time
 from datetime import timedelta
 from pathlib import Path
 
@@ -11,10 +12,12 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
-from engine.calls import miniature
+from engine.calls import logged, miniature
 from engine.indexes import verified
 from engine.outcome import Outcome
 from engine.tests.test_engine import request, run
+from engine.tests.test_recall import column as vectors_of
+from engine.tests.test_recall import embeddings
 
 ROWS = 6000
 LIKE_A_SCAN = {"base_tokenizer": "simple", "with_position": "true", "max_token_length": "65536"} | dict.fromkeys(
@@ -56,8 +59,13 @@ def objection(uri, column="id", kind="BTREE", properties=None, reader="15.0.0", 
     files = set(Path(uri).rglob("*.*"))
     more = {"index_name": f"{column}_idx", "properties_json": json.dumps(properties or {}), "oldest_reader": reader}
     ended = run(request(uri, "CREATE", column, kind, calls_json=json.dumps(calls), **more))
-    if ended["outcome"] == Outcome.DONE:
+    if ended["outcome"] == Outcome.DONE and ended["measurements"][0]["type"] == kind:
         return ""
+    if ended["outcome"] == Outcome.DONE:
+        (found,) = ended["measurements"]
+        assert (found["type"], "secret" in str(found["notices"])) == ("BLOOMFILTER", False)
+        lance.dataset(uri).drop_index(more["index_name"])
+        return found["notices"][0].detail
     assert (ended["outcome"], set(Path(uri).rglob("*.*"))) == (Outcome.NOTHING_TO_DO, files), ended
     assert "secret" not in ended["message"]
     return ended["message"]
@@ -77,7 +85,8 @@ HISTORIES = {
     "many that resemble one of whole rows": ([(MIXED,), *[(OLD, ["id", "text", "vector"])] * 4], "send only"),
     "some columns before many new rows": ([(OLD, PARTIAL), *[([9001 + 2 * i],) for i in range(33)]], "send only"),
     "large batches": ([(range(5, ROWS + 50, 3),)], "an upsert of 2,015 rows would take about"),
-    "one large batch": ([(range(5, ROWS + 50, 3),), (MIXED,), (OLD,)], ""),
+    "a large batch among small ones": ([(range(5, ROWS + 50, 3),), (MIXED,), (OLD,)], "an upsert of 2,015 rows"),
+    "one before many": ([(range(5, ROWS + 50, 3),), *[([5, 9001 + i],) for i in range(33)]], "an upsert of 2,015 rows"),
     "deleting the unmatched": ([(MIXED, None, "id", "id = 77")], "for none of the application's calls"),
 }
 
@@ -104,6 +113,90 @@ def test_the_harm_is_real_and_shows_after_the_index_is_dropped(uri):
     assert len(ds.get_fragment(0).data_files()) == 2
     ds.drop_index("id_idx")
     assert "upserts send only id, vector" in objection(uri, key=["id"], operators=["equals"])
+
+
+@pytest.mark.parametrize(("operator", "gets_one"), [("equals", True), ("range", False)])
+def test_lookups_get_an_index_that_partial_upserts_ignore(uri, operator, gets_one):
+    upsert(uri, OLD, PARTIAL)
+    run(request(uri, calls_json=json.dumps({"key": ["id"], "operators": [operator]})))
+    upsert(uri, [5], PARTIAL)
+    ds = lance.dataset(uri)
+    assert ("(BloomFilter)" in ds.scanner(filter="id = 7").explain_plan()) == gets_one
+    assert [len(fragment.data_files()) for fragment in ds.get_fragments()] == [1] * len(ds.get_fragments())
+
+
+def test_an_upsert_of_some_columns_during_the_build_leaves_a_bloom_filter(uri, monkeypatch):
+    monkeypatch.setattr(verified, "check_files", lambda *_: upsert(uri, OLD, PARTIAL))
+    ended = run(request(uri, calls_json='{"key": ["id"], "operators": ["equals"]}'))
+    assert (ended["measurements"][0]["type"], len(list(Path(uri).glob("_indices/*")))) == ("BLOOMFILTER", 1)
+
+
+def embed_again(uri, ids):
+    """Upsert whole rows of which only the vector differs."""
+    ds = lance.dataset(uri)
+    source = ds.to_table(filter=f"id IN {tuple(ids)}").drop_columns("vector")
+    ds.merge_insert("id").when_matched_update_all().execute(
+        source.append_column("vector", rows(ids, ds.version)["vector"])
+    )
+
+
+# Each step is a second of the application's clock. Capitals are upserts that the log has shown: E sends whole rows with
+# other vectors, t only the text, e only the vector, and F fails.
+LOGGED = {
+    "no log": ("eee", False),
+    "all in the log": ("EEE", True),
+    "more of the same afterwards": ("EEeeeeeeee", True),
+    "and before": ("eeeeEE", True),
+    "another writer in between": ("EeeeeE", False),
+    "another shape before": ("tEE", False),
+    "another shape afterwards": ("EEt", False),
+    "a failed one, and much later another's": ("F" + " " * 99 + "t", False),
+}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("steps", "proven"), LOGGED.values(), ids=LOGGED)
+def test_a_log_proves_whole_rows(uri, monkeypatch, steps, proven):
+    committed = {}
+    for second, step in enumerate(steps, 1000):
+        if step in "Eet":
+            upsert(uri, OLD, ["id", "text"]) if step == "t" else embed_again(uri, OLD)
+            committed[lance.dataset(uri).version] = second + 0.5
+    monkeypatch.setattr(logged, "written", lambda _, version: committed.get(version, 0))
+    seconds = [second for second, step in enumerate(steps, 1000) if step.isupper()]
+    seen = seconds and {"first_ms": 1000 * seconds[0], "last_ms": 1000 * seconds[-1], "count": len(seconds)}
+
+    said = objection(uri, key=["id"], **({"whole_upserts": seen} if seen else {}))
+
+    assert ("seem to send only" in said, not said) == (not proven, proven), said
+
+
+def test_a_bloom_filter_gives_way_to_a_proven_btree(uri):
+    began = int(1000 * time.time())
+    embed_again(uri, OLD)
+    calls = {"key": ["id"], "operators": ["equals"]}
+    proof = {"whole_upserts": {"first_ms": began, "last_ms": began, "count": 1}}
+    steps = [("CREATE", calls), ("REPLACE", calls), ("REPLACE", calls | proof)]
+    ends = [run(request(uri, mutation, calls_json=json.dumps(given))) for mutation, given in steps]
+    assert [ended["measurements"][0]["type"] for ended in ends] == ["BLOOMFILTER", "BLOOMFILTER", "BTREE"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("scatters", [False, True])
+def test_each_shape_of_upsert_is_played(tmp_path, scatters):
+    def parts(numbers, edition):
+        vectors = vectors_of(embeddings(len(numbers), edition, dimension=64))
+        return pa.table({"doc": numbers // 20, "part": numbers % 20, "vector": vectors})
+
+    ds = lance.write_dataset(parts(np.arange(26_000), 0), tmp_path)
+    shapes = [np.arange(60) + 600 * number for number in range(9)]
+    shapes += np.split(np.random.default_rng(0).choice(26_000, 1000, replace=False), 4) * scatters
+    for numbers in shapes:
+        ds.merge_insert(["doc", "part"]).when_matched_update_all().execute(parts(numbers, ds.version))
+
+    said = objection(ds.uri, "part", key=["doc", "part"])
+
+    assert ("an upsert of 250 rows would take" in said, bool(said)) == (scatters, scatters), said
 
 
 def test_a_key_that_was_not_learned_is_spared_too(uri):

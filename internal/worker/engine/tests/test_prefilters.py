@@ -76,7 +76,7 @@ def test_a_check_filters_on_the_indexed_columns(uri):
     measured(named(uri, "IVF_SQ", properties=PARTITIONED))
     lance.dataset(uri).create_scalar_index("Kind", "BITMAP")
     found = measured(checked(uri, index_name="idx"))
-    (real,) = [result for result in found["filters"] if result.get("column") == "Kind"]
+    (real,) = [result for result in found["filters"] if result["filter"].startswith("a value of Kind")]
     assert mean_of(real) == pytest.approx(in_another_category(uri), abs=2 * real["recall_error"])
     assert found["filter_options"]["nprobes"] == PARTITIONS
 
@@ -132,9 +132,44 @@ NUMBERS = range(600)
 )
 def test_filters_on_any_column(tmp_path, values, sizes):
     ds = lance.write_dataset(pa.table({"a b": values, "vector": column(VECTORS[:600])}), tmp_path / "t")
-    found = [kind for kind in prefilters.choose(Space(ds, "vector", "l2"), ["a b"]) if kind.column]
+    found = [kind for kind in prefilters.choose(Space(ds, "vector", "l2"), ["a b"]) if "a value" in kind.name]
     seen = {len(selection.ids) for kind in found for selection in kind.selections}
     assert (seen <= sizes, bool(seen)) == (True, bool(sizes))
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        pa.array([f"it's {i % 200}" for i in NUMBERS]),
+        pa.array([str(i % 30) for i in NUMBERS]).dictionary_encode(),
+        pa.array([[f"t{i % 50}"] for i in NUMBERS]),
+        pa.array(NUMBERS, pa.timestamp("s")),
+    ],
+    ids=["strings", "dictionary", "labels", "times"],
+)
+def test_wide_filters_on_any_column(tmp_path, values):
+    ds = lance.write_dataset(pa.table({"a b": values, "vector": column(VECTORS[:600])}), tmp_path / "t")
+    wide = prefilters.choose(Space(ds, "vector", "l2"), ["a b"])[-1]
+    assert [len(selection.ids) for selection in wide.selections] == pytest.approx([300, 300], abs=70)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("reader", ["11.0.0", "15.0.0"])
+def test_a_graph_is_reported_as_new_queries_find_it_under_filters_of_each_width(tmp_path, monkeypatch, reader):
+    monkeypatch.setattr(truth, "QUERIES", 200)
+    points = np.random.default_rng(0).normal(size=(10_200, 24)).astype(np.float32)
+    vectors, queries = points[200:], points[:200]
+    ids = np.arange(len(vectors))
+    ds = lance.write_dataset(pa.table({"id": ids, "tenant": ids % 100, "vector": column(vectors)}), tmp_path / "t")
+    ds.create_index("vector", "IVF_HNSW_FLAT", name="idx", num_partitions=1, m=20, ef_construction=50)
+    beam = {"ef": 15} if reader == "11.0.0" else {}
+
+    found = measured(checked(ds.uri, index_name="idx", oldest_reader=reader, filter_columns=["tenant"]))
+
+    def under(tenants):
+        return held_out_recall(ds, vectors, queries, lambda _: (f"tenant < {tenants}", ids % 100 < tenants), **beam)
+
+    assert found["filtered_recall"] == pytest.approx(min(map(under, (5, 20, 50, 95))), abs=0.03)
 
 
 @pytest.mark.long
@@ -149,6 +184,6 @@ def test_a_filter_that_cannot_be_tested_is_named(tmp_path, name):
 @pytest.mark.long
 def test_reported_filters_are_on_the_tables_own_categories(uri):
     found = measured(named(uri, "IVF_SQ", properties=PARTITIONED))
-    (real,) = [result for result in found["filters"] if "column" in result]
-    assert real["column"] == "Kind"
+    real, wide = (result for result in found["filters"] if "column" in result)
+    assert (real["column"], wide["column"]) == ("Kind", "Kind")
     assert mean_of(real) == pytest.approx(in_another_category(uri), abs=2 * real["recall_error"])

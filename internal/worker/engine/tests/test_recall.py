@@ -270,7 +270,7 @@ def test_the_shortlist_changes_no_distance(tmp_path, monkeypatch, metric):
     assert shortlist.possible(space)
     monkeypatch.setattr(truth, "QUERIES", 16)
     drawn = workload.draw(space, {})
-    assert (len(drawn.plain) >= 16, len(drawn.filtered)) == (True, 3)
+    assert (len(drawn.plain) >= 16, len(drawn.filtered)) == (True, 4)
     for query in [*drawn.plain, *drawn.with_near_copies, *drawn.long, *(q for c in drawn.filtered for q in c.queries)]:
         exact = [distance for _, distance in space.search(query, space.exactly).hits]
         assert list(query.nearest.values())[: query.k] == pytest.approx(exact, rel=1e-4, abs=1e-5)

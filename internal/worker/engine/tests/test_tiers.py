@@ -139,12 +139,21 @@ def test_segments_stay_few_and_are_rarely_rewritten(overhead, floor, most, rewri
 def test_an_index_that_is_probed_whole_stays_one_segment(tmp_path, monkeypatch, partitions, new, room, left, idle):
     monkeypatch.setattr(tiers, "MANY_PROBED", 1000)
     ds = lance.write_dataset(rows(3000), tmp_path)
-    ds.create_index("vector", "IVF_FLAT", name="idx", num_partitions=partitions)
+    ds.create_index("vector", "IVF_FLAT", name="idx", num_partitions=partitions, target_partition_size=3000)
     lance.write_dataset(rows(new, 3000), ds.uri, mode="append")
     keep(ds.uri, "OPTIMIZE", oldest_reader="15.0.0", merge_floor_bytes=1, merge_room_bytes=room)
     assert len(segments(ds.uri)["idx"]) == left
     keep(ds.uri, "OPTIMIZE", oldest_reader="15.0.0", merge_floor_bytes=1, merge_room_bytes=room, merge_only=True)
     assert len(segments(ds.uri)["idx"]) == idle
+
+
+@pytest.mark.parametrize(("new", "room", "left"), [(400, 10**6, 1), (400, 1000, 2), (200, 10**6, 2)])
+def test_narrow_partitions_stay_one_segment(tmp_path, new, room, left):
+    ds = lance.write_dataset(rows(3000), tmp_path)
+    ds.create_index("vector", "IVF_FLAT", name="idx", num_partitions=8, target_partition_size=375)
+    lance.write_dataset(rows(new, 3000), ds.uri, mode="append")
+    keep(ds.uri, "OPTIMIZE", oldest_reader="15.0.0", merge_floor_bytes=1, merge_room_bytes=room)
+    assert len(segments(ds.uri)["idx"]) == left
 
 
 @pytest.mark.sampled

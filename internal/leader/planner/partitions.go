@@ -1,0 +1,54 @@
+package planner
+
+import (
+	"fmt"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+// Narrow partitions save a search with an empty cache most of its bytes, and fail a filter that keeps few rows. So an index gets
+// them on evidence that no search filters, and loses them with that evidence.
+
+const (
+	// leastColdBytes is what a search must read before narrower partitions can save enough.
+	leastColdBytes = 2_000_000
+	// repaidAfter is how many times its column an index has to be searched through until the saving pays for a build.
+	repaidAfter = 1000
+)
+
+// noFilters returns the evidence that no search of an index has a prefilter.
+func (p *planner) noFilters(q IndexQuality, st job.IndexStatus, now times.Millis) indextype.Unfiltered {
+	if len(q.Filters) > 0 || p.Level < indextype.UnfilteredLevel {
+		return ""
+	}
+	return p.Usage.Unfiltered(p.Rule, st.Column, now)
+}
+
+// lostEvidence reports whether an index has given up its recall under filters, and a filter was seen since, or the owner has taken
+// that back. A watch that has merely ended changes nothing.
+func (p *planner) lostEvidence(q IndexQuality, st job.IndexStatus) bool {
+	gaveUp := st.Quality.Unfiltered == indextype.UnfilteredKnown && st.Quality.Partitions() > health.AlwaysProbed
+	return gaveUp && p.measures() && q.Goal.Choose && q.Current != nil && p.noFilters(q, st, 0) != indextype.UnfilteredKnown
+}
+
+// readsTooMuch says why an index that was chosen without such evidence is worth choosing again, or nothing. The owner's word is
+// enough. Otherwise the searches so far must have been enough to repay the build.
+func (p *planner) readsTooMuch(q IndexQuality, st job.IndexStatus, dimension int64) string {
+	partitions := int64(st.Quality.Partitions())
+	cold := q.Current.ColdBytes
+	switch {
+	case st.Quality.Unfiltered == indextype.UnfilteredKnown, p.noFilters(q, st, times.MillisOf(p.Now)) != indextype.UnfilteredKnown:
+		return ""
+	case partitions == 0 || p.report.Rows/partitions < health.NarrowRows || cold < leastColdBytes || indextype.Type(st.Type).Takes("m"):
+		return ""
+	}
+	const valueBytes = 4
+	searched := float64(p.Usage.SearchCount(st.Column)) * float64(cold)
+	if !p.Rule.Unfiltered && searched < repaidAfter*valueBytes*float64(dimension*p.report.Rows) {
+		return ""
+	}
+	return fmt.Sprintf("no search has a filter, and one with an empty cache reads %.1f MB", float64(cold)/1e6)
+}
