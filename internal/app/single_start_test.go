@@ -2,7 +2,6 @@ package app_test
 
 import (
 	"context"
-	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/test/programs"
 	"github.com/lancemaster/lancemaster/internal/worker/stub"
 )
 
@@ -31,10 +31,8 @@ func TestAJobWaitsWhileTheWorkerStarts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", app.AnyPort)
-	check(err)
-	check(l.Close())
-	c := apitest.Client(t, client.Config{Addresses: []string{l.Addr().String()}, Timeout: time.Minute})
+	address := programs.FreeAddresses(t, 1)[0]
+	c := apitest.Client(t, client.Config{Addresses: []string{address}, Timeout: time.Minute})
 	folder, build := t.TempDir(), demo(t)
 	check(os.CopyFS(filepath.Join(folder, "a.lance"), os.DirFS(build.Table)))
 	build.Table = "local/a"
@@ -43,7 +41,7 @@ func TestAJobWaitsWhileTheWorkerStarts(t *testing.T) {
 
 	var id job.ID
 	s, err := app.StartSingle(t.Context(), app.SingleOptions{
-		Tables: folder, DataDir: folder + "/.lancemaster", Listen: l.Addr().String(), Stub: true,
+		Tables: folder, DataDir: folder + "/.lancemaster", Listen: address, Stub: true,
 		Backend: slowBackend{backend, func() {
 			if answer, err := c.Submit(t.Context(), build); err != nil {
 				t.Error(err)

@@ -103,7 +103,8 @@ def main() -> None:
         copies = folder / "tables"
         copies.mkdir()
         os.environ.update(stack.enter_context(s3(folder)))
-        os.environ["AWS_ENDPOINT"] = stack.enter_context(latency.relayed(os.environ["AWS_ENDPOINT"], S3_LATENCY)).endpoint
+        relay = stack.enter_context(latency.relayed(os.environ["AWS_ENDPOINT"], S3_LATENCY))
+        os.environ["AWS_ENDPOINT"] = relay.endpoint
         client = stack.enter_context(Client.of(options.lancedb))
         writers = [stack.enter_context(Client.of(options.lancedb)) for _ in range(options.writers)]
         for rows in options.rows:

@@ -23,7 +23,7 @@ def main() -> int:
     parser.add_argument("--rows", type=int, default=500_000)
     parser.add_argument("--only", default="")
     args = parser.parse_args()
-    tables = {"choice": choice.TABLES, "cold": cold.TABLES, "keys": keys.APPLICATIONS}
+    tables = {"choice": list(choice.TABLES), "cold": list(cold.TABLES), "keys": list(keys.APPLICATIONS)}
     known = ("calls", "scalars", "wrapper", *(f"{mode} {name}" for mode, names in tables.items() for name in names))
     modes = [mode for mode in known if re.search(args.only, mode)]
     if not modes:

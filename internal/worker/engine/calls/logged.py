@@ -22,7 +22,8 @@ LONGEST = 60  # seconds from the plan of an upsert to its commit
 
 def versions(ds: LanceDataset, seen: WholeUpserts, upserts: Callable[[range], Iterator[int]]) -> list[int]:
     """`upserts` yields those of some versions that may be upserts, in their order."""
-    first, last = seen["first_ms"] // 1000, seen["last_ms"] // 1000
+    first = float(seen["first_ms"] // 1000)
+    last = float(seen["last_ms"] // 1000)
     start = bisect.bisect_left(range(ds.version + 1), first, lo=1, key=lambda version: written(ds, version))
     later = range(start, ds.version + 1)
     found = list(itertools.islice(upserts(later[:MOST_VERSIONS]), seen["count"] + 1))

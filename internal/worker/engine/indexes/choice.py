@@ -129,7 +129,7 @@ class Chooser:
     def partitioned(self, allowed: list[Candidate]) -> Iterator[Candidate]:
         """Yield those that hold without filters, in the order of the ladder."""
         fitting = self.distinct(self.within_budget(c) for c in allowed if not (c.graph and self.exceeds_budget(c)))
-        yield from self.search(self.narrowed(filter(self.promising, fitting)), filters=False)
+        yield from self.search(filter(self.promising, self.narrowed(fitting)), filters=False)
         if not self.recalls:  # none is promising, but the user is to hear what the best one reaches
             ranked = sorted(fitting, key=lambda c: (c.partition, c.finest_code, c.bits))
             yield from self.search(ranked[-1:], filters=False)
@@ -138,8 +138,9 @@ class Chooser:
         """Yield the partitions that read so little that they are worth the loss of recall under filters."""
         has_codes = any(c.bits for c in allowed)
         usual = [c for c in allowed if c.partition == NARROW and bool(c.bits) == has_codes]
-        fitting = (c for c in usual if not self.exceeds_budget(c) and self.promising(c))
-        return filter(self.narrowing.saves, self.narrowed(fitting))
+        for candidate in self.narrowed(usual):
+            if self.narrowing.saves(candidate) and self.promising(candidate) and not self.exceeds_budget(candidate):
+                yield candidate
 
     def narrowed(self, ladder: Iterable[Candidate]) -> Iterator[Candidate]:
         """Put narrower partitions before the ladder's narrowest.
@@ -148,11 +149,11 @@ class Chooser:
         """
         is_wary = not self.job.request.get("unfiltered") and any(case.column for case in self.workload.filtered)
         for (partition, _), alike in itertools.groupby(ladder, lambda c: (c.partition, bool(c.bits))):
-            group = list(alike) if partition == NARROW and not is_wary else []
-            for candidate in self.narrowing.candidates(group) if group else []:
-                if len(self.offered) < NARROW_BUILDS and self.fits(candidate):
-                    yield candidate
-            yield from group or alike
+            group = list(alike)
+            if partition == NARROW and not is_wary:
+                narrow = filter(self.fits, self.narrowing.candidates(group))
+                yield from itertools.takewhile(lambda _: len(self.offered) < NARROW_BUILDS, narrow)
+            yield from group
 
     def search(self, candidates: Iterable[Candidate], filters: bool) -> Iterator[Candidate]:
         """Yield those that clear the bar. One that barely does comes before a costly one, and before none."""
@@ -163,12 +164,11 @@ class Chooser:
             if self.too_coarse(candidate) or not (trial := self.trial(candidate, filters)):
                 continue
             self.recalls[candidate] = trial.worst if self.bar.binds_filters else trial.unfiltered
+            doubted = self.narrowing.for_questions(candidate, trial)
             if self.bar.cleared(trial):
                 barely.clear()
                 yield candidate
-            elif self.bar.barely_cleared(
-                self.narrowing.for_questions(candidate, trial), self.worth_an_even_chance(candidate)
-            ):
+            elif self.bar.barely_cleared(doubted, self.worth_an_even_chance(candidate)):
                 barely.append(candidate)
         yield from self.finest(barely)
 
@@ -184,11 +184,9 @@ class Chooser:
         loss = self.narrowing.loss
 
         def is_alike(c: Candidate) -> bool:
-            are_narrow = max(c.partition, candidate.partition) < self.narrowing.widest
-            return (
-                replace(c, bits=candidate.bits, partition=candidate.partition if are_narrow else c.partition)
-                == candidate
-            )
+            """Narrow partitions of any size compare, once the misses of their probes are set apart."""
+            compares = c.partition == candidate.partition or max(c.partition, candidate.partition) < NARROW
+            return compares and (c.type, c.density) == (candidate.type, candidate.density)
 
         misses = [(c.bits, 1 - recall - loss(c)) for c, recall in self.recalls.items() if is_alike(c)]
         room = 1 - loss(candidate) - (self.bar.aim if self.has_finer(candidate) else self.bar.target)

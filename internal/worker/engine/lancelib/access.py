@@ -5,11 +5,13 @@ from __future__ import annotations
 
 import functools
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import lance
 from lance import LanceDataset, Transaction
-from lance.namespace import DescribeTableRequest, RestNamespace
+
+if TYPE_CHECKING:  # lance.namespace takes longer to load than all of the engine, and only vended keys need it
+    from lance.namespace import RestNamespace
 
 URL = "lancemaster.keyring_url"
 TOKEN = "lancemaster.keyring_token"
@@ -25,6 +27,8 @@ def is_vended(options: Options) -> bool:
 @functools.lru_cache(maxsize=1)
 def keyring(url: str, token: str) -> RestNamespace:
     """Return Lance's own client. One in Python would need the GIL, which some of Lance's calls keep."""
+    from lance.namespace import RestNamespace  # noqa: PLC0415
+
     return RestNamespace(uri=url, **{"header.Authorization": token})
 
 
@@ -43,6 +47,8 @@ def current(options: Options) -> Options:
     """
     if not options or not is_vended(options):
         return options
+    from lance.namespace import DescribeTableRequest  # noqa: PLC0415
+
     described = keyring(options[URL], options[TOKEN]).describe_table(DescribeTableRequest(id=TABLE_ID))
     return dict(described.storage_options or {})
 

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import functools
 import operator
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 VARINT = 0
@@ -11,6 +12,7 @@ DELIMITED = 2
 WIDTHS = {1: 8, 5: 4}  # of the other wire types
 ONE_BYTE = 127  # the largest number that takes one
 NUMBER_AND_VALUE = operator.itemgetter(0, 1)
+REMEMBERED, LONGEST_REMEMBERED = 128, 16 << 10  # messages, and the bytes of one
 
 
 def mapped(message: bytes, number: int, change: Callable[[bytes], bytes]) -> bytes:
@@ -36,7 +38,22 @@ def encoded(number: int) -> bytes:
 
 def fields(message: bytes) -> Iterator[tuple[int, Any]]:
     """Yield the number and the value of each field, which is an integer or bytes."""
-    return map(NUMBER_AND_VALUE, located(message))
+    return map(NUMBER_AND_VALUE, parsed(message))
+
+
+def parsed(message: bytes) -> Iterable[tuple[int, Any, int]]:
+    """Return what `located` yields. The guards of a job read the same few messages many times, so those are cached."""
+    if len(message) > LONGEST_REMEMBERED:
+        return located(message)
+    try:
+        return remembered(message)
+    except (LookupError, ValueError):  # a caller may need the fields before the damage
+        return located(message)
+
+
+@functools.lru_cache(maxsize=REMEMBERED)
+def remembered(message: bytes) -> tuple[tuple[int, Any, int], ...]:
+    return tuple(located(message))
 
 
 def located(message: bytes, at: int = 0) -> Iterator[tuple[int, Any, int]]:
@@ -88,7 +105,7 @@ def varint(message: bytes, at: int) -> tuple[int, int]:
 
 
 def repeated(message: bytes, number: int) -> list[bytes]:
-    return [value for n, value, _ in located(message) if n == number]
+    return [value for n, value, _ in parsed(message) if n == number]
 
 
 def replaced(message: bytes, values: Mapping[int, int | bytes | None]) -> bytes:
@@ -113,7 +130,7 @@ def canonical(message: bytes) -> bytes:
 def pieces(message: bytes) -> Iterator[tuple[int, bytes]]:
     """Yield the number of each field, and all of its bytes."""
     start = 0
-    for number, _, end in located(message):
+    for number, _, end in parsed(message):
         yield number, message[start:end]
         start = end
 

@@ -20,6 +20,7 @@ from engine.lancelib import (
     deletions,
     derived,
     disk,
+    durability,
     errors,
     manifest,
     protobuf,
@@ -222,8 +223,10 @@ def fetch_legacy_segments(table: Table, stored: ManifestFile, old: set[int], fol
 
 
 def cloned(table: Table, stored: ManifestFile) -> tuple[Staged, LanceDataset]:
+    """The clone's own files are thrown away, and its segments are synced as the table adopts them."""
     staged = Staged(table, stored, b"")
-    return staged, access.dataset(staged.address, table.options, session=remap.session())
+    options = table.options and {name: value for name, value in table.options.items() if name != durability.OPTION}
+    return staged, access.dataset(staged.address, options, session=remap.session())
 
 
 def with_details(table: Table, ds: LanceDataset, stored: ManifestFile) -> ManifestFile:
