@@ -167,8 +167,8 @@ struct TLanceIndexJobDispatch {
    */
   20044: optional string others_json
   /**
-   * With choose: the evidence that no search has a prefilter. With "known", the index need not hold its
-   * recall under one. "so_far" only says that the table's columns are no reason to expect one.
+   * With choose: the evidence that no search has a prefilter. With "watched" or "stated", the index need
+   * not hold its recall under one. "so_far" only overrules what the table's columns suggest.
    */
   20045: optional string unfiltered
 }

@@ -119,9 +119,9 @@ var _ = shared.GoUnusedProtection__
 //
 // a writer that cannot retry, unless its last commit fell into "held_ms", the span of the last hold.
 // With "default_retention", a cleanup keeps the table's lance.auto_cleanup.older_than if that is longer.
-//   - Unfiltered: With choose: the evidence that no search has a prefilter. With "known", the index need not hold its
+//   - Unfiltered: With choose: the evidence that no search has a prefilter. With "watched" or "stated", the index need
 //
-// recall under one. "so_far" only says that the table's columns are no reason to expect one.
+// not hold its recall under one. "so_far" only overrules what the table's columns suggest.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`

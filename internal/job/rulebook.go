@@ -206,7 +206,7 @@ func (m *Mandate) withdrawn(r *Record, now *rule.Rule) string {
 		return "has no deadline for erasure"
 	case s.Mutation == mutation.Cleanup && now.FreshHandles && !m.Rule.FreshHandles: // see FreshHandles
 		return "no longer " + keepsForHandles
-	case s.Goal.Unfiltered == indextype.UnfilteredKnown && (len(now.UseOf(s.Column).Filters) > 0 || m.Rule.Unfiltered && !now.Unfiltered):
+	case s.Goal.Unfiltered.IsKnown() && len(now.UseOf(s.Column).Filters) > 0, s.Goal.Unfiltered == indextype.UnfilteredStated && !now.Unfiltered:
 		return "expects filters in the searches of " + s.Column
 	case !asked.StillAsksFor(&m.Rule):
 		return "no longer asks for this index on " + s.Column

@@ -56,8 +56,10 @@ type Quality struct {
 
 	// Unfiltered is that of the goal of its build.
 	Unfiltered indextype.Unfiltered `cbor:"17,keyasint,omitzero" level:"7"`
-	// AwaitsProof marks a BLOOMFILTER that stands in for a BTREE, since nothing had proven which columns the upserts send.
-	AwaitsProof bool `cbor:"18,keyasint,omitzero" level:"7"`
+	// StandsIn marks a BLOOMFILTER that was built since a BTREE might have harmed upserts. HadProof says that its trial had some
+	// that a log had shown to send whole rows.
+	StandsIn bool `cbor:"18,keyasint,omitzero" level:"7"`
+	HadProof bool `cbor:"19,keyasint,omitzero" level:"7"`
 }
 
 // Author says who has wanted an index. Empty: nobody has looked yet.
@@ -209,7 +211,7 @@ func (q Quality) afterBuild(r *Record) Quality {
 	next.AskedExact = goal.Choose && goal.ExactDistances
 	next.FilteredPercent = goal.FilteredPercent
 	next.Unfiltered = goal.Unfiltered
-	next.AwaitsProof = goal.LacksProof && !r.Spec.GuardsKeys && m.Type == string(indextype.BloomFilter)
+	next.StandsIn, next.HadProof = standsIn(&r.Spec, m)
 	next.GraphMissed = m.GraphMissed || goal.SkipGraphs
 	next.MetricSource = r.Spec.MetricSource
 	next.Repaired = r.Creator == ActorSystem && (q.wrongRows() || q.Repaired)
@@ -244,6 +246,12 @@ func (q Quality) afterBuild(r *Record) Quality {
 	s.Version = cmp.Or(r.Result.Commit.Version, r.Snapshot.DatasetVersion+1)
 	s.Transaction = r.Result.Commit.Transaction
 	return next.with(s)
+}
+
+// standsIn returns Quality.StandsIn and Quality.HadProof of a build.
+func standsIn(s *Spec, m Measurement) (is, hadProof bool) {
+	is = s.Goal.Upgradable && !s.GuardsKeys && m.Type == string(indextype.BloomFilter)
+	return is, is && s.Goal.Calls != nil && s.Goal.Calls.Whole.Count > 0
 }
 
 // wrongRows reports whether the newest sample found more than distances of another scale.

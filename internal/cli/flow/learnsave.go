@@ -123,7 +123,7 @@ func (l *Learner) noteRound(ctx context.Context, err error) {
 // add keeps what was seen of a table. Only its first entry that calls for an index can make it a rule, so one that a person removes
 // stays away. The flags go along with that, and again for each further column that is searched.
 func (l *Learner) add(t *watchedTable, seen usage.Seen) {
-	if len(seen.Calls)+len(seen.Searches) == 0 && seen.Upserts == (usage.Upserts{}) {
+	if len(seen.Calls)+len(seen.Searches) == 0 && seen.Upserts.IsZero() {
 		return
 	}
 	e := inbox.Entry{Report: usage.Report{Seen: seen, Table: t.content.Locator, ID: client.NewRequestID()}, Root: t.root}

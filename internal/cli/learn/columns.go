@@ -22,17 +22,6 @@ func (t *Table) known(conditions []predicate.Condition) (list []predicate.Condit
 	return list
 }
 
-// noteKey keeps the key of some upserts, if the table has all of its columns.
-func (t *Table) noteKey(columns []string) {
-	var key []string
-	for _, column := range columns {
-		key = append(key, t.path(column))
-	}
-	if len(t.Key) == 0 && !slices.Contains(key, "") {
-		t.Key = key
-	}
-}
-
 // searched returns the column of a vector search, or nothing if that cannot be told.
 func (t *Table) searched(q planlog.Query) string {
 	if x, found := t.indexNamed(q.Index); found {

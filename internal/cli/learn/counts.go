@@ -2,10 +2,12 @@ package learn
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
@@ -37,7 +39,7 @@ func (t *Table) counted(c Call, q planlog.Query) usage.Seen {
 		if !c.searchesIndex && (c.Kind == usage.Search || t.alone || !t.reader.Before(namesTextTables)) {
 			searches.ScannedAt = q.LastAt
 		}
-		if len(q.Conditions)+len(q.Verbatim) > 0 && !q.Postfilter && c.Kind == usage.Search {
+		if q.HasPrefilter() && c.Kind == usage.Search {
 			searches.FilteredAt = q.LastAt
 		}
 		seen.Searches = []usage.Searches{searches}
@@ -45,13 +47,25 @@ func (t *Table) counted(c Call, q planlog.Query) usage.Seen {
 	return seen
 }
 
-// sentColumns returns what the plans of some upserts show.
-func sentColumns(q planlog.Query) usage.Seen {
-	if q.Partial {
-		return usage.Seen{Upserts: usage.Upserts{PartialAt: q.LastAt}}
+// upserts returns what their plans show, unless the table lacks a column of their key.
+func (t *Table) upserts(q planlog.Query) (seen usage.Seen) {
+	var key []string
+	for _, column := range q.Key {
+		key = append(key, t.path(column))
+		seen.Learned = append(seen.Learned, rule.Use{Column: t.path(column), Key: true})
 	}
-	whole := indextype.WholeUpserts{First: int64(q.FirstAt), Last: int64(q.LastAt), Count: q.Count}
-	return usage.Seen{Upserts: usage.Upserts{Whole: whole}}
+	if len(key) == 0 || len(key) > usage.MaxKey || slices.Contains(key, "") {
+		return usage.Seen{}
+	}
+	if len(t.Key) == 0 {
+		t.Key = key
+	}
+	if q.Partial {
+		seen.Upserts.Partial = []indextype.PartialUpserts{{Key: key, Last: int64(q.LastAt)}}
+	} else {
+		seen.Upserts.Whole = indextype.WholeUpserts{First: int64(q.FirstAt), Last: int64(q.LastAt), Count: q.Count}
+	}
+	return seen
 }
 
 // handle is whether the searches of one column in this log use an index by now. The log may be that of several processes, of which

@@ -186,7 +186,8 @@ func TestWhatTheLogShowsOfUpserts(t *testing.T) {
 	}{
 		"a series":              {[]planlog.Query{upserts(1, 2, 3), upserts(9, 9, 1)}, "{1000 9000 4}"},
 		"a pause":               {[]planlog.Query{upserts(1, 2, 3), upserts(900, 900, 1)}, "{900000 900000 1}"},
-		"a long series":         {[]planlog.Query{upserts(1, 2, 50), upserts(3, 4, 9)}, "{3000 4000 9}"},
+		"a long series":         {[]planlog.Query{upserts(1, 2, 50), upserts(5, 6, 9)}, "{5000 6000 9}"},
+		"one without a gap":     {[]planlog.Query{upserts(1, 2, 50), upserts(3, 4, 9)}, "{1000 4000 59}"},
 		"two instances":         {[]planlog.Query{upserts(1, 8, 50), upserts(3, 4, 9)}, "{1000 8000 59}"},
 		"some columns":          {[]planlog.Query{partial, upserts(9, 9, 1)}, "{0 0 0}"},
 		"some columns long ago": {[]planlog.Query{partial, upserts(week+9, week+9, 1)}, "{604809000 604809000 1}"},
@@ -195,7 +196,7 @@ func TestWhatTheLogShowsOfUpserts(t *testing.T) {
 
 		seen := table.AddQueries(c.log...)
 
-		if got := fmt.Sprint(seen.Upserts.Proof()); got != c.want || !slices.Equal(table.Key, []string{"Tenant"}) || len(seen.Calls) > 0 {
+		if got := fmt.Sprint(seen.Upserts.Proof()); got != c.want || !rule.UseIn(seen.Learned, "Tenant").Key || len(seen.Calls) > 0 {
 			t.Errorf("%s: got %s and the key %q, want %s", name, got, table.Key, c.want)
 		}
 	}

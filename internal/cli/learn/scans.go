@@ -80,6 +80,8 @@ func (t *Table) explainCondition(c *Call, condition predicate.Condition, tasks [
 		why = cmp.Or(t.planned(condition.Column, tasks), noIndex)
 	case !answers(x, condition.Operator):
 		why = fmt.Sprintf("%s is of the type %s, which does not answer this", x.Name, x.Type)
+	case c.Kind == usage.Upsert && x.Type == string(indextype.BloomFilter):
+		why = x.Name + " is a BLOOMFILTER, which serves only lookups"
 	case c.FromHistory:
 		c.Indexes = with(c.Indexes, x.Name)
 		return

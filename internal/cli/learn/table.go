@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -83,8 +84,7 @@ func (t *Table) AddQueries(queries ...planlog.Query) (seen usage.Seen) {
 	var calls []Call
 	for _, q := range queries {
 		if q.Kind == planlog.Upsert { // the history counts them, since the log lacks those that use an index
-			seen = seen.Plus(sentColumns(q))
-			t.noteKey(q.Key)
+			seen = seen.Plus(t.upserts(q))
 			continue
 		}
 		q.Count = q.Queries(t.Fragments)
@@ -96,7 +96,7 @@ func (t *Table) AddQueries(queries ...planlog.Query) (seen usage.Seen) {
 		}
 	}
 	sortCalls(calls)
-	seen.Learned = t.uses(calls)
+	seen.Learned = rule.Union(t.uses(calls), seen.Learned)
 	for i := range seen.Searches {
 		t.follow(&seen.Searches[i])
 	}

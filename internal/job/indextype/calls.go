@@ -14,6 +14,14 @@ type Calls struct {
 	Filters   []string             `cbor:"4,keyasint,omitzero" json:"filters,omitzero" doc:"the columns by which those prefilter"`
 
 	Whole WholeUpserts `cbor:"5,keyasint,omitzero" json:"whole_upserts,omitzero" level:"7" doc:"that a log has shown to send all columns"`
+	// Partial may have other keys than Key.
+	Partial []PartialUpserts `cbor:"6,keyasint,omitzero" json:"partial_upserts,omitzero" level:"7" doc:"that it has shown to send only some"`
+}
+
+// PartialUpserts are those with one key.
+type PartialUpserts struct {
+	Key  []string `cbor:"1,keyasint" json:"key"`
+	Last int64    `cbor:"2,keyasint,omitzero" json:"last_ms" doc:"since 1970"`
 }
 
 // WholeUpserts are a series of upserts, by the times of their plans. The application's clock also dates its commits, so a worker

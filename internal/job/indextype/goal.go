@@ -43,10 +43,10 @@ type Goal struct {
 	FilteredPercent int32 `cbor:"11,keyasint,omitzero" json:"filtered_percent,omitzero" level:"6" doc:"of the application's searches, how many have a prefilter; missing: half"`
 	SkipGraphs      bool  `cbor:"12,keyasint,omitzero" json:"skip_graphs,omitzero" level:"6" doc:"an HNSW graph of the whole table has missed this target before, so the worker builds none"`
 
-	// LacksProof is set beside Calls if no log has shown which columns the upserts send.
-	LacksProof bool `cbor:"15,keyasint,omitzero" json:"-" level:"7"`
+	// Upgradable says that a BLOOMFILTER, if the trial of Calls leads to one, may later give way to a BTREE.
+	Upgradable bool `cbor:"15,keyasint,omitzero" json:"-" level:"7"`
 
-	Unfiltered Unfiltered `cbor:"14,keyasint,omitzero" json:"unfiltered,omitzero" level:"7" enum:"so_far,known" doc:"the evidence that no search has a prefilter; if that is known, the worker may choose partitions that fail one"`
+	Unfiltered Unfiltered `cbor:"14,keyasint,omitzero" json:"unfiltered,omitzero" level:"7" enum:"so_far,watched,stated" doc:"the evidence that no search has a prefilter; unless that is so_far, the worker may choose partitions that fail one"`
 }
 
 // IsZero reports whether nothing is asked for.

@@ -9,6 +9,11 @@ type Unfiltered string
 const (
 	// UnfilteredSoFar says that searches were seen, and none had one. That only overrules what the table's columns suggest.
 	UnfilteredSoFar Unfiltered = "so_far"
-	// UnfilteredKnown says that they were watched for long, or that the owner says so. The index may then give up its recall under filters.
-	UnfilteredKnown Unfiltered = "known"
+	// UnfilteredWatched says that they were watched for long.
+	UnfilteredWatched Unfiltered = "watched"
+	// UnfilteredStated is the word of the table's owner.
+	UnfilteredStated Unfiltered = "stated"
 )
+
+// IsKnown reports whether the evidence lets an index give up its recall under filters.
+func (u Unfiltered) IsKnown() bool { return u == UnfilteredWatched || u == UnfilteredStated }

@@ -95,7 +95,8 @@ func (s Seen) AddsKinds(earlier Seen) bool {
 	isNewlyFiltered := func(some Searches) bool {
 		return some.FilteredAt != 0 && earlier.SearchesOf(some.Column, some.Metric).FilteredAt == 0
 	}
-	if s.Upserts.HasProof() != earlier.Upserts.HasProof() || slices.ContainsFunc(s.Searches, isNewlyFiltered) {
+	if s.Upserts.HasProof() != earlier.Upserts.HasProof() || len(s.Upserts.Partial) > len(earlier.Upserts.Partial) ||
+		slices.ContainsFunc(s.Searches, isNewlyFiltered) {
 		return true
 	}
 	return len(earlier.Calls) < maxCalls && slices.ContainsFunc(s.Calls, func(c Call) bool {

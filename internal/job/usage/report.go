@@ -49,6 +49,9 @@ func (r Report) columns() (names []string) {
 	for _, s := range r.Searches {
 		names = append(names, s.Column)
 	}
+	for _, some := range r.Upserts.Partial {
+		names = append(names, some.Key...)
+	}
 	return names
 }
 

@@ -15,9 +15,31 @@ const (
 )
 
 // Unfiltered returns the evidence that a column's searches have no prefilter. One that was seen overrules the owner. A watch that
-// has ended long before now is no longer evidence; with now = 0 it still is. The rule is the one in force, or nil.
+// has ended long before now is no longer evidence. The rule is the one in force, or nil.
 func (t *Table) Unfiltered(r *rule.Rule, column string, now times.Millis) indextype.Unfiltered {
-	var all Searches
+	all := t.allSearches(column)
+	count := t.SearchCount(column)
+	isLong := all.FirstAt != 0 && all.LastAt.Time().Sub(all.FirstAt.Time()) >= longWatch && count >= manySearches
+	switch {
+	case t.HasFilters(r, column):
+		return ""
+	case r != nil && r.Unfiltered:
+		return indextype.UnfilteredStated
+	case isLong && now.Time().Sub(all.LastAt.Time()) <= longWatch:
+		return indextype.UnfilteredWatched
+	case count > 0:
+		return indextype.UnfilteredSoFar
+	}
+	return ""
+}
+
+// HasFilters reports whether a search of a column was ever seen to have a prefilter.
+func (t *Table) HasFilters(r *rule.Rule, column string) bool {
+	return t.allSearches(column).FilteredAt != 0 || len(r.UseOf(column).Filters) > 0
+}
+
+// allSearches returns the times of a column's vector searches, whatever their metric.
+func (t *Table) allSearches(column string) (all Searches) {
 	for _, s := range t.Value().Searches {
 		if s.Metric != "" && (rule.Use{Column: column}).IsOf(s.Column) {
 			all.FirstAt = min(cmp.Or(all.FirstAt, s.FirstAt), s.FirstAt)
@@ -25,17 +47,7 @@ func (t *Table) Unfiltered(r *rule.Rule, column string, now times.Millis) indext
 			all.FilteredAt = max(all.FilteredAt, s.FilteredAt)
 		}
 	}
-	count := t.SearchCount(column)
-	isLong := all.FirstAt != 0 && all.LastAt.Time().Sub(all.FirstAt.Time()) >= longWatch && count >= manySearches
-	switch {
-	case all.FilteredAt != 0 || len(r.UseOf(column).Filters) > 0:
-		return ""
-	case r != nil && r.Unfiltered, isLong && now.Time().Sub(all.LastAt.Time()) <= longWatch:
-		return indextype.UnfilteredKnown
-	case count > 0:
-		return indextype.UnfilteredSoFar
-	}
-	return ""
+	return all
 }
 
 // SearchCount returns how many vector searches of a column were seen.

@@ -46,7 +46,9 @@ func (a *assembler) line(raw string, sent int) bool {
 		return true
 	}
 	lead := plain(raw[:start])
-	a.open(&plan{record: recordOf(title), at: headerTime(raw[start:]), lead: strings.Clone(lead[:min(len(lead), 2*maxPrefix)]), unsent: strings.Clone(unsent)})
+	p = &plan{record: recordOf(title), at: headerTime(raw[start:]), lead: strings.Clone(lead[:min(len(lead), 2*maxPrefix)]), unsent: strings.Clone(unsent)}
+	p.hasFreeText = p.record != executed // the conditions of an upsert have unquoted values
+	a.open(p)
 	return true
 }
 

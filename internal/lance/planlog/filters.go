@@ -39,8 +39,18 @@ func (q *Query) readFilters(nodes []*node) {
 		whole = parts
 	}
 	q.Conditions = predicate.Sorted(slices.DeleteFunc(append(q.Conditions, whole...), func(c predicate.Condition) bool { return isVirtual(c.Column) }))
+	q.OtherFilter = q.Kind == Search && len(q.Conditions)+len(q.Verbatim) == 0 && slices.ContainsFunc(nodes, limitsRows)
 	q.Indexed = sorted(q.Indexed)
 	q.ScalarIndexes = sorted(q.ScalarIndexes)
+}
+
+// limitsRows reports whether a node is a scan with a filter, or a search of an index that has the passing rows as a second input.
+func limitsRows(n *node) bool {
+	if n.is("ANNSubIndex") {
+		return len(n.children) > 1
+	}
+	full, _ := n.filters()
+	return n.isScan() && full != ""
 }
 
 func (q *Query) readIndexQuery(n *node) []predicate.Condition {

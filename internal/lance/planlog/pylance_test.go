@@ -63,7 +63,7 @@ def upsert(source, where=None):
     table.merge_insert(["doc", "my part"]).when_matched_update_all(where).when_not_matched_insert_all().execute(source)
     print("    the application's own line", flush=True)
 upsert(rows)
-upsert(rows, "target.text != 'secret'")
+upsert(rows, "target.text != 'a\nsecret\n\n\nsecret'")
 upsert(rows.drop_columns("text"))
 upsert(rows.set_column(3, "meta", pa.array([{"a": 5}])))
 table.merge_insert("doc").when_not_matched_insert_all().execute(rows.select(["doc"]))
@@ -86,5 +86,29 @@ table.merge_insert("doc").when_not_matched_insert_all().execute(rows.select(["do
 		equal(t, strings.Join(got, "; "), "upsert[doc my part] false 2; upsert[doc my part] true 1")
 		equal(t, rest.String(), strings.Repeat("    the application's own line\n", 4))
 		equal(t, r.Stats().Unreadable, 0)
+	}
+}
+
+func TestAFilterOnRowIDsIsAPrefilter(t *testing.T) {
+	const application = `
+import os, sys
+os.dup2(1, 2)
+import lance, pyarrow as pa
+vectors = pa.array([[float(i), 2.0] for i in range(300)], pa.list_(pa.float32(), 2))
+table = lance.write_dataset(pa.table({"vector": vectors}), sys.argv[1])
+for indexed in False, True:
+    if indexed:
+        table.create_index("vector", "IVF_FLAT", num_partitions=1)
+        table.insert(pa.table({"vector": vectors}))
+    for limit, where in (1, None), (2, "_rowid IN (1, 5)"):
+        table.to_table(nearest={"column": "vector", "q": [1, 1], "k": limit}, filter=where, prefilter=True)
+`
+	t.Setenv(PylanceVariable, Setting)
+
+	got := readAll(string(pylance.Run(t, "-c", application, filepath.Join(t.TempDir(), "t.lance")))).queries
+
+	searches := slices.DeleteFunc(got, func(q Query) bool { return q.Kind != Search })
+	if len(searches) != 4 || slices.ContainsFunc(searches, func(q Query) bool { return q.HasPrefilter() != (q.MaxLimit == 2) }) {
+		t.Errorf("got %+v", searches)
 	}
 }

@@ -48,7 +48,8 @@ type Query struct {
 	IndexedTexts []string `json:"indexed_texts,omitempty"` // the columns of those indexes; older releases name none
 
 	Conditions    []predicate.Condition `json:"conditions,omitempty"`
-	Verbatim      []predicate.Condition `json:"verbatim,omitempty"` // see [predicate.Verbatim]
+	Verbatim      []predicate.Condition `json:"verbatim,omitempty"`     // see [predicate.Verbatim]
+	OtherFilter   bool                  `json:"other_filter,omitempty"` // a search has a prefilter that Conditions lack, as on _rowid
 	Postfilter    bool                  `json:"postfilter,omitempty"`
 	ScalarIndexes []string              `json:"scalar_indexes,omitempty"` // older releases name none
 	Indexed       []string              `json:"indexed,omitempty"`        // the columns that scalar indexes answer
@@ -71,6 +72,11 @@ func (q *Query) Shape() string {
 	plain.MaxLimit = 0
 	key, _ := json.Marshal(plain) // it has only texts and numbers
 	return string(key)
+}
+
+// HasPrefilter reports whether a search is limited to some rows.
+func (q *Query) HasPrefilter() bool {
+	return q.OtherFilter || len(q.Conditions)+len(q.Verbatim) > 0 && !q.Postfilter
 }
 
 // Queries returns how many queries the plans stand for, on a table of so many fragments.

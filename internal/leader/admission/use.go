@@ -48,8 +48,10 @@ func (s *Service) takeCalls(p *plan) {
 	goal := &p.spec.Goal
 	goal.Calls = s.ruleOf(p).CallsFor(p.spec.Column, p.spec.IndexType)
 	if goal.Calls != nil && p.spec.IndexType.MatchesKeys() && p.level >= indextype.UnfilteredLevel {
-		goal.Calls.Whole = s.usageOf(p).Value().Upserts.Proof()
-		goal.LacksProof = goal.Calls.Whole.Count == 0
+		logged := s.usageOf(p).Value().Upserts
+		goal.Calls.Whole = logged.Proof()
+		goal.Calls.Partial = logged.Partial
+		goal.Upgradable = true
 	}
 }
 

@@ -20,18 +20,26 @@ const (
 )
 
 // noFilters returns the evidence that no search of an index has a prefilter.
-func (p *planner) noFilters(q IndexQuality, st job.IndexStatus, now times.Millis) indextype.Unfiltered {
+func (p *planner) noFilters(q IndexQuality, st job.IndexStatus) indextype.Unfiltered {
 	if len(q.Filters) > 0 || p.Level < indextype.UnfilteredLevel {
 		return ""
 	}
-	return p.Usage.Unfiltered(p.Rule, st.Column, now)
+	return p.Usage.Unfiltered(p.Rule, st.Column, times.MillisOf(p.Now))
 }
 
-// lostEvidence reports whether an index has given up its recall under filters, and a filter was seen since, or the owner has taken
-// that back. A watch that has merely ended changes nothing.
-func (p *planner) lostEvidence(q IndexQuality, st job.IndexStatus) bool {
-	gaveUp := st.Quality.Unfiltered == indextype.UnfilteredKnown && st.Quality.Partitions() > health.AlwaysProbed
-	return gaveUp && p.measures() && q.Goal.Choose && q.Current != nil && p.noFilters(q, st, 0) != indextype.UnfilteredKnown
+// expectsFilters says why an index that has given up its recall under filters must get that back, or nothing. A watch that has
+// merely ended is no reason.
+func (p *planner) expectsFilters(q IndexQuality, st job.IndexStatus) string {
+	built := st.Quality.Unfiltered
+	switch {
+	case !built.IsKnown() || st.Quality.Partitions() <= health.AlwaysProbed || !p.measures() || !q.Goal.Choose || q.Current == nil:
+		return ""
+	case len(q.Filters) > 0 || p.Usage.HasFilters(p.Rule, st.Column):
+		return "its searches have filters now"
+	case built == indextype.UnfilteredStated && !p.noFilters(q, st).IsKnown():
+		return "its rule no longer says unfiltered"
+	}
+	return ""
 }
 
 // readsTooMuch says why an index that was chosen without such evidence is worth choosing again, or nothing. The owner's word is
@@ -40,7 +48,7 @@ func (p *planner) readsTooMuch(q IndexQuality, st job.IndexStatus, dimension int
 	partitions := int64(st.Quality.Partitions())
 	cold := q.Current.ColdBytes
 	switch {
-	case st.Quality.Unfiltered == indextype.UnfilteredKnown, p.noFilters(q, st, times.MillisOf(p.Now)) != indextype.UnfilteredKnown:
+	case st.Quality.Unfiltered.IsKnown(), !p.noFilters(q, st).IsKnown():
 		return ""
 	case partitions == 0 || p.report.Rows/partitions < health.NarrowRows || cold < leastColdBytes || indextype.Type(st.Type).Takes("m"):
 		return ""

@@ -25,12 +25,13 @@ const (
 func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
 	q := p.quality(st.Name)
 	_, known := q.Recall()
+	expected := p.expectsFilters(q, st)
 	switch {
 	case p.report.Rows < health.FewRows:
 	case p.estimatesDespiteRule(q, st):
 		return "its distances are estimates", "the application's queries need exact distances, and " + st.Quality.Baseline.Type + " estimates distances"
-	case p.lostEvidence(q, st):
-		return "its searches may have filters", "the index was chosen for searches without a filter, and would lose rows under one"
+	case expected != "":
+		return expected, "the index was chosen for searches without a filter, and would lose rows under one"
 	case !p.measures(), !p.Rule.Allows(mutation.Check) && q.Low == "", q.Current != nil && !known:
 		return p.mostlyNew(st)
 	case q.Low != "" && !asGoodAsBuilt(q, st.Quality):

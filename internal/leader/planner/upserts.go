@@ -40,10 +40,16 @@ func (p *planner) findKey() []Chore {
 	}}
 }
 
-// earnsBTree reports whether a log has now proven what a BLOOMFILTER was waiting for. The worker tries the BTREE again.
+// earnsBTree reports whether a log has proven whole rows since a BLOOMFILTER stood in for a BTREE. If a trial has failed despite
+// such a proof, the next one waits for upserts of a week later.
 func (p *planner) earnsBTree(x rule.Index, st job.IndexStatus) bool {
 	isOurs := p.optional(x) && p.builtByJob(st.Name) && p.quality(st.Name).Current != nil
-	return st.Quality.AwaitsProof && isOurs && p.Usage.Value().Upserts.HasProof() && !p.reader.Before(job.SafeUpserts)
+	if !st.Quality.StandsIn || !isOurs || p.reader.Before(job.SafeUpserts) {
+		return false
+	}
+	proof := p.Usage.Value().Upserts.Proof()
+	latest := min(times.Millis(proof.Last), times.MillisOf(p.Now)) // the application's clock may be ahead
+	return proof.Count > 0 && (!st.Quality.HadProof || latest.Time().Sub(st.TrainedAt.Time()) > harmMemory)
 }
 
 // keyIndexes returns the indexes of our jobs through which upserts find their rows. Without a learned key, all that could.

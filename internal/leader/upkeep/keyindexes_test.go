@@ -111,7 +111,9 @@ func TestABloomFilterBecomesABTreeOnceALogProvesWholeRows(t *testing.T) {
 		now := time.Now().UnixMilli()
 		return usage.Upserts{Whole: indextype.WholeUpserts{First: now, Last: now, Count: 1}}
 	}
-	partial := func() usage.Upserts { return usage.Upserts{PartialAt: times.MillisOf(time.Now())} }
+	partial := func() usage.Upserts {
+		return usage.Upserts{Partial: []indextype.PartialUpserts{{Key: []string{"id"}, Last: time.Now().UnixMilli()}}}
+	}
 	for name, c := range map[string]struct {
 		logged []func() usage.Upserts
 		passes bool
@@ -121,6 +123,7 @@ func TestABloomFilterBecomesABTreeOnceALogProvesWholeRows(t *testing.T) {
 		"whole rows":        {[]func() usage.Upserts{whole, whole}, true, []string{"BLOOMFILTER", "BTREE"}},
 		"some columns, too": {[]func() usage.Upserts{partial, whole}, true, []string{"BLOOMFILTER"}},
 		"the trial fails":   {[]func() usage.Upserts{whole, whole}, false, []string{"BLOOMFILTER", "BLOOMFILTER"}},
+		"and a week later":  {slices.Repeat([]func() usage.Upserts{whole}, 10), false, []string{"BLOOMFILTER", "BLOOMFILTER", "BLOOMFILTER"}},
 	} {
 		play(t, func(w *world) {
 			w.largeTable(readers.CurrentLance)

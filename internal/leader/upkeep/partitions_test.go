@@ -44,7 +44,7 @@ func (w *world) choosingPartitions(coldBytes int64) {
 	w.writtenBy(readers.CurrentLance)
 	w.amend = func(r *job.Record, end *job.Complete) {
 		partitions := 1
-		if r.Spec.Goal.Unfiltered == indextype.UnfilteredKnown {
+		if r.Spec.Goal.Unfiltered.IsKnown() {
 			partitions = 200
 		}
 		for i := range end.Measurements {
@@ -55,7 +55,8 @@ func (w *world) choosingPartitions(coldBytes int64) {
 }
 
 func TestRecallUnderFiltersIsGivenUpOnlyOnEvidence(t *testing.T) {
-	const soFar, known, safe = indextype.UnfilteredSoFar, indextype.UnfilteredKnown, indextype.Unfiltered("")
+	const soFar, watched, stated = indextype.UnfilteredSoFar, indextype.UnfilteredWatched, indextype.UnfilteredStated
+	const safe = indextype.Unfiltered("")
 	const many, large = 100_000, 40_000_000
 	says := func(w *world, unfiltered bool) {
 		r := vectorRule()
@@ -69,17 +70,18 @@ func TestRecallUnderFiltersIsGivenUpOnlyOnEvidence(t *testing.T) {
 		want      []indextype.Unfiltered // of the builds after the first
 	}{
 		"a short watch":             {large, func(w *world) { w.watch(5, many) }, nil},
-		"a long one":                {large, func(w *world) { w.watch(20, many) }, []indextype.Unfiltered{known}},
+		"a long one":                {large, func(w *world) { w.watch(20, many) }, []indextype.Unfiltered{watched}},
 		"few searches":              {large, func(w *world) { w.watch(20, 10) }, nil},
 		"too few to repay a build":  {3_000_000, func(w *world) { w.watch(20, 60) }, nil},
 		"one filter, long ago":      {large, func(w *world) { w.watch(1, 1, ""); w.watch(20, many) }, nil},
-		"the watch ends afterwards": {large, func(w *world) { w.watch(9, many); w.wait(60 * day) }, []indextype.Unfiltered{known}},
-		"a filter comes later":      {large, func(w *world) { w.watch(9, many); w.watch(1, 1, "tenant") }, []indextype.Unfiltered{known, safe}},
-		"an unreadable one":         {large, func(w *world) { w.watch(9, many); w.watch(1, 1, "") }, []indextype.Unfiltered{known, safe}},
-		"the owner says so":         {large, func(w *world) { says(w, true) }, []indextype.Unfiltered{known}},
+		"the watch ends afterwards": {large, func(w *world) { w.watch(9, many); w.wait(60 * day) }, []indextype.Unfiltered{watched}},
+		"one search scans":          {large, func(w *world) { w.watch(9, many); w.scanned("t", "l2") }, []indextype.Unfiltered{watched}},
+		"a filter comes later":      {large, func(w *world) { w.watch(9, many); w.watch(1, 1, "tenant") }, []indextype.Unfiltered{watched, safe}},
+		"an unreadable one":         {large, func(w *world) { w.watch(9, many); w.watch(1, 1, "") }, []indextype.Unfiltered{watched, safe}},
+		"the owner says so":         {large, func(w *world) { says(w, true) }, []indextype.Unfiltered{stated}},
 		"of a tiny index":           {100_000, func(w *world) { says(w, true) }, nil},
-		"and takes it back":         {large, func(w *world) { says(w, true); says(w, false) }, []indextype.Unfiltered{known, soFar}},
-		"and is wrong":              {large, func(w *world) { says(w, true); w.watch(1, 1, "tenant") }, []indextype.Unfiltered{known, safe}},
+		"and takes it back":         {large, func(w *world) { says(w, true); says(w, false) }, []indextype.Unfiltered{stated, soFar}},
+		"and is wrong":              {large, func(w *world) { says(w, true); w.watch(1, 1, "tenant") }, []indextype.Unfiltered{stated, safe}},
 	} {
 		play(t, func(w *world) {
 			w.choosingPartitions(c.coldBytes)
@@ -101,7 +103,7 @@ func TestRecallUnderFiltersIsGivenUpOnlyOnEvidence(t *testing.T) {
 }
 
 func TestAWatchThatHasEndedIsNoEvidenceForANewBuild(t *testing.T) {
-	for pause, want := range map[time.Duration]indextype.Unfiltered{day: indextype.UnfilteredKnown, 10 * day: indextype.UnfilteredSoFar} {
+	for pause, want := range map[time.Duration]indextype.Unfiltered{day: indextype.UnfilteredWatched, 10 * day: indextype.UnfilteredSoFar} {
 		play(t, func(w *world) {
 			w.choosingPartitions(0)
 			w.watch(9, 1000)
@@ -132,7 +134,7 @@ func TestAFilterStopsABuildThatWouldFailIt(t *testing.T) {
 
 		builds := w.builds()
 		isStopped := func(r *job.Record) bool {
-			return r.Cancelled != nil && r.Spec.Goal.Unfiltered == indextype.UnfilteredKnown
+			return r.Cancelled != nil && r.Spec.Goal.Unfiltered.IsKnown()
 		}
 		if len(builds) != 2 || !slices.ContainsFunc(w.done, isStopped) || len(builds[1].Goal.Filters) != 1 {
 			t.Errorf("the jobs are %v", w.jobs())

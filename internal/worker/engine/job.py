@@ -58,6 +58,11 @@ class Job:
         self.writers: Writers | None = None  # see writers.of
         self._segments: tuple[bytes, dict[str, str]] = (b"", {})
 
+    @property
+    def is_unfiltered(self) -> bool:
+        """Say whether the searches are known to have no prefilter; see indextype.Unfiltered."""
+        return self.request.get("unfiltered") in ("watched", "stated")
+
     def count(self, **more: int) -> None:
         """Add to the figures. The supervisor hears of it at once, since the process may be killed before its result."""
         for name, value in more.items():

@@ -127,6 +127,10 @@ class WholeUpserts(TypedDict):
     count: int
 
 
+class PartialUpserts(TypedDict):
+    key: list[str]
+
+
 class Calls(TypedDict, total=False):
     """What an index that nobody has named is tried on; see internal/job/indextype/calls.go."""
 
@@ -135,6 +139,7 @@ class Calls(TypedDict, total=False):
     text: bool
     filters: list[str]
     whole_upserts: WholeUpserts
+    partial_upserts: list[PartialUpserts]
 
 
 class QueryOptions(TypedDict, total=False):

@@ -76,17 +76,27 @@ class Trial:
         reads = self.of_filters(writes.deletes_by(self.root(self.column)))
         if self.stands_in() and not reads.used:
             return Verdict(harm=f"a BLOOMFILTER would serve no call, and a BTREE is unsafe: {faults.DROPS}")
-        if not matches_keys:
+        if not matches_keys or reads.harm:
             return reads
+        self.serves_lookups = reads.used
+        if logged := self.logged_harm():
+            return Verdict(harm=logged)
         known = find.given(self.ds, self.calls.get("key", [])) or find.primary(self.ds)
         key = known["columns"] if known else [self.column]
         flat = {field.name for field in self.ds.schema if not pa.types.is_nested(field.type)}
-        if reads.harm or self.column not in key or not set(key) <= flat:
+        if self.column not in key or not set(key) <= flat:
             return reads
         if reads.used and not faults.completes(self.ds, self.column, key):
             return reads
-        self.serves_lookups = reads.used
         return together([reads, self.of_upserts(writes, key)])
+
+    def logged_harm(self) -> str:
+        """Say whether the log has shown upserts of some columns that would use the index. They need no trial."""
+        for some in self.calls.get("partial_upserts", []):
+            key = find.given(self.ds, some["key"])
+            if key and faults.completes(self.ds, self.column, key["columns"]):
+                return f"some upserts by {', '.join(key['columns'])} send only some columns, and {upserts.rewrites(self.ds)}"
+        return ""
 
     def stands_in(self) -> bool:
         """Say whether the index is a BLOOMFILTER in the place of one that upserts would use."""

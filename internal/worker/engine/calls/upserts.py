@@ -49,7 +49,7 @@ def play(ds: LanceDataset, rows: pa.Table, key: Definitions, upsert: Upsert) -> 
     if indexed.result != plain.result:
         return Verdict(True, f"{call} would match other rows")
     if indexed.rows_written > WORSE * plain.rows_written:
-        return Verdict(True, rewrites(upsert, sent, largest_fragment(ds)))
+        return Verdict(True, f"{sends(upsert, sent)}, and {rewrites(ds)}")
     row = batch.nbytes / len(batch)
     write = keys * (WRITTEN_ROW + row)
     join = scale * (plain.bytes_read + JOINED_ROW * kept)
@@ -100,14 +100,14 @@ def joins_all_rows(merge: Any, batch: pa.Table) -> bool:
     return True
 
 
-def largest_fragment(ds: LanceDataset) -> int:
-    return max(fragment.physical_rows for fragment in ds.get_fragments())
+def rewrites(ds: LanceDataset) -> str:
+    rows = max(fragment.physical_rows for fragment in ds.get_fragments())
+    return f"each would then rewrite whole fragments of up to {rows:,} rows"
 
 
-def rewrites(upsert: Upsert, sent: list[str], rows: int) -> str:
+def sends(upsert: Upsert, sent: list[str]) -> str:
     names = ", ".join(sent[:SHOWN]) + (f" and {len(sent) - SHOWN} more" if len(sent) > SHOWN else "")
-    send = "send" if upsert.in_place else "seem to send"
-    return f"some upserts {send} only {names}, and each would then rewrite whole fragments of up to {rows:,} rows"
+    return f"some upserts {'send' if upsert.in_place else 'seem to send'} only {names}"
 
 
 def unique(rows: pa.Table, key: list[str]) -> pa.Table:

@@ -41,7 +41,6 @@ RATE, ITERATIONS = 128, 15
 CENTROID_GRAPH, STRETCH = 1_000_000, 1.5
 PRICE = 1.5  # times the query time, which a recall that holds under filters may cost unasked
 GRAPH_PRICE = 3  # times the query time, up to which codes come first: each optimize and merge of a graph is slow
-KNOWN = "known"  # of a request's `unfiltered`; see indextype.Unfiltered
 NARROW_BUILDS = 2  # the others are kept for wider partitions
 
 
@@ -94,7 +93,7 @@ class Chooser:
         if self.bar.binds_filters:
             yield from self.cheapest(unpruned)
         else:
-            if self.job.request.get("unfiltered") == KNOWN:
+            if self.job.is_unfiltered:
                 yield from self.search(self.sparing(allowed), filters=False)
             yield from self.search((c for c in unpruned if self.affordable(c, allowed[0])), filters=True)
             yield from self.partitioned(allowed)
@@ -137,9 +136,9 @@ class Chooser:
     def sparing(self, allowed: list[Candidate]) -> Iterator[Candidate]:
         """Yield the partitions that read so little that they are worth the loss of recall under filters."""
         has_codes = any(c.bits for c in allowed)
-        usual = [c for c in allowed if c.partition == NARROW and bool(c.bits) == has_codes]
-        for candidate in self.narrowed(usual):
-            if self.narrowing.saves(candidate) and self.promising(candidate) and not self.exceeds_budget(candidate):
+        for candidate in self.narrowed(c for c in allowed if c.partition == NARROW):
+            saves = self.narrowing.saves(candidate, beside_codes=has_codes)
+            if saves and self.promising(candidate) and not self.exceeds_budget(candidate):
                 yield candidate
 
     def narrowed(self, ladder: Iterable[Candidate]) -> Iterator[Candidate]:

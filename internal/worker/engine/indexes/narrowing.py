@@ -19,7 +19,8 @@ LEAST_ROWS = 256  # in a partition; fewer cannot be trained apart from a build
 STEP = 1.5  # between two sizes of partitions
 SIZES = 3  # for which codes are tried; in a wider one, a coarser code may do
 USUAL_PROBES, USUAL_BITS = 8, 6
-SEGMENTS = 2  # of an index whose table is written to; each has all centroids
+UNCOMPRESSED = 4  # times the bytes of the finest code
+SEGMENTS = 1.5  # of an index on average, if its table is written to; each has all centroids
 PROBE_MISSES = 1 / 2  # of those that the target allows; see for_questions
 FLAWLESS = 0.0075  # misses of the probes, below which wider partitions gain nothing
 MOST_PROBED = 2 / 3  # of the partitions; with more, a single one is as cheap, and holds under any filter
@@ -39,10 +40,11 @@ class Narrowing:
         sizes = list(itertools.islice(self.sizes(compressed=bool(wide[0].bits)), SIZES))
         return sorted((replace(one, partition=size) for size in sizes for one in wide), key=self.cold_bytes)
 
-    def saves(self, candidate: Candidate) -> bool:
-        """Say whether its partitions spare a search much of the index."""
+    def saves(self, candidate: Candidate, beside_codes: bool) -> bool:
+        """Say whether a search reads clearly less than a single partition has, which may be one of codes."""
         trial = self.probes(candidate.partition)
-        return trial is not None and trial.probed <= MOST_PROBED
+        larger = UNCOMPRESSED if beside_codes and not candidate.bits else 1
+        return trial is not None and larger * trial.probed <= MOST_PROBED
 
     def loss(self, candidate: Candidate) -> float:
         """Return the recall that narrow partitions cost by themselves, or 0 for others."""

@@ -13,8 +13,8 @@ from lance import LanceDataset
 from engine import budget, figures
 from engine.job import Job
 from engine.lancelib import descriptions, fieldpaths, pages
-from engine.message import Message, Reason
-from engine.outcome import share
+from engine.message import Message, Reason, note
+from engine.outcome import share, size
 from engine.protocol import Measurement, QueryOptions
 from engine.quality import columns, filters, options, truth, vectors
 from engine.quality.space import GOOD_GRAPHS, Space
@@ -142,4 +142,7 @@ class Exam:
         what = f"{', and '.join(faults)}; {options.advice(tried, 0)}"
         cure = "with --filter COLUMN, the worker chooses an index that needs no query options"
         warning = Message(Reason.INDEX_UNSUITED, what, "" if self.job.request.get("filter_columns") else cure)
+        if self.job.is_unfiltered:  # so this is what was asked for
+            gain = f"a search with an empty cache reads about {size(found['cold_bytes'])}, since none has a filter"
+            warning = note(Reason.INDEX_UNSUITED, f"{gain}; with one, {what}")
         found.setdefault("notices", []).append(warning)

@@ -42,6 +42,7 @@ class Space:
     reader: int = CURRENT  # the application's Lance, whose defaults the searches have
     segments: list[str] | None = None  # of the index to search, where the column has several
     large_pages: bool = False  # so a search without the index would exceed the budget
+    partitions: int = 0  # of the index
     exhaustive: bool = False  # a search goes through all rows of the index, whatever its limit and its filter
     graph: bool = False  # the index links each stored vector to its neighbours, so that is too easy a query
     batched: bool = False  # queries share searches, since the job has no room to cache the index

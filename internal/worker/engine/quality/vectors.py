@@ -98,7 +98,8 @@ def searched(space: Space, index: IndexDescription) -> Space:
     threads = max(1, min(space.threads, budget.current().cache // max(loads, 1)))
     exhaustive = is_exhaustive(type_of(index), count) and not space.multivector
     batched = uncached and type_of(index) != "IVF_RQ"  # whose batches find rows that a single query misses
-    return replace(space, exhaustive=exhaustive, graph="HNSW" in type_of(index), batched=batched, threads=threads)
+    graph = "HNSW" in type_of(index)
+    return replace(space, partitions=count, exhaustive=exhaustive, graph=graph, batched=batched, threads=threads)
 
 
 def is_exhaustive(index_type: str, partitions: int) -> bool:
@@ -132,7 +133,8 @@ def measure(request: Request, space: Space, index: IndexDescription, workload: W
 
 def examine(request: Request, space: Space, index: IndexDescription, workload: Workload) -> Measurement:
     first = Query(workload.plain[0].vector)
-    found: Measurement = {"queries": len(workload.plain), "cold_bytes": space.search(first).bytes_read}
+    centroids = 4 * space.dimension * space.partitions * len(index.segments)  # this handle has read them already
+    found: Measurement = {"queries": len(workload.plain), "cold_bytes": centroids + space.search(first).bytes_read}
     plan = space.scanner(first, columns=["_distance"]).explain_plan()
     if not re.search(rf"name={re.escape(index.name)},|\bWarp:", plan):  # the search of multivectors names no index
         return found | {"wrong": "the plan of a vector search does not use the index"}

@@ -171,6 +171,21 @@ def test_a_log_proves_whole_rows(uri, monkeypatch, steps, proven):
     assert ("seem to send only" in said, not said) == (not proven, proven), said
 
 
+def test_a_burst_within_the_last_second_hides_no_other_writer(uri, monkeypatch):
+    first = lance.dataset(uri).version + 1
+    for _ in range(3):
+        embed_again(uri, OLD)
+    monkeypatch.setattr(logged, "written", lambda _, version: 1000.5 * (version >= first))
+    seen = {"first_ms": 1_000_000, "last_ms": 1_000_001, "count": 2}
+    assert "seem to send only" in objection(uri, key=["id"], whole_upserts=seen)
+
+
+def test_logged_upserts_of_some_columns_need_no_history_and_may_have_another_key(uri):
+    calls = {"key": ["Name"], "operators": ["equals"], "partial_upserts": [{"key": ["id"]}, {"key": ["gone"]}]}
+    assert "some upserts by id send only some columns" in objection(uri, **calls)
+    assert objection(uri, "Name", **calls) == ""
+
+
 def test_a_bloom_filter_gives_way_to_a_proven_btree(uri):
     began = int(1000 * time.time())
     embed_again(uri, OLD)

@@ -57,18 +57,19 @@ def first_choice(tmp_path, monkeypatch):
 
 
 SMALL, LARGE = 60_000, 1_000_000
-KNOWN, SO_FAR = {"unfiltered": "known"}, {"unfiltered": "so_far"}
+KNOWN, SO_FAR = {"unfiltered": "stated"}, {"unfiltered": "so_far"}
 CHOICES = {
     "a safe table stays safe": (images, SMALL, {}, "IVF_RQ", 1),
     "also after a short watch": (images, SMALL, SO_FAR, "IVF_RQ", 1),
-    "until there is evidence": (images, SMALL, KNOWN, "IVF_RQ", 213),
+    "until there is evidence": (images, SMALL, KNOWN, "IVF_RQ", 234),
     "which a named filter overrules": (images, SMALL, KNOWN | {"filter_columns": ["id"]}, "IVF_RQ", 1),
-    "probes that miss bound the partitions": (texts, SMALL, KNOWN, "IVF_RQ", 63),
+    "probes that miss bound the partitions": (texts, SMALL, KNOWN, "IVF_RQ", 69),
     "partitions that save little are not worth it": (tokens, SMALL, KNOWN, "IVF_RQ", 1),
+    "no code holds": (images, SMALL, KNOWN | {"code_misses": 20}, "IVF_FLAT", 234),
     "exact distances": (images, SMALL, KNOWN | {"exact_distances": True}, "IVF_FLAT", 234),
-    "a large table was never safe": (images, LARGE, {}, "IVF_RQ", 867),
+    "a large table was never safe": (images, LARGE, {}, "IVF_RQ", 1000),
     "but its columns suggest filters": (images, LARGE, {"categories": True}, "IVF_RQ", 244),
-    "which no search has had": (images, LARGE, SO_FAR | {"categories": True}, "IVF_RQ", 867),
+    "which no search has had": (images, LARGE, SO_FAR | {"categories": True}, "IVF_RQ", 1000),
     "a bound on the partitions": (images, LARGE, {"max_num_partitions": 500}, "IVF_RQ", 500),
 }
 
@@ -87,8 +88,7 @@ def cold_bytes(uri, query):
 @pytest.mark.long
 def test_a_cold_search_reads_a_fraction_at_the_same_target(tmp_path, few_queries):
     random = np.random.default_rng(0)
-    centers = random.normal(size=(100, 64))
-    points = (centers[random.integers(100, size=40_100)] + random.normal(0, 0.4, (40_100, 64))).astype(np.float32)
+    points = (random.normal(size=(40_100, 4)) @ random.normal(size=(4, 64))).astype(np.float32)
     vectors, queries = points[100:], points[:100]
     found, read = {}, {}
     for name, evidence in {"safe": {}, "narrow": KNOWN}.items():
