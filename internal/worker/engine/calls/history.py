@@ -100,7 +100,7 @@ class Writes:
         return not listed or len(listed) >= min(len(written), len(self.ds.schema))
 
     def _proven(self, seen: WholeUpserts | None) -> dict[int, Any]:
-        """Return the newest updates that a log has shown to send whole rows."""
+        """Return the updates that a log has shown to send whole rows, the oldest first."""
         updates = {}
 
         def upserts(versions: range) -> Iterator[int]:
@@ -241,12 +241,12 @@ def kinds(upserts: list[Upsert], columns: frozenset[str]) -> list[list[Upsert]]:
     whole += [one for one in upserts if one.proven]
     kept = set[str]().union(*(one.kept for one in whole))
     nulls = set[str]().union(*(one.nulls for one in whole))
-    groups: dict[tuple[frozenset[str], bool, bool], list[Upsert]] = defaultdict(list)
+    groups: dict[Upsert, list[Upsert]] = defaultdict(list)
     for one in upserts:
         is_whole = one.kept - one.sent <= kept and one.nulls - one.sent <= nulls and not one.in_place
-        sent = columns if is_whole else one.sent
-        groups[sent, one.deletes, one.in_place].append(replace(one, sent=sent))
-    narrow = sorted(groups, key=lambda kind: (kind[1], not kind[2], len(kind[0])))[: KINDS - 1]
+        kind = Upsert(columns if is_whole else one.sent, 0, 0, deletes=one.deletes, in_place=one.in_place)
+        groups[kind].append(replace(one, sent=kind.sent))
+    narrow = sorted(groups, key=lambda kind: (kind.deletes, not kind.in_place, len(kind.sent)))[: KINDS - 1]
     frequent = sorted(groups, key=lambda kind: -len(groups[kind]))[:1]
     return [groups[kind] for kind in dict.fromkeys(narrow + frequent)]
 

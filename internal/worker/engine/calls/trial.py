@@ -95,7 +95,8 @@ class Trial:
         for some in self.calls.get("partial_upserts", []):
             key = find.given(self.ds, some["key"])
             if key and faults.completes(self.ds, self.column, key["columns"]):
-                return f"some upserts by {', '.join(key['columns'])} send only some columns, and {upserts.rewrites(self.ds)}"
+                names = ", ".join(key["columns"])
+                return f"some upserts by {names} send only some columns, and {upserts.rewrites(self.ds)}"
         return ""
 
     def stands_in(self) -> bool:
