@@ -25,6 +25,7 @@ from engine.lancelib.descriptions import Parameters
 from engine.lancelib.kinds import SPLIT_FACTOR
 from engine.message import Message, Reason
 from engine.outcome import Failure, LackOfMemory, Outcome, Refusal, size
+from engine.quality import prefilters
 from engine.quality.space import GOOD_GRAPHS, Space
 from engine.quality.workload import Workload
 from engine.report import counted
@@ -146,13 +147,16 @@ class Chooser:
 
         They find still less under a filter. So a table whose columns suggest filters gets none until it is watched.
         """
-        is_wary = not self.job.request.get("unfiltered") and any(case.column for case in self.workload.filtered)
+        is_wary = not self.job.request.get("unfiltered") and self.suggests_filters()
         for (partition, _), alike in itertools.groupby(ladder, lambda c: (c.partition, bool(c.bits))):
             group = list(alike)
             if partition == NARROW and not is_wary:
                 narrow = filter(self.fits, self.narrowing.candidates(group))
                 yield from itertools.takewhile(lambda _: len(self.offered) < NARROW_BUILDS, narrow)
             yield from group
+
+    def suggests_filters(self) -> bool:
+        return any(case.column for case in self.workload.filtered) or prefilters.has_groups(self.space.ds)
 
     def search(self, candidates: Iterable[Candidate], filters: bool) -> Iterator[Candidate]:
         """Yield those that clear the bar. One that barely does comes before a costly one, and before none."""

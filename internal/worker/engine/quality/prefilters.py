@@ -83,9 +83,17 @@ def spelled(ds: LanceDataset, name: str) -> str:
 def likely_columns(ds: LanceDataset) -> list[str]:
     """An application filters on the columns that have a scalar index, and on categories."""
     indexed = {index.field_names[0] for index in ds.describe_indices() if index.fields and type_of(index) in FILTERING}
-    others = [fieldpaths.spelled(ds, f"`{name}`") for name in comparable(ds.schema) if "`" not in name][:SAMPLED]
-    categories = (column for column in others if column not in indexed and is_category(ds, column))
+    categories = (column for column in sampled_columns(ds) if column not in indexed and is_category(ds, column))
     return [*sorted(indexed), *itertools.islice(categories, GUESSED)][:COLUMNS]
+
+
+def has_groups(ds: LanceDataset) -> bool:
+    """Say whether some column sorts the rows into groups, even if they are thousands, like tenants."""
+    return any(1 < len(values.unique()) < len(values) for values in (sample(ds, c) for c in sampled_columns(ds)))
+
+
+def sampled_columns(ds: LanceDataset) -> list[str]:
+    return [fieldpaths.spelled(ds, f"`{name}`") for name in comparable(ds.schema) if "`" not in name][:SAMPLED]
 
 
 def comparable(schema: pa.Schema) -> Iterator[str]:
@@ -98,13 +106,18 @@ def comparable(schema: pa.Schema) -> Iterator[str]:
 
 def is_category(ds: LanceDataset, column: str) -> bool:
     """Say whether a column has several values, which repeat in a sample."""
+    values = sample(ds, column)
+    return 1 < len(values.unique()) <= len(values) // 2
+
+
+def sample(ds: LanceDataset, column: str) -> pa.ChunkedArray:
+    """Return values of a column, or none if it cannot be read."""
     try:
-        values = columns.sample(ds, fieldpaths.quoted(column), SAMPLE)["value"]
+        return columns.sample(ds, fieldpaths.quoted(column), SAMPLE)["value"]
     except BaseException as error:  # a panic in Lance is no Exception
         if errors.may_pass(error):
             raise
-        return False
-    return 1 < len(values.unique()) <= len(values) // 2
+        return pa.chunked_array([], pa.string())
 
 
 def by_value(ds: LanceDataset, column: str, share: float, written: Conditions) -> list[Selection]:

@@ -35,7 +35,7 @@ def tokens(partitions):
 
 @pytest.fixture
 def first_choice(tmp_path, monkeypatch):
-    def choose(data, rows, code_misses=0.4, categories=False, **more):
+    def choose(data, rows, code_misses=0.4, categories=False, tenants=0, **more):
         class Sample:
             def trial(self, recipe, _):
                 partitions = recipe.settings["num_partitions"]
@@ -44,7 +44,9 @@ def first_choice(tmp_path, monkeypatch):
                 return Trial(Recall([1 - misses] * 200), probed=min(1, probes / partitions))
 
         monkeypatch.setattr(choice, "Sample", lambda *_: Sample())
-        uri = table(tmp_path, embeddings(10, dimension=256))
+        uri = table(tmp_path, embeddings(2000, dimension=256))
+        if tenants:
+            lance.dataset(uri).add_columns({"tenant": f"id % {tenants}"})
         job = Job(request(uri, "CREATE", "vector", "IVF_PQ", choose=True, **more), Supervisor())
         workload = Workload(plain=[Query([])], filtered=[Case("a value", "kind", [])] * categories)
         chooser = choice.Chooser(job, Space(lance.dataset(uri), "vector", "l2"), workload, target=0.95)
@@ -69,6 +71,7 @@ CHOICES = {
     "exact distances": (images, SMALL, KNOWN | {"exact_distances": True}, "IVF_FLAT", 234),
     "a large table was never safe": (images, LARGE, {}, "IVF_RQ", 1000),
     "but its columns suggest filters": (images, LARGE, {"categories": True}, "IVF_RQ", 244),
+    "as do tenants, which are too many for a category": (images, LARGE, {"tenants": 500}, "IVF_RQ", 244),
     "which no search has had": (images, LARGE, SO_FAR | {"categories": True}, "IVF_RQ", 1000),
     "a bound on the partitions": (images, LARGE, {"max_num_partitions": 500}, "IVF_RQ", 500),
 }
