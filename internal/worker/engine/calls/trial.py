@@ -76,8 +76,10 @@ class Trial:
         reads = self.of_filters(writes.deletes_by(self.root(self.column)))
         if self.stands_in() and not reads.used:
             return Verdict(harm=f"a BLOOMFILTER would serve no call, and a BTREE is unsafe: {faults.DROPS}")
-        if not matches_keys or reads.harm:
-            return reads
+        return self.of_key(reads, writes) if matches_keys and not reads.harm else reads
+
+    def of_key(self, reads: Verdict, writes: Writes) -> Verdict:
+        """Add what the index does to upserts, if they would use it."""
         self.serves_lookups = reads.used
         if logged := self.logged_harm():
             return Verdict(harm=logged)
