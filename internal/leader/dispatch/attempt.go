@@ -59,10 +59,10 @@ func (a *attempt) protocol() {
 	}
 }
 
-// attempted lets the rounds look at a job again once its attempt is over.
+// attempted lets the next round consider a job again once its attempt is over.
 func (r *run) attempted(id job.ID) {
 	r.mu.Lock()
-	delete(r.attempting, id)
+	r.attempting[id] = false
 	r.mu.Unlock()
 	r.wakeUp()
 }

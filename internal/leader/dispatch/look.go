@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -27,6 +28,7 @@ type state struct {
 func (r *run) look() *state {
 	r.mu.Lock()
 	r.justHeld = nil
+	maps.DeleteFunc(r.attempting, func(_ job.ID, atWork bool) bool { return !atWork })
 	r.mu.Unlock()
 	s := &state{catalogs: make(map[string]*catalog.Catalog)}
 	r.d.cfg.Reader.Read(func(live *job.Live) {

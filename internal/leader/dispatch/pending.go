@@ -62,8 +62,9 @@ func (r *run) consider(
 	st := r.remembered(rec.ID)
 	st.noteEnd(rec, now)
 	catalog := s.catalogs[rec.Target.Catalog]
+	_, attempted := r.attempting[rec.ID]
 	switch {
-	case r.attempting[rec.ID] || r.d.cfg.Sends.has(rec.ID):
+	case attempted || r.d.cfg.Sends.has(rec.ID):
 		return nil, hold{HoldSending, "an attempt to send it is under way"}, time.Time{}
 	case s.settings.DispatchPaused:
 		return nil, hold{HoldPaused, "the setting dispatch.paused is true"}, time.Time{}

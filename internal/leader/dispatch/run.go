@@ -38,11 +38,13 @@ type run struct {
 	judgedBy  job.Rulebook
 	permitted map[*job.Record]bool // by that
 
-	mu           sync.Mutex
-	roundEnded   time.Time // of the newest round; before the first, the run's start
-	stopping     bool      // no send is entered any more
-	jobs         map[job.ID]*jobState
-	attempting   map[job.ID]bool // an attempt's goroutine is at work
+	mu         sync.Mutex
+	roundEnded time.Time // of the newest round; before the first, the run's start
+	stopping   bool      // no send is entered any more
+	jobs       map[job.ID]*jobState
+	// attempting is true while an attempt's goroutine is at work. It is false if the attempt has ended since the
+	// round's look, whose record of the job may then be out of date.
+	attempting   map[job.ID]bool
 	reservations map[job.ID]*reservation
 	// justHeld are the reservations that became slots since the round's look, which may not show them.
 	justHeld    []*reservation
