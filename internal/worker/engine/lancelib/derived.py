@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection
+from weakref import WeakKeyDictionary
 
 from lance import LanceDataset
 
@@ -35,6 +36,9 @@ MAPS = (manifest.SCHEMA_METADATA, manifest.CONFIG, manifest.BASES, manifest.TABL
 AUTO_CLEANUP = b"lance.auto_cleanup."  # a clone lacks these settings, since its commits must not set off a cleanup
 
 Fields = dict[int, list[bytes]]
+
+# What last passed check_copy in each job. A compaction asks again after its reservation, which changes none of that.
+_copied_unchanged: WeakKeyDictionary[Table, object] = WeakKeyDictionary()
 
 
 class ObstacleError(Exception):
@@ -124,9 +128,13 @@ def described(entry: bytes) -> tuple[bytes, frozenset[int]]:
 
 def check_copy(table: Table, ds: LanceDataset, stored: ManifestFile) -> None:
     """Raise unless a commit of Lance that changes nothing would copy the manifest of a version, as ours does."""
+    contents = copied(stored.message), stored.fragments(), stored.flags, stored.index_entries()
+    if _copied_unchanged.get(table) == contents:
+        return
     as_lance_reads = protobuf.repeated(serialized_manifest(ds), manifest.FRAGMENTS)
     for ours, theirs in zip(stored.fragments(), as_lance_reads, strict=False):
         if ours != theirs and without_bases(ours) != without_bases(theirs):
             refuse([manifest.FRAGMENTS])
     with previewed(table, ds, transactions.no_change()) as clone:
         refuse(changes(stored.message, serialized_manifest(clone)))
+    _copied_unchanged[table] = contents

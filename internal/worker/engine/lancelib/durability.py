@@ -16,7 +16,7 @@ import stat
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -38,7 +38,7 @@ VERSIONS = "/_versions"
 REMEMBERED = 100_000  # files
 
 Stamp = tuple[int, int]  # inode and ctime
-Content = tuple[int, int, int]  # device, inode and ctime of a file; any write gives it another ctime
+Content = tuple[int, int, int, int]  # device, inode, ctime and a hash of the name; any write gives another ctime
 
 # What this process has synced, since a table's jobs follow each other. Names would not do: a table can be replaced.
 _synced: set[Content] = set()
@@ -188,8 +188,9 @@ class Changes:
             if (name not in before.files or name.endswith(".json")) and not unfinished(name):
                 file = status(f"{path}/{name}")
                 if file and stat.S_ISREG(file.st_mode) and self._recent(file):
-                    settled = file.st_ctime < self._now - CLOCK_TICK
-                    self.files[f"{path}/{name}"] = (file.st_dev, *stamp_of(file)) if settled else None
+                    content = content_of(name, file)
+                    settled = content in _synced or file.st_ctime < self._now - CLOCK_TICK
+                    self.files[f"{path}/{name}"] = content if settled else None
         return after
 
     def sync(self) -> None:
@@ -206,9 +207,25 @@ class Changes:
             each([folder for folder in self._changed if folder.endswith(VERSIONS) == manifests], os.fsync)
         if sys.platform == "darwin":  # its fsync leaves the data in the drive's cache
             each(self._changed[:1], lambda fd: fcntl.fcntl(fd, fcntl.F_FULLFSYNC))
-        if len(_synced) > REMEMBERED:
-            _synced.clear()
-        _synced.update(filter(None, map(self.files.get, done[:REMEMBERED])))
+        remember(filter(None, map(self.files.get, done[:REMEMBERED])))
+
+
+def remember(contents: Iterable[Content]) -> None:
+    if len(_synced) > REMEMBERED:
+        _synced.clear()
+    _synced.update(contents)
+
+
+def remember_own(path: Path, inode: int) -> None:
+    """Note that this process has synced a file before it gave it its name. Nobody writes into such a file."""
+    found = status(path)
+    if found and found.st_ino == inode:  # or another has replaced it already
+        remember([content_of(path.name, found)])
+
+
+def content_of(name: str, found: os.stat_result) -> Content:
+    """The name tells two files apart that have had the same inode within one tick of the clock."""
+    return found.st_dev, *stamp_of(found), hash(name)
 
 
 def unfinished(name: str) -> bool:

@@ -417,17 +417,8 @@ class LocalStore(Store):
             temporary.write_bytes(content)
 
     def _create(self, path: str, content: bytes) -> None:
-        temporary = str(Path(path).with_name(f".tmp{uuid.uuid4().hex}"))
-        self.write(temporary, content)
-        try:
-            os.link(self.folder / temporary, self.folder / path)
-        except OSError as error:
-            if error.errno not in NO_LINKS and not isinstance(error, PermissionError):  # the link may be made
-                raise
-            claim_and_replace(self.folder / temporary, self.folder / path)
-        finally:
-            with contextlib.suppress(OSError):  # a cleanup takes it
-                (self.folder / temporary).unlink()
+        with self._drafting(path, link) as temporary:
+            temporary.write_bytes(content)
 
     def duplicate(self, path: str, to: str) -> None:
         with self._replacing(to) as temporary:
@@ -469,17 +460,38 @@ class LocalStore(Store):
 
     @contextlib.contextmanager
     def _replacing(self, path: str) -> Iterator[Path]:
+        with self._drafting(path, Path.replace) as temporary:
+            yield temporary
+        sync((self.folder / path).parent)
+
+    @contextlib.contextmanager
+    def _drafting(self, path: str, name: Callable[[Path, Path], object]) -> Iterator[Path]:
+        """Yield a temporary file to write, sync it, and have `name` give it its name."""
         target = self.folder / path
-        target.parent.mkdir(parents=True, exist_ok=True)
+        if not target.parent.is_dir():
+            target.parent.mkdir(parents=True, exist_ok=True)
+            for parent in Path(path).parent.parents:
+                sync(self.folder / parent)
         temporary = target.with_name(f".tmp{uuid.uuid4().hex}")
         try:
             yield temporary
             sync(temporary)
-            temporary.replace(target)
+            inode = temporary.stat().st_ino
+            name(temporary, target)
         finally:
-            temporary.unlink(missing_ok=True)
-        for parent in Path(path).parents:
-            sync(self.folder / parent)
+            with contextlib.suppress(OSError):  # a cleanup takes it
+                temporary.unlink()
+        durability.remember_own(target, inode)
+
+
+def link(source: Path, target: Path) -> None:
+    """Give a file a name that must be free."""
+    try:
+        os.link(source, target)
+    except OSError as error:
+        if error.errno not in NO_LINKS and not isinstance(error, PermissionError):  # the link may be made
+            raise
+        claim_and_replace(source, target)
 
 
 def claim_and_replace(source: Path, target: Path) -> None:

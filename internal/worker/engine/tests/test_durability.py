@@ -156,6 +156,18 @@ def test_a_later_job_syncs_only_the_files_that_were_written_since(uri, disk, mon
     assert synced_files(uri, disk) == {rewritten, replaced}
 
 
+@pytest.mark.parametrize("write", [LocalStore.write, LocalStore.create])
+def test_a_file_that_a_job_has_written_is_synced_once_unless_another_replaces_it(uri, disk, monkeypatch, write):
+    monkeypatch.setattr(durability, "CLOCK_TICK", 3600)
+    own, other = Path(uri, "new/folder/own.json"), Path(uri, "other")
+    write(Table(uri, None).files, "new/folder/own.json", b"1")
+    assert {own, own.parents[1], Path(uri)}.isdisjoint(disk.unsynced())
+    assert own not in synced_files(uri, disk)
+    other.write_bytes(b"2")
+    other.replace(own)
+    assert own in synced_files(uri, disk)
+
+
 def test_a_file_that_could_change_unnoticed_is_synced_again(uri, disk, monkeypatch):
     monkeypatch.setattr(durability, "CLOCK_TICK", 3600)
     assert synced_files(uri, disk) == synced_files(uri, disk) != set()
