@@ -12,8 +12,8 @@ import contextlib
 import copy
 import itertools
 import pickle
-from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -99,8 +99,8 @@ class Writes:
         listed = operation.fields_for_preserving_frag_bitmap  # update() lists those that it sets
         return not listed or len(listed) >= min(len(written), len(self.ds.schema))
 
-    def _proven(self, seen: WholeUpserts | None) -> dict[int, Any]:
-        """Return the updates that a log has shown to send whole rows, the oldest first."""
+    def _proven(self, seen: WholeUpserts | None) -> tuple[dict[int, Any], int]:
+        """Return the updates that a log has shown to send whole rows, the oldest first, and how many may be strays."""
         updates = {}
 
         def upserts(versions: range) -> Iterator[int]:
@@ -110,9 +110,9 @@ class Writes:
                     yield version
 
         was_whole = self.is_whole
-        versions = logged.versions(self.ds, seen, upserts) if seen else []
+        proof = logged.find(self.ds, seen, upserts) if seen else logged.Proof()
         self.is_whole = was_whole
-        return {version: updates[version] for version in versions}
+        return {version: updates[version] for version in proof.versions}, proof.strays
 
     def _matching(self) -> list[int]:
         return [version for version, one in self.updates.items() if one.updated_fragments or one.removed_fragment_ids]
@@ -122,7 +122,7 @@ class Writes:
 
     def upserts(self, key: Sequence[str], seen: WholeUpserts | None = None) -> tuple[Upsert, ...]:
         """Return those to play. Those from before the columns last changed count only until there are newer ones."""
-        proven = self._proven(seen)
+        proven, strays = self._proven(seen)
         updates = self.updates | proven
         in_place = [version for version, update in self.updates.items() if update.fields_modified]
         largest = sorted(self._matching(), key=lambda version: -rows_written(updates[version]))[:LARGEST]
@@ -141,7 +141,7 @@ class Writes:
                     break
                 if upsert := Commit(self.table, before, after, updates[version], key).upsert():
                     found.append(replace(upsert, proven=version in proven and not upsert.in_place))
-        return tuple(one for kind in kinds(found, frozenset(names)) for one in extremes(kind))
+        return tuple(one for kind in kinds(found, frozenset(names), strays) for one in extremes(kind))
 
 
 def rows_written(update: Any) -> int:
@@ -229,18 +229,18 @@ def equal(one: pa.Scalar, other: pa.Scalar) -> bool:
     return False
 
 
-def kinds(upserts: list[Upsert], columns: frozenset[str]) -> list[list[Upsert]]:
+def kinds(upserts: list[Upsert], columns: frozenset[str], strays: int) -> list[list[Upsert]]:
     """Group upserts by their columns, and keep the kinds with the fewest, and the most frequent one.
 
     One counts as an upsert of whole rows if it has left only such columns blank as those are seen to leave, too.
-    Unless a log has proven them, they must not be rare.
+    Unless a log has proven them, they must not be rare. If it has, they must outnumber the strays among them.
     """
     whole = [one for one in upserts if one.sent == columns]
     if LOOKALIKES * len(whole) < sum(bool((one.kept | one.nulls) - one.sent) for one in upserts):
         whole = []
-    whole += [one for one in upserts if one.proven]
-    kept = set[str]().union(*(one.kept for one in whole))
-    nulls = set[str]().union(*(one.nulls for one in whole))
+    proven = [one for one in upserts if one.proven]
+    kept = frequent_names((one.kept for one in proven), strays).union(*(one.kept for one in whole))
+    nulls = frequent_names((one.nulls for one in proven), strays).union(*(one.nulls for one in whole))
     groups: dict[Upsert, list[Upsert]] = defaultdict(list)
     for one in upserts:
         is_whole = one.kept - one.sent <= kept and one.nulls - one.sent <= nulls and not one.in_place
@@ -249,6 +249,10 @@ def kinds(upserts: list[Upsert], columns: frozenset[str]) -> list[list[Upsert]]:
     narrow = sorted(groups, key=lambda kind: (kind.deletes, not kind.in_place, len(kind.sent)))[: KINDS - 1]
     frequent = sorted(groups, key=lambda kind: -len(groups[kind]))[:1]
     return [groups[kind] for kind in dict.fromkeys(narrow + frequent)]
+
+
+def frequent_names(sets: Iterable[frozenset[str]], more_than: int) -> set[str]:
+    return {name for name, count in Counter(itertools.chain.from_iterable(sets)).items() if count > more_than}
 
 
 def extremes(kind: list[Upsert]) -> list[Upsert]:

@@ -141,7 +141,8 @@ def embed_again(uri, ids):
 
 
 # Each step is a second of the application's clock. Capitals are upserts that the log has shown: E sends whole rows with
-# other vectors, t only the text, e only the vector, and F fails.
+# other vectors, t only the text, e only the vector, w changes all columns, and F fails. S is planned in a second in which
+# another writer commits a t, and its own commit is the next step.
 LOGGED = {
     "no log": ("eee", False),
     "all in the log": ("EEE", True),
@@ -150,6 +151,8 @@ LOGGED = {
     "another writer in between": ("EeeeeE", False),
     "another shape before": ("tEE", False),
     "another shape afterwards": ("EEt", False),
+    "another writer overtakes a slow one": ("Sw", False),
+    "or the last of several": ("EESe", False),
     "a failed one, and much later another's": ("F" + " " * 99 + "t", False),
 }
 
@@ -159,8 +162,11 @@ LOGGED = {
 def test_a_log_proves_whole_rows(uri, monkeypatch, steps, proven):
     committed = {}
     for second, step in enumerate(steps, 1000):
-        if step in "Eet":
-            upsert(uri, OLD, ["id", "text"]) if step == "t" else embed_again(uri, OLD)
+        if step in "Ee":
+            embed_again(uri, OLD)
+        elif step in "tSw":
+            upsert(uri, OLD, None if step == "w" else ["id", "text"])
+        if step not in "F ":
             committed[lance.dataset(uri).version] = second + 0.5
     monkeypatch.setattr(logged, "written", lambda _, version: committed.get(version, 0))
     seconds = [second for second, step in enumerate(steps, 1000) if step.isupper()]
