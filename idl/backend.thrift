@@ -168,7 +168,8 @@ struct TLanceIndexJobDispatch {
   20044: optional string others_json
   /**
    * With choose: the evidence that no search has a prefilter. With "watched" or "stated", the index need
-   * not hold its recall under one. "so_far" only overrules what the table's columns suggest.
+   * not hold its recall under one. "so_far" only overrules what the table's columns suggest, and "refuted"
+   * says that a search has had a prefilter on columns that are not known.
    */
   20045: optional string unfiltered
 }

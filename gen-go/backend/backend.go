@@ -121,7 +121,8 @@ var _ = shared.GoUnusedProtection__
 // With "default_retention", a cleanup keeps the table's lance.auto_cleanup.older_than if that is longer.
 //   - Unfiltered: With choose: the evidence that no search has a prefilter. With "watched" or "stated", the index need
 //
-// not hold its recall under one. "so_far" only overrules what the table's columns suggest.
+// not hold its recall under one. "so_far" only overrules what the table's columns suggest, and "refuted"
+// says that a search has had a prefilter on columns that are not known.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`

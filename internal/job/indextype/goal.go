@@ -46,7 +46,7 @@ type Goal struct {
 	// Upgradable says that a BLOOMFILTER, if the trial of Calls leads to one, may later give way to a BTREE.
 	Upgradable bool `cbor:"15,keyasint,omitzero" json:"-" level:"7"`
 
-	Unfiltered Unfiltered `cbor:"14,keyasint,omitzero" json:"unfiltered,omitzero" level:"7" enum:"so_far,watched,stated" doc:"the evidence that no search has a prefilter; unless that is so_far, the worker may choose partitions that fail one"`
+	Unfiltered Unfiltered `cbor:"14,keyasint,omitzero" json:"unfiltered,omitzero" level:"7" enum:"refuted,so_far,watched,stated" doc:"the evidence that no search has a prefilter; if that is watched or stated, the worker may choose partitions that fail one"`
 }
 
 // IsZero reports whether nothing is asked for.

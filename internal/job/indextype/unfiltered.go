@@ -3,10 +3,13 @@ package indextype
 // UnfilteredLevel is the feature level that added Unfiltered and WholeUpserts.
 const UnfilteredLevel = 7
 
-// Unfiltered is the evidence that the searches of a column have no prefilter. Empty: they have one, or nobody has watched them.
+// Unfiltered is the evidence that the searches of a column have no prefilter. Empty: their filter's columns are named, or nobody
+// has watched them.
 type Unfiltered string
 
 const (
+	// UnfilteredRefuted says that a search has had one, though its columns are not known.
+	UnfilteredRefuted Unfiltered = "refuted"
 	// UnfilteredSoFar says that searches were seen, and none had one. That only overrules what the table's columns suggest.
 	UnfilteredSoFar Unfiltered = "so_far"
 	// UnfilteredWatched says that they were watched for long.

@@ -22,7 +22,7 @@ func (t *Table) Unfiltered(r *rule.Rule, column string, now times.Millis) indext
 	isLong := all.FirstAt != 0 && all.LastAt.Time().Sub(all.FirstAt.Time()) >= longWatch && count >= manySearches
 	switch {
 	case t.HasFilters(r, column):
-		return ""
+		return indextype.UnfilteredRefuted
 	case r != nil && r.Unfiltered:
 		return indextype.UnfilteredStated
 	case isLong && now.Time().Sub(all.LastAt.Time()) <= longWatch:

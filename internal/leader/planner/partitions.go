@@ -27,14 +27,21 @@ func (p *planner) noFilters(q IndexQuality, st job.IndexStatus) indextype.Unfilt
 	return p.Usage.Unfiltered(p.Rule, st.Column, times.MillisOf(p.Now))
 }
 
+func (p *planner) isNarrow(st job.IndexStatus) bool {
+	return p.report.Rows < health.NarrowRows*int64(st.Quality.Partitions())
+}
+
 // expectsFilters says why an index that has given up its recall under filters must get that back, or nothing. A watch that has
 // merely ended is no reason.
 func (p *planner) expectsFilters(q IndexQuality, st job.IndexStatus) string {
 	built := st.Quality.Unfiltered
+	hasFilters := len(q.Filters) > 0 || p.Usage.HasFilters(p.Rule, st.Column)
+	// A large table gets narrow partitions on less evidence. A check shows what they do to a named filter, but to no other.
+	isUnchecked := p.isNarrow(st) && p.noFilters(q, st) == indextype.UnfilteredRefuted && built != indextype.UnfilteredRefuted
 	switch {
-	case !built.IsKnown() || st.Quality.Partitions() <= health.AlwaysProbed || !p.measures() || !q.Goal.Choose || q.Current == nil:
+	case st.Quality.Partitions() <= health.AlwaysProbed || !p.measures() || !q.Goal.Choose || q.Current == nil:
 		return ""
-	case len(q.Filters) > 0 || p.Usage.HasFilters(p.Rule, st.Column):
+	case built.IsKnown() && hasFilters, isUnchecked:
 		return "its searches have filters now"
 	case built == indextype.UnfilteredStated && !p.noFilters(q, st).IsKnown():
 		return "its rule no longer says unfiltered"
@@ -45,12 +52,11 @@ func (p *planner) expectsFilters(q IndexQuality, st job.IndexStatus) string {
 // readsTooMuch says why an index that was chosen without such evidence is worth choosing again, or nothing. The owner's word is
 // enough. Otherwise the searches so far must have been enough to repay the build.
 func (p *planner) readsTooMuch(q IndexQuality, st job.IndexStatus, dimension int64) string {
-	partitions := int64(st.Quality.Partitions())
 	cold := q.Current.ColdBytes
 	switch {
 	case st.Quality.Unfiltered.IsKnown(), !p.noFilters(q, st).IsKnown():
 		return ""
-	case partitions == 0 || p.report.Rows/partitions < health.NarrowRows || cold < leastColdBytes || indextype.Type(st.Type).Takes("m"):
+	case st.Quality.Partitions() == 0 || p.isNarrow(st) || cold < leastColdBytes || indextype.Type(st.Type).Takes("m"):
 		return ""
 	}
 	const valueBytes = 4

@@ -56,7 +56,7 @@ func (w *world) choosingPartitions(coldBytes int64) {
 
 func TestRecallUnderFiltersIsGivenUpOnlyOnEvidence(t *testing.T) {
 	const soFar, watched, stated = indextype.UnfilteredSoFar, indextype.UnfilteredWatched, indextype.UnfilteredStated
-	const safe = indextype.Unfiltered("")
+	const safe, refuted = indextype.Unfiltered(""), indextype.UnfilteredRefuted
 	const many, large = 100_000, 40_000_000
 	says := func(w *world, unfiltered bool) {
 		r := vectorRule()
@@ -77,7 +77,7 @@ func TestRecallUnderFiltersIsGivenUpOnlyOnEvidence(t *testing.T) {
 		"the watch ends afterwards": {large, func(w *world) { w.watch(9, many); w.wait(60 * day) }, []indextype.Unfiltered{watched}},
 		"one search scans":          {large, func(w *world) { w.watch(9, many); w.scanned("t", "l2") }, []indextype.Unfiltered{watched}},
 		"a filter comes later":      {large, func(w *world) { w.watch(9, many); w.watch(1, 1, "tenant") }, []indextype.Unfiltered{watched, safe}},
-		"an unreadable one":         {large, func(w *world) { w.watch(9, many); w.watch(1, 1, "") }, []indextype.Unfiltered{watched, safe}},
+		"an unreadable one":         {large, func(w *world) { w.watch(9, many); w.watch(1, 1, "") }, []indextype.Unfiltered{watched, refuted}},
 		"the owner says so":         {large, func(w *world) { says(w, true) }, []indextype.Unfiltered{stated}},
 		"of a tiny index":           {100_000, func(w *world) { says(w, true) }, nil},
 		"and takes it back":         {large, func(w *world) { says(w, true); says(w, false) }, []indextype.Unfiltered{stated, soFar}},
@@ -100,6 +100,26 @@ func TestRecallUnderFiltersIsGivenUpOnlyOnEvidence(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestALargeTableGivesUpNarrowPartitionsOnceForAFilterThatNamesNoColumn(t *testing.T) {
+	play(t, func(w *world) {
+		w.choosingPartitions(0)
+		w.amend = func(_ *job.Record, end *job.Complete) {
+			for i := range end.Measurements {
+				end.Measurements[i].Set = append(end.Measurements[i].Set, "num_partitions=200")
+			}
+		}
+		w.watch(1, 1)
+		w.keep(vectorRule())
+		w.wait(day)
+
+		w.watch(9, 1, "")
+
+		if builds := w.builds(); len(builds) != 2 || builds[1].Goal.Unfiltered != indextype.UnfilteredRefuted {
+			t.Errorf("the jobs are %v", w.jobs())
+		}
+	})
 }
 
 func TestAWatchThatHasEndedIsNoEvidenceForANewBuild(t *testing.T) {

@@ -143,11 +143,8 @@ class Chooser:
                 yield candidate
 
     def narrowed(self, ladder: Iterable[Candidate]) -> Iterator[Candidate]:
-        """Put narrower partitions before the ladder's narrowest.
-
-        They find still less under a filter. So a table whose columns suggest filters gets none until it is watched.
-        """
-        is_wary = not self.job.request.get("unfiltered") and self.suggests_filters()
+        """Put narrower partitions before the ladder's narrowest. They find still less under a filter."""
+        is_wary = self.expects_filters()
         for (partition, _), alike in itertools.groupby(ladder, lambda c: (c.partition, bool(c.bits))):
             group = list(alike)
             if partition == NARROW and not is_wary:
@@ -155,7 +152,10 @@ class Chooser:
                 yield from itertools.takewhile(lambda _: len(self.offered) < NARROW_BUILDS, narrow)
             yield from group
 
-    def suggests_filters(self) -> bool:
+    def expects_filters(self) -> bool:
+        """Go by the searches that were watched, or else by the table's columns."""
+        if evidence := self.job.request.get("unfiltered"):
+            return evidence == "refuted"
         return any(case.column for case in self.workload.filtered) or prefilters.has_groups(self.space.ds)
 
     def search(self, candidates: Iterable[Candidate], filters: bool) -> Iterator[Candidate]:
