@@ -114,6 +114,22 @@ func TestAFirstRunFitsInTwelveLines(t *testing.T) {
 	}
 }
 
+func TestARunDoesNotWarnOfAnIndexThatItHasReplaced(t *testing.T) {
+	check := vectorJob(mutation.Check, "items", "l2", 0.96, 0.65)
+	check.Result.Measurements[0].Warnings = []string{"recall is 0.65 under a filter"}
+	for table, warns := range map[string]bool{"items": false, "other": true} {
+		rebuild := vectorJob(mutation.Replace, table, "l2", 0.96, 0.98)
+		rebuild.ID = check.ID + 1
+		rebuild.Target.IndexName = "vector_idx"
+
+		said := printedRun(t, t.TempDir(), "", flow.RunResult{Jobs: []api.Job{check, rebuild}})
+
+		if strings.Contains(said, "recall is 0.65 under a filter") != warns {
+			t.Errorf("after a rebuild on %s, it says:\n%s", table, said)
+		}
+	}
+}
+
 func TestCronMailsEachWarningExactlyOnce(t *testing.T) {
 	journal := t.TempDir()
 	var result flow.RunResult

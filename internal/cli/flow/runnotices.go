@@ -166,7 +166,11 @@ func (r *runner) indexWarnings(j api.Job) (list reason.Notices) {
 		if prose {
 			r.result.Prose = append(r.result.Prose, ProseColumn{Table: table, Column: j.Spec.Column, Rule: j.Spec.Origin.Rule})
 		}
-		for _, n := range m.Notices() {
+		notices := m.Notices()
+		if len(notices) == 0 || r.rebuiltAfter(j, m.Index) {
+			continue
+		}
+		for _, n := range notices {
 			if !prose || n.Code != reason.LongTexts { // the worker's command needs a master that stays, so a run gives its own
 				n.Reason = n.For(table)
 				list = append(list, n.About(table+", index "+m.Index))
@@ -174,6 +178,14 @@ func (r *runner) indexWarnings(j api.Job) (list reason.Notices) {
 		}
 	}
 	return list
+}
+
+// rebuiltAfter reports whether a later job of the run has replaced an index of a job's table.
+func (r *runner) rebuiltAfter(j api.Job, index string) bool {
+	return slices.ContainsFunc(r.result.Jobs, func(later api.Job) bool {
+		isSame := later.Target.Locator == j.Target.Locator && later.Target.IndexName == index
+		return isSame && later.ID > j.ID && later.Spec.Mutation.Builds() && later.State == job.StateCommitted
+	})
 }
 
 // indexAdvice gives each column that should get another index the step that changes its rule.
