@@ -83,9 +83,7 @@ func (p *planner) dropUnsafe() []Chore {
 		if p.mayLoseRows(x) {
 			harm += "; rows that were upserted with a NULL key may be missing"
 		}
-		c := Chore{Mutation: mutation.Drop, Index: x.Name, Text: "drop index " + x.Name + ", as it is unsafe", Reason: harm, exclusive: true}
-		c.HoldBack(p.status)
-		return []Chore{c}
+		return p.dropIndex(x.Name, "it is unsafe", harm)
 	}
 	for _, x := range p.onLearnedKey() {
 		if p.unnamed(x.Name) {
@@ -97,7 +95,16 @@ func (p *planner) dropUnsafe() []Chore {
 			return drop(x, harm)
 		}
 	}
+	if index := p.ownSlowIndex(); index != "" { // the trial of its successor finds those upserts
+		return p.dropIndex(index, "it slows upserts down", "upserts of some columns have rewritten whole fragments through it")
+	}
 	return nil
+}
+
+func (p *planner) dropIndex(name, short, why string) []Chore {
+	c := Chore{Mutation: mutation.Drop, Index: name, Text: "drop index " + name + ", as " + short, Reason: why, exclusive: true}
+	c.HoldBack(p.status)
+	return []Chore{c}
 }
 
 // needsKeyCheck reports whether no worker has yet said if the column of an unnamed index can be a key.

@@ -78,18 +78,41 @@ func (p *planner) columnOf(x lance.Index) string {
 	return p.Manifest.PathOf(x.FieldIDs[0])
 }
 
-// slowedUpserts returns a problem if the history shows that an index of ours has made an upsert rewrite whole columns.
-func (p *planner) slowedUpserts() []health.Problem {
+// slowingUpserts returns the indexes of ours through which, as the history shows, an upsert has rewritten whole columns. Of a key
+// with several columns any one index may go, so the one that serves the fewest lookups comes first.
+func (p *planner) slowingUpserts() []lance.Index {
 	seen := p.History.Rewrite
 	if seen.Writer < upsertsByRow || seen.At < p.History.Overwritten || p.Now.Sub(seen.At.Time()) > harmMemory || !p.keyIsIndexed() {
 		return nil
 	}
 	suspects := slices.DeleteFunc(p.keyIndexes(), func(x lance.Index) bool { return !slices.Contains(seen.Indexes, x.Name) })
+	slices.SortStableFunc(suspects, func(a, b lance.Index) int { return cmp.Compare(len(p.useOf(a).Operators), len(p.useOf(b).Operators)) })
+	return suspects
+}
+
+// ownSlowIndex returns the index that a rule has built by itself and that has slowed upserts since, or nothing. Among several
+// suspects, only a learned key tells which ones the upserts use.
+func (p *planner) ownSlowIndex() string {
+	suspects := p.slowingUpserts()
+	if len(suspects) > 1 && len(p.Rule.Key()) == 0 {
+		return ""
+	}
+	hasSeenIt := func(build job.Sample) bool { return build.Version >= p.History.Rewrite.Version } // in its trial
+	for _, x := range suspects {
+		if p.unnamed(x.Name) && !slices.ContainsFunc(p.index(x.Name).Quality.Builds(0), hasSeenIt) {
+			return x.Name
+		}
+	}
+	return ""
+}
+
+// slowedUpserts returns a problem while an index of ours slows upserts down.
+func (p *planner) slowedUpserts() []health.Problem {
+	suspects := p.slowingUpserts()
 	if len(suspects) == 0 {
 		return nil
 	}
-	// Of a key with several columns, any one index may go.
-	x := slices.MinFunc(suspects, func(a, b lance.Index) int { return cmp.Compare(len(p.useOf(a).Operators), len(p.useOf(b).Operators)) })
+	x, seen := suspects[0], p.History.Rewrite
 	names := []string{x.Name}
 	action := "have the upserts send all columns, or drop the index with"
 	if p.Rule.Names(p.columnOf(x)) {

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -150,6 +151,35 @@ func TestABloomFilterBecomesABTreeOnceALogProvesWholeRows(t *testing.T) {
 
 			if !slices.Equal(built, c.want) {
 				t.Errorf("%s: got %q, want %q", name, built, c.want)
+			}
+		})
+	}
+}
+
+func TestARuleDropsItsOwnIndexOnceWhenItSlowsUpserts(t *testing.T) {
+	named := learnedRule(key)
+	named.Indexes = []rule.Index{{Column: "id"}}
+	for name, c := range map[string]struct {
+		rule  rule.Rule
+		drops int
+	}{"learned": {learnedRule(key), 1}, "named": {named, 0}} {
+		play(t, func(w *world) {
+			w.largeTable(readers.CurrentLance)
+			w.buildingBTrees()
+			w.keep(c.rule)
+			w.wait(day)
+
+			w.edit(func(d *lance.Dataset) {
+				d.DeadColumns = true
+				w.history.Rewrite = inspect.ColumnRewrite{
+					Version: d.Version + 1, At: times.MillisOf(time.Now()), Writer: readers.CurrentLance, Rows: 25_000, Indexes: []string{"id_idx"},
+				}
+			})
+			w.wait(3 * day)
+
+			drops := slices.DeleteFunc(slices.Clone(w.done), func(r *job.Record) bool { return r.Spec.Mutation != mutation.Drop })
+			if len(drops) != c.drops || len(w.builds()) != 1+c.drops {
+				t.Errorf("%s: the jobs are %v", name, w.jobs())
 			}
 		})
 	}

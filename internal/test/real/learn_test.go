@@ -96,10 +96,10 @@ func TestALearnedIndexEarnsItsPlace(t *testing.T) {
 	}
 
 	application("embed")
-	d.says(3, "INDEX_SLOWS_WRITES", "run", folder)
-	application("drop")
 	const note = "id_idx is not built, since some upserts send only id, vec"
-	d.says(0, "nothing to do: "+note, "run", folder)
+	if said := d.says(0, "nothing to do: "+note, "run", folder); !strings.Contains(said, "dropped id_idx") {
+		t.Errorf("the index that slows the upserts stays:\n%s", said)
+	}
 	application("embed")
 	if said := d.says(0, note, "run", folder, "-o", "json"); strings.Contains(said, string(job.OutcomeNothingToDo)) {
 		t.Errorf("it is tried again:\n%s", said)

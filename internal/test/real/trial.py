@@ -21,8 +21,6 @@ if action == "search":
     query = lance.query.MatchQuery("Runner7 runner8", "text")
     hits = table.to_table(["id", "_score"], full_text_query=query, limit=10)
     print(hits["id"].to_pylist(), np.round(hits["_score"].to_numpy(), 3))
-elif action == "drop":
-    table.drop_index("id_idx")
 else:
     first = 10 * table.version
     source = rows(range(first, first + 5), table.version).drop_columns(["text"] if action == "embed" else [])
