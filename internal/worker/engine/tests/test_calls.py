@@ -141,8 +141,8 @@ def embed_again(uri, ids):
 
 
 # Each step is a second of the application's clock. Capitals are upserts that the log has shown: E sends whole rows with
-# other vectors, t only the text, e only the vector, w changes all columns, and F fails. S is planned in a second in which
-# another writer commits a t, and its own commit is the next step.
+# other vectors, t only the text, e only the vector, w changes all columns, and F fails. S is planned in a second in
+# which another writer commits a t, and its own commit is the next step.
 LOGGED = {
     "no log": ("eee", False),
     "all in the log": ("EEE", True),
