@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -203,7 +204,7 @@ func TestWhatTheLogShowsOfUpserts(t *testing.T) {
 }
 
 func TestAFilterThatCannotBeReadIsOneAllTheSame(t *testing.T) {
-	for _, postfilter := range []bool{false, true} {
+	for postfilter, want := range map[bool]indextype.Unfiltered{false: indextype.UnfilteredRefuted, true: indextype.UnfilteredStated} {
 		q := scan("cosine")
 		q.Conditions = []predicate.Condition{{Column: "garbled", Operator: predicate.Equals}}
 		q.Postfilter = postfilter
@@ -211,8 +212,8 @@ func TestAFilterThatCannotBeReadIsOneAllTheSame(t *testing.T) {
 
 		seen := &usage.Table{Seen: newTable(0).AddQueries(q)}
 
-		if got := seen.Unfiltered(&rule.Rule{Unfiltered: true}, "vector", 0); (got != "") != postfilter {
-			t.Errorf("postfilter %t: got %q", postfilter, got)
+		if got := seen.Unfiltered(&rule.Rule{Unfiltered: true}, "vector", 0); got != want {
+			t.Errorf("postfilter %t: got %q, want %q", postfilter, got, want)
 		}
 	}
 }
