@@ -5,9 +5,12 @@ import (
 	"context"
 	"os"
 
+	"github.com/lancemaster/lancemaster/internal/app/reaper"
 	"github.com/lancemaster/lancemaster/internal/cli"
 )
 
 func main() {
-	os.Exit(cli.Run(context.Background(), os.Args[1:], os.Environ(), cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}))
+	os.Exit(reaper.Around(func() int {
+		return cli.Run(context.Background(), os.Args[1:], os.Environ(), cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
+	}))
 }
