@@ -22,7 +22,7 @@ const patience = 2 * time.Second
 // standby is a second process of ours in the application's process group, which does what we cannot:
 //
 //   - It tells whether a signal went to the whole group. Go does not show who has sent one.
-//   - It kills the application if we are killed, as that signal was meant for it.
+//   - It kills the application if we are killed, as that signal was meant for it, and removes the file that we leave.
 //   - It passes on the log of children that outlive us, which would otherwise get SIGPIPE.
 //
 // If it does not start, it is nil, and the application runs without these.
@@ -33,7 +33,7 @@ type standby struct {
 	answers *bufio.Reader
 }
 
-func startStandby(log *os.File, stderr io.Writer, showsPlans bool) *standby {
+func startStandby(log *os.File, stderr io.Writer, showsPlans bool, leftover string) *standby {
 	program, err := executable()
 	if err != nil {
 		return nil
@@ -44,7 +44,7 @@ func startStandby(log *os.File, stderr io.Writer, showsPlans bool) *standby {
 	}
 	defer theirs.Close()
 	cmd := exec.CommandContext(context.Background(), program) //nolint:gosec // It is our own program.
-	cmd.Args = []string{standbyName, strconv.FormatBool(showsPlans)}
+	cmd.Args = []string{standbyName, strconv.FormatBool(showsPlans), leftover}
 	cmd.Dir = "/"
 	cmd.Stdin = log
 	cmd.Stdout = theirs

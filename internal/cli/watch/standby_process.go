@@ -26,18 +26,19 @@ const sameSignal = 250 * time.Millisecond
 
 // Any program that can call Run can be its standby, also a test.
 func init() {
-	if len(os.Args) == 2 && os.Args[0] == standbyName {
-		standBy(os.Args[1] == "true")
+	if len(os.Args) == 3 && os.Args[0] == standbyName {
+		standBy(os.Args[1] == "true", os.Args[2])
 		os.Exit(0)
 	}
 }
 
 // standBy has the log as its stdin, and the connection to Run as its stdout.
-func standBy(showsPlans bool) {
+func standBy(showsPlans bool, leftover string) {
 	closeInherited()
 	signal.Ignore(syscall.SIGPIPE, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
 	if application := serve(os.Stdout, newWitness()); application > 0 {
 		_ = syscall.Kill(application, syscall.SIGKILL)
+		_ = os.Remove(leftover) //nolint:gosec // Run names it.
 	}
 
 	// From here on it ends with the last writer of the log, and no terminal's signal must end it sooner.

@@ -21,6 +21,8 @@ import (
 // The application stays in our process group, and gets stdin and stdout themselves if they are files. What it writes to stderr is passed
 // on, without plans unless its own settings ask for them. Signals are forwarded, so ctx, which sends it SIGTERM, must not end by one.
 // If we are killed, so is the application. An error means that it did not start; Exit is then that of a shell.
+//
+// A process of the application that redirects its stderr has its plans turned off if that is possible, and causes a warning.
 func Run(ctx context.Context, argv []string, stdin io.Reader, stdout, stderr io.Writer, started func(*planlog.Reader)) (*planlog.Reader, Exit, error) {
 	if len(argv) == 0 {
 		return planlog.NewReader(nil), Exit{Code: exitNotFound}, exec.ErrNotFound
@@ -31,16 +33,21 @@ func Run(ctx context.Context, argv []string, stdin io.Reader, stdout, stderr io.
 	}
 	defer log.close()
 
+	env := planlog.Environment(os.Environ())
+	if terminal(stderr) != nil && log.terminal == nil {
+		env = planlog.WithColours(env)
+	}
+	guard := newGuard(log.writer, env)
+	defer guard.close()
+	env = guard.environment(ctx, env, argv[0])
+
 	showsPlans := planlog.AsksForPlans(os.Environ())
-	standby := startStandby(log.reader, stderr, showsPlans)
+	standby := startStandby(log.reader, stderr, showsPlans, guard.Report)
 	signals := notifyForwarded()
 	defer signal.Stop(signals)
 
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // To run the user's command is the purpose.
-	cmd.Env = planlog.Environment(os.Environ())
-	if terminal(stderr) != nil && log.terminal == nil {
-		cmd.Env = planlog.WithColours(cmd.Env)
-	}
+	cmd.Env = env
 	cmd.Stdin = stdin
 	cmd.Stdout = stdout
 	cmd.Stderr = log.writer
@@ -60,7 +67,11 @@ func Run(ctx context.Context, argv []string, stdin io.Reader, stdout, stderr io.
 	}()
 	go forward(signals, ended, cmd.Process, standby, log)
 
-	relay := planlog.NewRelay(stderr, showsPlans)
+	shared := &lockedWriter{to: stderr}
+	if !showsPlans { // else the plans go where their user wants them
+		defer guard.warnOfRedirections(shared)()
+	}
+	relay := planlog.NewRelay(shared, showsPlans)
 	if started != nil {
 		started(relay.Reader())
 	}
@@ -81,7 +92,7 @@ func Plain(ctx context.Context, argv, variables []string, stdin io.Reader, stdou
 		return Exit{Code: exitCannotRun}, fmt.Errorf("cannot run %s: %w", argv[0], err)
 	}
 	defer noLog.Close()
-	standby := startStandby(noLog, io.Discard, false)
+	standby := startStandby(noLog, io.Discard, false, "")
 	defer standby.dismiss()
 	signals := notifyForwarded()
 	defer signal.Stop(signals)

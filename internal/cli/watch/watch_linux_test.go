@@ -22,6 +22,7 @@ import (
 
 // TestMain lets the test binary stand in for a command that calls Run.
 func TestMain(m *testing.M) {
+	hookFolders = func() []string { return []string{os.Getenv("TEST_HOOKS")} }
 	if len(os.Args) < 2 || os.Args[1] != "watch" {
 		os.Exit(m.Run())
 	}
@@ -48,7 +49,7 @@ func wrap(t *testing.T, script string, prepare ...func(*exec.Cmd)) wrapped {
 	ok(t, err)
 	defer stdout.Close()
 	ok(t, seen.SetDeadline(time.Now().Add(time.Minute)))
-	w.Env = append(os.Environ(), "PLAN="+loggedPlan)
+	w.Env = append(os.Environ(), "PLAN="+loggedPlan, "TEST_HOOKS="+t.TempDir())
 	w.Stdout = stdout
 	w.Stderr = stderr
 	w.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
