@@ -342,7 +342,7 @@ func (c *Client) send(ctx context.Context, address string, r request, body io.Re
 	u := base.JoinPath(r.path)
 	query := url.Values{}
 	maps.Copy(query, r.query)
-	if c.cfg.Stale && r.method == http.MethodGet {
+	if c.readsStale(ctx, r) {
 		query.Set("stale", "true")
 	}
 	u.RawQuery = query.Encode()

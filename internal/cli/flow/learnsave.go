@@ -64,6 +64,8 @@ func (l *Learner) backgroundRound(ctx context.Context) (err error) {
 			err = fmt.Errorf("a fault of lancemaster: %v", fault)
 		}
 	}()
+	// A consistent read is an entry in Raft's log. Once a master has answered, its own state will do until something fails.
+	ctx = client.WithStaleReads(ctx, !l.savedAt.IsZero() && !l.failing)
 	return l.round(ctx, inBackground, l.saveNews)
 }
 

@@ -100,6 +100,7 @@ func (r *Receipt) send(ctx context.Context, c *client.Client, list Entries, leve
 }
 
 func (r *Receipt) editRule(ctx context.Context, c *client.Client, e Entry, level int32) error {
+	ctx = client.WithStaleReads(ctx, false) // the edit depends on the present rules
 	t, err := c.TableHealth(ctx, e.Table)
 	if p, refused := errors.AsType[*api.Problem](err); refused && p.Code == refuse.CodeDatasetMissing {
 		return nil

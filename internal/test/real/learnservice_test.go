@@ -56,7 +56,7 @@ func (s *service) awaitStatus(want string) {
 }
 
 func (s *service) master() *client.Client {
-	c, err := client.New(client.Config{Addresses: []string{s.address}})
+	c, err := client.New(client.Config{Addresses: []string{s.address}, Stale: true}) // its reads add nothing to Raft's log
 	must(s.t, err)
 	s.t.Cleanup(c.Close)
 	return c
@@ -116,7 +116,7 @@ func TestLearningGoesOnBesideUp(t *testing.T) {
 	}
 }
 
-// journaled returns the metric that counts its commands.
+// journaled returns the metric that counts the entries in Raft's log.
 func (s *service) journaled() string {
 	request, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, "http://"+s.address+"/metrics", nil)
 	must(s.t, err)
@@ -125,7 +125,7 @@ func (s *service) journaled() string {
 	defer answer.Body.Close()
 	metrics, err := io.ReadAll(answer.Body)
 	must(s.t, err)
-	return strings.Join(regexp.MustCompile(`lancemaster_journal_apply_duration_seconds_count.*`).FindAllString(string(metrics), -1), "\n")
+	return strings.Join(regexp.MustCompile(`(?m)^lancemaster_raft_last_log_index.*`).FindAllString(string(metrics), -1), "\n")
 }
 
 func TestLearningGoesOnBetweenRuns(t *testing.T) {
