@@ -6,6 +6,7 @@ interface Plot {
   readonly cursor: { left: number };
   readonly over: HTMLElement;
   readonly width: number;
+  readonly height: number;
   valToPos(value: number, scale: "x" | "y", inCanvasPixels?: boolean): number;
   setSize(size: { width: number; height: number }): void;
   destroy(): void;

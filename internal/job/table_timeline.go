@@ -17,7 +17,7 @@ const (
 // Timeline is how a table has changed, for charts. Its lists have the oldest first, and are replaced, never changed.
 type Timeline struct {
 	Points []Point `cbor:"1,keyasint,omitzero" json:"points" doc:"at most 48 of the last 90 days; the older they are, the further apart"`
-	Marks  []Mark  `cbor:"2,keyasint,omitzero" json:"jobs" doc:"the last 24 that have changed the table, measured it, or failed"`
+	Marks  []Mark  `cbor:"2,keyasint,omitzero" json:"jobs" doc:"the last 24 that have changed the table, measured it, or failed; before them the builds of its indexes, each as a create"`
 }
 
 // Point is how a table was at a time. A figure of -1 is not known.

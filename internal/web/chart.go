@@ -18,19 +18,24 @@ type chart struct {
 	Title   string    `json:"-"`
 	Summary string    `json:"-"`
 	X       string    `json:"x"` // the unit: time, in seconds since 1970, or ms
-	Y       string    `json:"y"` // recall, rows or bytes
+	Y       string    `json:"y"` // recall, rows, calls or bytes
 	From    float64   `json:"from"`
 	To      float64   `json:"to"`
 	Steps   bool      `json:"steps"` // a value holds until the next
 	Series  []series  `json:"series"`
 	Targets []float64 `json:"targets,omitempty"`
 	Marks   []mark    `json:"marks,omitempty"`
+
+	Bars   float64 `json:"bars,omitempty"`   // the width in X of a bar for each point, with the series stacked
+	Height int     `json:"height,omitempty"` // of the plot, in pixels
+	Above  bool    `json:"above,omitempty"`  // another chart, whose X axis it shares
 }
 
 type series struct {
 	Label  string  `json:"label"`
 	Points []point `json:"points"`
-	Dots   bool    `json:"dots,omitempty"` // without a line
+	Dots   bool    `json:"dots,omitempty"`  // without a line
+	Color  string  `json:"color,omitempty"` // a variable of the style sheet, in place of the next color
 }
 
 type point struct {
@@ -45,7 +50,16 @@ type mark struct {
 	X      float64 `json:"x"`
 	Text   string  `json:"text"`
 	Failed bool    `json:"failed"`
+	Label  string  `json:"label,omitempty"` // is written beside it, where there is room
 	At     string  `json:"-"`
+}
+
+func markOf(m job.Mark) mark {
+	says := fmt.Sprintf("job %d: %s", m.Job, verb(m.Mutation))
+	if m.Failed {
+		says += ", failed"
+	}
+	return mark{X: seconds(m.At), Text: says, Failed: m.Failed, At: moment(m.At)}
 }
 
 // JSON is the chart for the script.
@@ -114,18 +128,18 @@ func timeCharts(t report.TableHealth) []chart {
 	return overTime([]chart{recall, rows, size}, *t.Timeline)
 }
 
+// margin is the part of its span by which a time axis is longer at each end.
+const margin = 0.02
+
 // overTime gives charts the span of all their points, and the marks of the jobs.
 func overTime(charts []chart, t job.Timeline) []chart {
-	const leastSpan, margin = 10.0, 0.02
+	const leastSpan = 10.0
 	now := seconds(t.Last().At)
 	from := now - leastSpan
 	var marks []mark
 	for _, m := range t.Marks {
-		says := fmt.Sprintf("job %d: %s", m.Job, verb(m.Mutation))
-		if m.Failed {
-			says += ", failed"
-		}
-		marks, from = append(marks, mark{seconds(m.At), says, m.Failed, moment(m.At)}), min(from, seconds(m.At))
+		marks = append(marks, markOf(m))
+		from = min(from, seconds(m.At))
 	}
 	for _, c := range charts {
 		for _, s := range c.Series {

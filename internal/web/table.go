@@ -116,8 +116,8 @@ type call struct {
 
 // Calls are all kinds that were seen.
 func (t *table) Calls() (list []call) {
-	for _, c := range t.Observed.Value().Calls {
-		list = append(list, call{c, text.Calls(c), text.IndexUse(c)})
+	for _, c := range t.ObservedCalls() {
+		list = append(list, call{c.Call, text.Calls(c.Call), text.IndexUse(c)})
 	}
 	return list
 }

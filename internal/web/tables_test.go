@@ -114,7 +114,7 @@ func TestChartsOfATable(t *testing.T) {
 			Options: []job.QueryOptions{{RefineFactor: 5, Recall: 0.99, QueryMillis: 8}, {RefineFactor: 2, Recall: 0.95, QueryMillis: 4}, {Nprobes: 50, Recall: 0.8, QueryMillis: 6}},
 		}}})
 	}
-	b.see("/", 200, "Query without it", "40.0 ms", "2.0 ms", "41 MB", "60 MB", "recall under the worst filter")
+	b.see("/", 200, "Our query without it", "40.0 ms", "2.0 ms", "41 MB", "60 MB", "recall under the worst filter")
 	b.see("/tables/lake/indexed", 200, "Search quality of Vec_IvfPq", "<td>job 2: check</td>",
 		"a scan takes 40.0 ms; the index adds 41 MB; a cold query reads 60 MB", "0.580 under the worst filter", "Vec_IvfPq, filtered")
 	var got []string

@@ -83,6 +83,7 @@ func (s *site) words() template.FuncMap {
 		"indexRecall":    text.IndexRecall,
 		"lowestFiltered": text.LowestFilteredRecall,
 		"bestIndexes":    bestIndexesOf,
+		"noGain":         text.NoGain,
 	}
 }
 

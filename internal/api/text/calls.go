@@ -5,6 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // NoCalls says what is not known of a table that was never observed.
@@ -23,6 +24,9 @@ var operatorSymbols = map[predicate.Operator]string{
 	predicate.Equals: "= ?", predicate.Range: "in a range", predicate.Prefix: "LIKE ?%", predicate.Contains: "LIKE %?%",
 	predicate.Labels: "has ?", predicate.Other: "(other)",
 }
+
+// CallsName is what several calls of a kind are called.
+func CallsName(kind usage.Kind) string { return callNames[kind][1] }
 
 // CallCount counts calls of a kind.
 func CallCount(kind usage.Kind, n int64, fromHistory bool) string {
@@ -58,14 +62,18 @@ func Calls(c usage.Call) string {
 }
 
 // IndexUse says how many of some calls of a log used an index.
-func IndexUse(c usage.Call) string {
+func IndexUse(c report.CallUse) string {
 	switch {
+	case c.Indexed == 0 && c.BeforeIndex:
+		return "all came before their index was built"
 	case c.Indexed == 0:
 		return "none used an index"
 	case c.Indexed == c.Count:
 		return "all used an index"
 	case c.IndexedAt == c.LastAt:
 		return Grouped(c.Indexed) + " used an index"
+	case c.BeforeIndex:
+		return Grouped(c.Indexed) + " used an index, and the latest came before its index was built"
 	}
 	return Grouped(c.Indexed) + " used an index, but the latest did not"
 }

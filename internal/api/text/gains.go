@@ -19,6 +19,17 @@ type Gain struct {
 // MayGoUnused is said of an index for which nothing shows that the application sends its metric.
 const MayGoUnused = "it may go unused, as the metric of your queries is not known"
 
+// NoGain says why the speed-up of an index is not claimed as a gain, or nothing if it is.
+func NoGain(x report.IndexGain) string {
+	switch {
+	case x.Unused:
+		return "no observed call has used it"
+	case x.MetricUnknown:
+		return MayGoUnused
+	}
+	return ""
+}
+
 // shownIndexGains is how many indexes have a line of their own.
 const shownIndexGains = 5
 
@@ -27,8 +38,8 @@ func Measures(g report.Gains) (list []Gain) {
 	shown, more := BestIndexes(g)
 	for _, x := range shown {
 		gain := Gain{Figure: Millis(x.ScanMillis) + " → " + Millis(x.QueryMillis), Of: indexGain(x)}
-		if x.MetricUnknown {
-			gain = Gain{Figure: Millis(x.QueryMillis), Of: gain.Of + "; " + MayGoUnused}
+		if doubt := NoGain(x); doubt != "" {
+			gain = Gain{Figure: Millis(x.QueryMillis), Of: gain.Of + "; " + doubt}
 		}
 		list = append(list, gain)
 	}

@@ -33,7 +33,7 @@ func (t *Table) counted(c Call, q planlog.Query) usage.Seen {
 		call.Indexed = c.Count
 		call.IndexedAt = q.LastAt
 	}
-	seen := usage.Seen{Calls: []usage.Call{call}}
+	seen := usage.Seen{Calls: []usage.Call{call}, History: q.History.Spread(call.Kind, call.Indexed > 0, call.Count)}
 	if call.Column != "" {
 		searches := usage.Searches{Column: call.Column, Metric: call.Metric, FirstAt: q.FirstAt, LastAt: q.LastAt}
 		if !c.searchesIndex && (c.Kind == usage.Search || t.alone || !t.reader.Before(namesTextTables)) {

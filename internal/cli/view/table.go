@@ -16,7 +16,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
-	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -222,7 +221,7 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 		qualityLines(out, c, v.QualityOf(x.Name))
 	}
 	c.Add("application", cmp.Or(v.Application, string(v.Engine)))
-	callLines(out, c, v.Observed.Value().Calls)
+	callLines(out, c, v.ObservedCalls())
 	if v.OldestReader != 0 {
 		c.Add("oldest reader", v.Engine.Words(v.OldestReader.String()))
 	}
@@ -253,15 +252,15 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 }
 
 // callLines say what the application was seen to get.
-func callLines(out *output.Page, c *output.Card, calls []usage.Call) {
+func callLines(out *output.Page, c *output.Card, calls []report.CallUse) {
 	if len(calls) == 0 {
 		c.Add("calls", text.NoCalls)
 	}
 	for _, call := range output.First(out, output.Many, calls) {
 		if call.FromHistory {
-			c.Add("calls", text.Calls(call))
+			c.Add("calls", text.Calls(call.Call))
 		} else {
-			c.Addf("calls", "%s; %s; last seen %s ago", text.Calls(call), text.IndexUse(call), out.Age(call.LastAt))
+			c.Addf("calls", "%s; %s; last seen %s ago", text.Calls(call.Call), text.IndexUse(call), out.Age(call.LastAt))
 		}
 	}
 }

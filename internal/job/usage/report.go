@@ -31,9 +31,10 @@ func Keeps(column string) bool { return len(column) <= maxName }
 
 // Size estimates the bytes of a report, in a request or in the journal.
 func (r Report) Size() int {
-	const entry = 100
+	const entry, number = 100, 14
 	names := r.columns()
-	return len(r.Table) + len(strings.Join(names, "")) + entry*(len(names)+len(r.Calls)+1)
+	history := len(r.History.Series) * (entry + number*r.History.Periods())
+	return len(r.Table) + len(strings.Join(names, "")) + entry*(len(names)+len(r.Calls)+1) + history
 }
 
 func (r Report) columns() (names []string) {
@@ -69,6 +70,8 @@ func (r Report) Check() *refuse.Refusal {
 		return refuse.Invalid("%s has a call with an unknown kind, metric or operator, too many conditions, or an impossible count", of)
 	case slices.ContainsFunc(r.Searches, func(s Searches) bool { return unknownMetric(s.Metric) }):
 		return refuse.Invalid("%s has searches with an unknown metric", of)
+	case r.History.invalid():
+		return refuse.Invalid("%s has a history with an unknown step or kind, more than %d periods, or an impossible time or count", of, maxPeriods)
 	}
 	_, refusal := rule.Check(rule.Rule{Tables: rule.OnlyTable(r.Table), Learned: r.Learned})
 	return refusal
@@ -86,6 +89,9 @@ func (c Call) invalid() bool {
 
 // AtLevel returns the report without what the masters of a feature level do not know.
 func (r Report) AtLevel(level int32) Report {
+	if level < HistoryLevel {
+		r.History = History{}
+	}
 	if level >= indextype.UnfilteredLevel {
 		return r
 	}
@@ -113,6 +119,10 @@ func (r Report) Until(now times.Millis) Report {
 	var ahead times.Millis
 	for _, at := range all {
 		ahead = max(ahead, *at-now)
+	}
+	if periods := r.History.Periods(); periods > 0 {
+		ahead = max(ahead, r.History.At(periods-1)-now)
+		all = append(all, &r.History.From)
 	}
 	for _, at := range all {
 		*at = max(*at-ahead, 0) // their order stays

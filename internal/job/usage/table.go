@@ -29,6 +29,7 @@ type Seen struct {
 	Searches []Searches `cbor:"3,keyasint,omitzero" json:"searches,omitzero" doc:"by column and metric"`
 
 	Upserts Upserts `cbor:"9,keyasint,omitzero" json:"upserts,omitzero" level:"7"`
+	History History `cbor:"10,keyasint,omitzero" json:"history,omitzero" level:"7" doc:"the calls of the log over time, for up to 90 days; missing in lists"`
 }
 
 // Plus returns the sum of two observations.
@@ -38,6 +39,7 @@ func (s Seen) Plus(more Seen) Seen {
 		Calls:    addCalls(s.Calls, more.Calls),
 		Searches: addSearches(s.Searches, more.Searches),
 		Upserts:  s.Upserts.plus(more.Upserts),
+		History:  s.History.Plus(more.History),
 	}
 }
 

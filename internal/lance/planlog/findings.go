@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // findings turns plans into counted queries.
@@ -56,6 +57,7 @@ func (f *findings) add(p *plan) {
 	if f.repeats(p, q) {
 		q.Repeats = 1
 	}
+	q.History = usage.HistoryAt(q.LastAt, q.Kind, false, q.Count)
 	f.keep(q, isCertain)
 }
 

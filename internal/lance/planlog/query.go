@@ -62,6 +62,8 @@ type Query struct {
 	Repeats int64 `json:"-"`
 
 	FirstAt, LastAt times.Millis `json:"-"` // as the log has them; the milliseconds only give their order
+
+	History usage.History `json:"-"` // of the plans, in one series
 }
 
 // Shape identifies a query whatever its count, its times and its limits.

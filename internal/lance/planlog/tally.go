@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 const (
@@ -37,6 +38,7 @@ type counted struct {
 	maxLimit int64
 	firstAt  times.Millis
 	lastAt   times.Millis
+	history  usage.History
 }
 
 func (t *tally) add(q Query) {
@@ -62,6 +64,7 @@ func (t *tally) add(q Query) {
 	c.repeats += q.Repeats
 	c.firstAt = min(c.firstAt, q.FirstAt)
 	c.lastAt = max(c.lastAt, q.LastAt)
+	c.history = c.history.Plus(q.History)
 	if q.Kind == Search && min(c.minLimit, limit) == 0 { // a search has one, but a plan may not tell it
 		c.minLimit = max(c.minLimit, limit)
 	} else {
@@ -103,6 +106,7 @@ func (t *tally) queries() []Query {
 		q.MaxLimit = c.maxLimit
 		q.FirstAt = c.firstAt
 		q.LastAt = c.lastAt
+		q.History = c.history
 		queries = append(queries, q)
 	}
 	return queries

@@ -3,14 +3,29 @@ package report
 import (
 	"slices"
 
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 // CallSummary sums up what the applications of some tables were seen to do.
 type CallSummary struct {
 	Tables int          `json:"tables" doc:"of which lancemaster learn has seen a log"`
-	Totals []usage.Call `json:"totals,omitzero" doc:"for each kind"`
+	Totals []CallUse    `json:"totals,omitzero" doc:"for each kind"`
 	Worst  []TableCalls `json:"worst,omitzero" doc:"the 20 tables with the most calls that used no index"`
+}
+
+// CallUse counts the calls of one kind, in the light of the indexes that there are now.
+type CallUse struct {
+	usage.Call
+	BeforeIndex bool `json:"before_index,omitzero" doc:"wherever the latest call scanned, its index was only built afterwards"`
+}
+
+// endsWithScan reports whether the latest of the calls is known to have used no index.
+func (c CallUse) endsWithScan() bool {
+	return !c.FromHistory && (c.Indexed == 0 || c.IndexedAt < c.LastAt)
 }
 
 // TableCalls are the totals of one table.
@@ -28,15 +43,73 @@ func (t TableCalls) Scans() (n int64) {
 }
 
 func (c *CallSummary) add(t *Table) {
-	if totals := usage.Totals(t.observed().Value().Calls...); len(totals) > 0 {
+	calls := t.Observed().Value().Calls
+	if totals := usage.Totals(calls...); len(totals) > 0 {
 		c.Tables++
-		c.Totals = usage.Totals(append(c.Totals, totals...)...)
+		c.Totals = totalsOf(append(c.Totals, compared(calls, t.Outlook.ObservedIndexes)...))
 		c.Worst = append(c.Worst, TableCalls{t.Name, totals})
 	}
 }
 
-// observed returns all that is known of the table's calls, or nil.
-func (t *Table) observed() *usage.Table {
+// totalsOf returns one entry for each kind that a log has shown.
+func totalsOf(list []CallUse) (totals []CallUse) {
+	var plain []usage.Call
+	early := map[usage.Kind]bool{}
+	unexplained := map[usage.Kind]bool{}
+	for _, c := range list {
+		plain = append(plain, c.Call)
+		early[c.Kind] = early[c.Kind] || c.BeforeIndex
+		unexplained[c.Kind] = unexplained[c.Kind] || c.endsWithScan() && !c.BeforeIndex
+	}
+	for _, c := range usage.Totals(plain...) {
+		totals = append(totals, CallUse{c, early[c.Kind] && !unexplained[c.Kind]})
+	}
+	return totals
+}
+
+// ObservedCalls returns each kind of call that was seen.
+func (v TableHealth) ObservedCalls() []CallUse {
+	return compared(v.Observed.Value().Calls, indexesOf(v.Health, v.Status))
+}
+
+// compared says of each kind of call whether an index that would have served its latest scan was still to be built.
+func compared(calls []usage.Call, indexes []usage.Index) (list []CallUse) {
+	for _, call := range calls {
+		c := CallUse{Call: call}
+		serving := slices.DeleteFunc(slices.Clone(indexes), func(x usage.Index) bool { return !x.Serves(call) })
+		wasThere := func(x usage.Index) bool { return x.BuiltAt <= call.LastAt }
+		c.BeforeIndex = c.endsWithScan() && len(serving) > 0 && !slices.ContainsFunc(serving, wasThere)
+		list = append(list, c)
+	}
+	return list
+}
+
+// observedIndexes returns those of a table, unless it has no calls to compare them with.
+func observedIndexes(p planner.Plan) []usage.Index {
+	if p.Usage == nil {
+		return nil
+	}
+	return indexesOf(p.Report, p.Status)
+}
+
+// indexesOf returns those of a table. Its status may be nil.
+func indexesOf(h health.Report, status *job.PlannerStatus) (list []usage.Index) {
+	status = status.Clone()
+	for _, x := range h.Indexes {
+		// An optimize moves the time of an index, and the status may only know when it was first seen.
+		builtAt := times.MillisOf(x.At)
+		if st := status.Index(x.Name); st != nil && st.TrainedAt != 0 && (builtAt == 0 || st.TrainedAt < builtAt) {
+			builtAt = st.TrainedAt
+		}
+		for _, column := range x.Columns {
+			list = append(list, usage.Index{Column: column, Type: x.Type, BuiltAt: builtAt})
+		}
+	}
+	return list
+}
+
+// Observed returns all that is known of the table's calls, or nil.
+func (t *Table) Observed() *usage.Table {
 	seen := t.Outlook.Usage
 	for _, r := range t.Unsaved {
 		if seen != nil {
@@ -44,6 +117,17 @@ func (t *Table) observed() *usage.Table {
 		}
 	}
 	return seen
+}
+
+// observed is Observed for lists, which have no room for a history of each table.
+func (t *Table) observed() *usage.Table {
+	seen := t.Observed()
+	if seen == nil {
+		return nil
+	}
+	brief := *seen
+	brief.History = usage.History{}
+	return &brief
 }
 
 // maxUnsaved bounds the instances whose counts are shown before the journal has them.
@@ -54,5 +138,7 @@ func (t *Table) NoteReport(r usage.Report, saved bool) {
 	t.Unsaved = slices.DeleteFunc(slices.Clone(t.Unsaved), func(old usage.Report) bool { return old.ID == r.ID })
 	if !saved {
 		t.Unsaved = append(t.Unsaved[max(0, len(t.Unsaved)-maxUnsaved+1):], r)
+	} else if seen := t.Outlook.Usage; seen != nil { // else the counts would fall until the table is planned again
+		t.Outlook.Usage = seen.Add(r, seen.LearnedAt)
 	}
 }

@@ -2,12 +2,14 @@ package report
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // Gains are what jobs have achieved.
@@ -20,11 +22,11 @@ type Gains struct {
 	Measured     int      `json:"indexes_measured" doc:"vector indexes whose recall is known"`
 	Recall       *float64 `json:"recall,omitzero" doc:"their median"`
 	LowestRecall *float64 `json:"lowest_recall,omitzero"`
-	SpeedUp      float64  `json:"speed_up,omitzero" doc:"how many times faster a query is with an index than a scan; the median of the vector indexes, or else of the others"`
+	SpeedUp      float64  `json:"speed_up,omitzero" doc:"how many times faster our own query is with an index than a scan; the median of the vector indexes, or else of the others, without the unused ones"`
 
 	LowestFilteredRecall *float64    `json:"lowest_filtered_recall,omitzero" doc:"of any index under any filter that was tried"`
 	IndexBytes           int64       `json:"index_bytes,omitzero" doc:"the space that the measured indexes add"`
-	Indexes              []IndexGain `json:"indexes,omitzero" doc:"the 20 that save a query the most time, that one first"`
+	Indexes              []IndexGain `json:"indexes,omitzero" doc:"the 20 that save our own query the most time, that one first, and the unused ones last"`
 	MoreIndexes          int         `json:"more_indexes,omitzero" doc:"how many others were timed"`
 }
 
@@ -40,8 +42,10 @@ type IndexGain struct {
 	Metric  string `json:"metric,omitzero" doc:"the gain holds for queries that send it, or name none"`
 	// MetricUnknown is why the text claims no gain.
 	MetricUnknown bool `json:"metric_unknown,omitzero" doc:"nothing shows that the application's queries do, so the index may go unused"`
+	// Unused is why the index is left out of the speed-up.
+	Unused bool `json:"unused,omitzero" doc:"calls of its table were observed, and none has used it, so its speed-up is no gain"`
 
-	ScanMillis  float64 `json:"scan_ms" doc:"the median time of a query without the index"`
+	ScanMillis  float64 `json:"scan_ms" doc:"the median time of our own query without the index"`
 	QueryMillis float64 `json:"query_ms" doc:"the same with it"`
 	FetchesRows bool    `json:"fetches_rows,omitzero" doc:"the query has limit 10 and fetches all columns; otherwise the search alone was timed"`
 	Bytes       int64   `json:"bytes" doc:"the size of the index"`
@@ -52,6 +56,14 @@ type IndexGain struct {
 }
 
 func (x IndexGain) timed() bool { return x.QueryMillis > 0 && x.ScanMillis > 0 }
+
+// saves returns the milliseconds that the index saves a query, or less than any other if no call uses it.
+func (x IndexGain) saves() float64 {
+	if x.Unused {
+		return math.Inf(-1)
+	}
+	return x.ScanMillis - x.QueryMillis
+}
 
 func (x IndexGain) vector() bool { return x.Recall != nil || indextype.Type(x.Type).IsVector() }
 
@@ -130,6 +142,19 @@ func (t *Tally) SetMetricSource(locator, index string, source indextype.MetricSo
 	}
 }
 
+// SetUse notes which measured indexes of a table its observed calls have left unused. seen may be nil.
+func (t *Tally) SetUse(c *job.TableRecord, seen *usage.Table) {
+	if seen == nil || c.Status == nil {
+		return
+	}
+	for _, st := range c.Status.Indexes {
+		if x, measured := t.newest[indexKey{c.Locator, st.Name}]; measured {
+			x.Unused = seen.LeavesUnused(usage.Index{Column: st.Column, Type: indextype.Type(cmp.Or(st.Type, x.Type)), BuiltAt: st.TrainedAt})
+			t.newest[indexKey{c.Locator, st.Name}] = x
+		}
+	}
+}
+
 // Forget takes the measurement of an index out, as it is gone or empty. What its jobs did still counts.
 func (t *Tally) Forget(locator, index string) { delete(t.newest, indexKey{locator, index}) }
 
@@ -160,7 +185,7 @@ func (t *Tally) Gains() Gains {
 	}
 	g.SpeedUp = speedUp(timed)
 	slices.SortFunc(timed, func(a, b IndexGain) int {
-		return cmp.Or(cmp.Compare(b.ScanMillis-b.QueryMillis, a.ScanMillis-a.QueryMillis), cmp.Compare(a.Locator, b.Locator), cmp.Compare(a.Index, b.Index))
+		return cmp.Or(cmp.Compare(b.saves(), a.saves()), cmp.Compare(a.Locator, b.Locator), cmp.Compare(a.Index, b.Index))
 	})
 	g.Indexes = slices.Clone(timed[:min(len(timed), mostIndexGains)])
 	g.MoreIndexes = len(timed) - len(g.Indexes)
@@ -169,6 +194,7 @@ func (t *Tally) Gains() Gains {
 
 // speedUp leaves scalar indexes out where there are vector indexes: scans for them are fast anyway, so they would hide the gain.
 func speedUp(timed []IndexGain) float64 {
+	timed = slices.DeleteFunc(slices.Clone(timed), func(x IndexGain) bool { return x.Unused })
 	anyVector := slices.ContainsFunc(timed, IndexGain.vector)
 	var factors []float64
 	for _, x := range timed {

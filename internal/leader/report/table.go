@@ -54,6 +54,8 @@ type Outlook struct {
 	Warnings     reason.Notices
 	StaleSince   time.Time // of the index that has waited longest for an optimize
 	Revision     int64     // of the status
+
+	ObservedIndexes []usage.Index // those of a table that has Usage
 }
 
 // OutlookOf keeps of a plan what the loop and the reports need.
@@ -62,7 +64,7 @@ func OutlookOf(p planner.Plan) Outlook {
 		Report: p.Report, Problems: p.Problems, Quality: p.Quality, Tasks: p.Tasks, Blocked: p.Blocked, OldestReader: p.OldestReader, Revision: p.Status.Rev(),
 		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Engine: p.Engine, Warnings: p.Warnings, NewerWriter: p.NewerWriter,
 		StaleSince: StaleSince(p.Status, p.AppManaged), Indexable: p.Indexable, Erasure: p.Erasure, Usage: p.Usage,
-		Leases: p.Leases,
+		Leases: p.Leases, ObservedIndexes: observedIndexes(p),
 	}
 }
 

@@ -45,6 +45,18 @@ func (s *Service) Reported(locator string, seen usage.Report, saved bool) {
 	}
 }
 
+// observedOf returns what was seen of a table, under a rule or not, or nil.
+func (s *Service) observedOf(locator, name string) (seen *usage.Table) {
+	if r := s.current(); r != nil {
+		t := r.copyOf(locator)
+		seen = t.Observed()
+	}
+	if seen == nil {
+		s.cfg.State.Read(func(l *job.Live) { seen = l.Observed().Of(name) })
+	}
+	return seen
+}
+
 // Similar returns the tables that lack the index of an observed one with the same columns. Where an observed table has only its
 // implied rule, the others have none, so some of those are read.
 func (s *Service) Similar(ctx context.Context, scope rule.Scope) []report.Similar {

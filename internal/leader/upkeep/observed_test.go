@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // searched reports searches of now. Those that use the index have done so since a time.
@@ -132,5 +133,67 @@ func TestSimilarTablesAreNamedAndMetricsAreBounded(t *testing.T) {
 		if got := w.series("table_observed_calls"); got != 2*worstShown {
 			t.Errorf("there are %d series", got)
 		}
+	})
+}
+
+// called reports one call of now.
+func (w *world) called(c usage.Call) {
+	w.wait(time.Second)
+	c.Count = 1
+	c.LastAt = times.MillisOf(time.Now())
+	c.IndexedAt = times.Millis(c.Indexed) * c.LastAt
+	seen := usage.Seen{Calls: []usage.Call{c}}
+	w.must(job.Observe{Header: w.head("learn"), Reports: []usage.Report{{Seen: seen, Table: "lake/t", ID: fmt.Sprint(int64(c.LastAt))}}})
+	w.wait(time.Minute)
+}
+
+func TestAnIndexThatNoCallUsedIsNoGain(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w).times = func(job.Measurement) (float64, float64) { return 5, 100 }
+		expect := func(when string, speedUp float64) {
+			t.Helper()
+			g, err := w.service.Gains(w.t.Context(), "")
+			if err != nil || g.SpeedUp != speedUp || len(g.Indexes) != 1 || g.Indexes[0].Unused != (speedUp == 0) {
+				t.Errorf("%s, the gains are %+v, %v", when, g, err)
+			}
+		}
+		w.fill(20)
+		w.keep(aiming(0.9, "vec"))
+		w.wait(hour)
+		expect("while nothing was observed", 20)
+
+		w.called(usage.Call{Kind: usage.Search, Column: "vec"})
+		w.called(usage.Call{Kind: usage.Search, Column: "other", Indexed: 1})
+		expect("while its searches scan", 0)
+
+		w.called(usage.Call{Kind: usage.Search, Column: "vec", Indexed: 1})
+		expect("once a search has used it", 20)
+	})
+}
+
+func TestScansBeforeTheBuildAreToldFromLaterOnes(t *testing.T) {
+	play(t, func(w *world) {
+		expect := func(when string, beforeIndex bool) {
+			t.Helper()
+			shown := w.show("t").ObservedCalls()
+			totals := w.service.List(report.Query{}).Summary.Calls.Totals
+			if len(shown) != 1 || len(totals) != 1 || shown[0].BeforeIndex != beforeIndex || totals[0].BeforeIndex != beforeIndex {
+				t.Errorf("%s, the table has %+v, and all have %+v", when, shown, totals)
+			}
+		}
+		measuring(w)
+		w.fill(20)
+		w.keep(rule.Rule{Tables: "lake/**"})
+		w.called(usage.Call{Kind: usage.Search, Column: "vec"})
+		expect("without an index", false)
+
+		w.keep(aiming(0.9, "vec"))
+		w.wait(hour)
+		expect("after the build", true)
+
+		w.called(usage.Call{Kind: usage.Search, Column: "vec"})
+		w.write("t", 10)
+		w.wait(day)
+		expect("after a further scan and an optimize", false)
 	})
 }

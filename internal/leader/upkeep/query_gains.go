@@ -58,6 +58,7 @@ func (s *Service) tally(ctx context.Context, scope rule.Scope) (report.Gains, er
 				continue
 			}
 			t.AddRecord(shown, c, since)
+			t.SetUse(c, s.observedOf(c.Locator, shown))
 			for _, q := range qualities {
 				t.SetMetricSource(c.Locator, q.Index, q.MetricSource)
 				if q.Empty {

@@ -70,7 +70,7 @@ func TestGainsAndTheTimelineFollowTheJobs(t *testing.T) {
 		}
 		line := w.show("t").Timeline
 		points, first, last := line.Points, line.Points[0], line.Last()
-		if len(points) != 48 || len(line.Marks) != 24 || first.Rows != 20_000 || last.Rows != 21_000 || last.Unindexed != 0 {
+		if len(points) != 48 || len(line.Marks) != 1+24 || line.Marks[0].Job != 1 || first.Rows != 20_000 || last.Rows != 21_000 || last.Unindexed != 0 {
 			t.Errorf("%d points and %d jobs, from %+v to %+v", len(points), len(line.Marks), first, last)
 		}
 		if !slices.IsSortedFunc(points, func(a, b job.Point) int { return int(a.At - b.At) }) ||

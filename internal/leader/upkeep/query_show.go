@@ -73,7 +73,8 @@ func (s *Service) Show(ctx context.Context, found tables.Found) (report.TableHea
 	shown.Failed = reason.Reason{}
 	shown.Unused = v.unused
 	out := shown.view(v.input.Record, plan.Status, v.read, halted)
-	out.Timeline = new(v.input.Record.RecordedTimeline().With(v.point(plan.Report)))
+	out.Timeline = new(withBuilds(v.input.Record.RecordedTimeline().With(v.point(plan.Report)), plan.Status))
+	out.Observed = shown.Observed() // with its history
 	out.MemWAL = s.cfg.Tables.MemWAL(ctx, target, v.input.Manifest)
 	if !v.rule.FreshHandles {
 		held, err := paid(v, func(ctx context.Context) (liveness.Handles, error) { return s.cfg.Tables.Held(ctx, target) })

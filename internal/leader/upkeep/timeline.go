@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -16,6 +17,24 @@ const pointEvery = 6 * time.Hour
 
 func (v *visit) point(r health.Report) job.Point {
 	return job.Point{At: times.MillisOf(v.read), Rows: r.Rows, Unindexed: r.UnindexedRows(), Bytes: r.LiveBytes, Unused: v.unused}
+}
+
+// withBuilds adds the marks of the builds that later jobs have displaced, since those explain most of a table's charts.
+func withBuilds(t job.Timeline, status *job.PlannerStatus) job.Timeline {
+	if len(t.Marks) == 0 {
+		return t
+	}
+	var builds []job.Mark
+	for _, x := range status.Clone().Indexes {
+		for _, b := range x.Quality.Builds(t.Points[0].At) {
+			if b.At < t.Marks[0].At {
+				builds = append(builds, job.Mark{At: b.At, Job: b.Job, Mutation: mutation.Create})
+			}
+		}
+	}
+	slices.SortFunc(builds, func(a, b job.Mark) int { return cmp.Compare(a.At, b.At) })
+	t.Marks = append(builds, t.Marks...)
+	return t
 }
 
 // worthKeeping reports whether a point goes into the journal. One goes along with each transition. So that a busy table

@@ -97,7 +97,7 @@ func browseForTrouble(t *testing.T) {
 
 	b.open("/")
 	b.says("is damaged")
-	b.says("Query without it")
+	b.says("Our query without it")
 	b.holds(`document.querySelector("[action='/do/retry']") === null`)
 	listed := programs.Run(t, c.env, programs.Path(t, "lancemaster"), "job", "list", "--state", "failed", "--table", "local/shop/reviews", "-o", "name")
 	failed := strings.TrimSpace(listed.Stdout)
