@@ -44,14 +44,15 @@ func cgroupMemory(root fs.FS) int64 {
 	return lowest
 }
 
-// memoryOf returns the resident bytes of a process and its descendants, since --python may be a wrapper; 0 is not known.
+// memoryOf returns the anonymous resident bytes of a process and its descendants, since --python may be a wrapper; 0 is not known.
+// Mapped files, such as libraries, do not count: the kernel takes their pages back, and how many it maps depends on the machine.
 func memoryOf(pid int) int64 {
-	var mapped, resident int64
+	var mapped, resident, ofFiles int64
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
-	if _, err := fmt.Sscan(string(text), &mapped, &resident); err != nil {
+	if _, err := fmt.Sscan(string(text), &mapped, &resident, &ofFiles); err != nil {
 		return 0
 	}
-	used := resident * int64(os.Getpagesize())
+	used := (resident - ofFiles) * int64(os.Getpagesize())
 	text, _ = os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid))
 	for field := range strings.FieldsSeq(string(text)) {
 		if id, err := strconv.Atoi(field); err == nil {

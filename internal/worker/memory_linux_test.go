@@ -107,3 +107,28 @@ func TestCgroupMemory(t *testing.T) {
 		}
 	}
 }
+
+// Not parallel: it writes a script. The file stands for the libraries, of which some kernels map more than the job's whole limit.
+func TestMappedFilesDoNotCountAsMemory(t *testing.T) {
+	script := filepath.Join(t.TempDir(), "python")
+	const program = `import mmap, tempfile, time; f = tempfile.TemporaryFile(); f.truncate(100 << 20); m = mmap.mmap(f.fileno(), 0); ` +
+		`m.find(b"a"); print("{}", flush=True); time.sleep(600)`
+	if err := os.WriteFile(script, []byte("#!/bin/sh\nexec '"+testPython()+"' -c '"+program+"'\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	w := &Worker{python: script, folder: &folder{path: t.TempDir()}}
+	w.resize(Config{JobMemory: 80 << 20}.sizes(1, 1<<30))
+	c, err := w.start(launch{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.end()
+	<-c.events
+
+	job := &task{}
+	job.checkMemory(c)
+
+	if resident := memoryByPS(c.pid); resident < 100<<20 || job.memory == 0 || c.starved.Load() {
+		t.Errorf("%d of %d resident MB were counted", job.memory>>20, resident>>20)
+	}
+}

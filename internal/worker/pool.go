@@ -11,7 +11,7 @@ import (
 // When a warm process is replaced or ended.
 const (
 	warmJobs   = 500
-	warmMemory = 384 << 20        // resident bytes after a job
+	warmMemory = 256 << 20        // bytes after a job, as memoryOf counts them
 	warmIdle   = 15 * time.Second // a new one starts in a fraction of a second
 )
 

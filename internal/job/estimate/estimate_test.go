@@ -47,3 +47,16 @@ func TestEstimatesWithASizeBound(t *testing.T) {
 		}
 	}
 }
+
+// Such builds were measured to hold 81 and 132 MiB beside their mapped libraries.
+func TestSmallBuildsFitHalfOfASmallContainer(t *testing.T) {
+	small := estimate.Setting{JobMemory: 192 << 20}
+	for kind, column := range map[indextype.Type]indextype.Column{
+		indextype.BTree: {Type: "int64", Rows: 21_200},
+		indextype.IVFRQ: {Type: "fixed_size_list of float32", Dimension: 384, Rows: 21_200},
+	} {
+		if got := estimate.Of(estimate.Build{Mutation: mutation.Create, Type: kind, Setting: small}, column); got.OverBudget {
+			t.Errorf("%s: got %+v", kind, got)
+		}
+	}
+}

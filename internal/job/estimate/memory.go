@@ -8,6 +8,9 @@ const (
 	usualBudget = 8 << 30
 	// libraries is the part of a budget that no job plans with.
 	libraries = 300 * mb
+	// vectorBase and scalarBase are what any such build holds. Like the worker, an estimate does not count mapped libraries.
+	vectorBase = 160 * mb
+	scalarBase = 80 * mb
 )
 
 // room returns the bytes that a worker divides among its buffers; the shares below are those of the engine's budget.py.
@@ -22,8 +25,8 @@ func vectorMemory(room, column, index, sample, partitions float64) float64 {
 	training := min(sample, room/4)
 	building := 3 * index / partitions
 	querying := 1.5 * min(index, room/5, 1024*mb)
-	return libraries + buffers + max(training, building, querying)
+	return vectorBase + buffers + max(training, building, querying)
 }
 
 // scalarMemory is for a build that would hold so many bytes if it did not spill.
-func scalarMemory(room, held float64) float64 { return 220*mb + min(held, room/2) }
+func scalarMemory(room, held float64) float64 { return scalarBase + min(held, room/2) }

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 VARIABLE = "ENGINE_BUDGET"  # the fields of a Budget, apart by spaces
 MB = 1 << 20
-LIBRARIES = 300 * MB  # Python, Lance and NumPy, once their code is paged in
+LIBRARIES = 300 * MB  # Python, Lance and NumPy; half is their code, which a cgroup needs room for to run at speed
 THREAD = 128 * MB  # of room for each one that computes
 MOST_ROWS = 8192  # in a batch, as Lance has it
 BATCH_SIZE = "LANCE_DEFAULT_BATCH_SIZE"  # Lance reads this one for each scan
