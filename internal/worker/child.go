@@ -24,9 +24,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/worker/keyring"
 )
 
-// ErrNoPylance says that there is no Python, or that it has no pylance, or one that is too old.
-var ErrNoPylance = errors.New("pylance is missing")
-
 // noPylance is the exit code of an engine without pylance.
 const noPylance = 3
 
@@ -299,29 +296,18 @@ func (w *Worker) selftest(ctx context.Context) (_ event, err error) {
 	if ctx.Err() != nil {
 		return event{}, fmt.Errorf("the worker's self-test was stopped: %w", context.Cause(ctx))
 	}
-	if c.state.ExitCode() == noPylance {
-		return event{}, fmt.Errorf("%w: %s", ErrNoPylance, &c.stderr)
-	}
-	return event{}, fmt.Errorf("cannot build indexes with %s: %w", w.python, c.death())
+	return event{}, w.whyNoEngine(ctx, c)
 }
 
-// findPython returns the Python that runs the engine.
-func findPython(named string) (string, error) {
-	if named == "" {
-		named = "python3"
-		if self, err := os.Executable(); err == nil {
-			for _, beside := range []string{"python3", "python/bin/python3"} { // the second is where make pylance puts it
-				if path, err := exec.LookPath(filepath.Join(filepath.Dir(self), beside)); err == nil {
-					return path, nil
-				}
-			}
-		}
+// whyNoEngine explains the end of a child that has not finished its self-test.
+func (w *Worker) whyNoEngine(ctx context.Context, c *child) error {
+	if c.state.ExitCode() == noPylance {
+		return fmt.Errorf("%w: %s", ErrNoPylance, &c.stderr)
 	}
-	path, err := exec.LookPath(named)
-	if err != nil {
-		return "", fmt.Errorf("%w: %w; install Python 3.10 or newer, then %s with its pip", ErrNoPylance, err, requirement)
+	if unusable, found := errors.AsType[*PythonError](Check(ctx, w.python)); found {
+		return unusable
 	}
-	return filepath.Abs(path)
+	return fmt.Errorf("cannot build indexes with %s: %w", w.python, c.death())
 }
 
 // environment is this process's own, which may hold credentials for object stores, without the settings of lancemaster

@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -10,34 +9,11 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // installTime bounds an installation.
 const installTime = 20 * time.Minute
-
-// requirement tells pip all that the engine imports.
-var requirement = "pylance[numpy]==" + readers.Pylance
-
-// OtherPylanceError says that a Python has a pylance that workers do not write with. It may be just right for an application.
-type OtherPylanceError struct{ Python, Version string }
-
-func (e *OtherPylanceError) Error() string {
-	return fmt.Sprintf("%s has pylance %s, and workers change tables only with pylance %s", e.Python, e.Version, readers.Major(readers.Pylance))
-}
-
-// Unwrap makes it an ErrNoPylance.
-func (*OtherPylanceError) Unwrap() error { return ErrNoPylance }
-
-// checkVersion accepts only the pinned major version, since this release's engine was qualified with no other.
-func checkVersion(python, version string) error {
-	if readers.Major(version) != readers.Major(readers.Pylance) {
-		return &OtherPylanceError{python, version}
-	}
-	return nil
-}
-
-// PythonCheck is Check or QuickCheck.
-type PythonCheck func(ctx context.Context, python string) error
 
 // installedFile marks a complete installation of the pinned pylance.
 var installedFile = "pylance-" + readers.Pylance
@@ -78,8 +54,7 @@ func Install(ctx context.Context, folder, named string) (string, error) {
 		if out, err := cmd.CombinedOutput(); err != nil {
 			text := &tail{}
 			_, _ = text.Write(out)
-			return "", fmt.Errorf("%w, and %v failed: %w: %s; make a separate environment with %s, and name its Python with --python",
-				ErrNoPylance, command[1:], err, text, requirement)
+			return "", &PythonError{fmt.Sprintf("pylance is missing, and %v failed: %v: %s", command[1:], err, text), separateEnvironment}
 		}
 	}
 	return python, os.WriteFile(filepath.Join(folder, installedFile), nil, 0o600)
@@ -91,42 +66,5 @@ func recentPython(ctx context.Context, named string) (string, error) {
 			return path, nil
 		}
 	}
-	return "", fmt.Errorf("%w, and there is no Python 3.10 or newer to install it for; install one beside yours", ErrNoPylance)
-}
-
-// safePath keeps imports out of the current folder, where anybody may have put a file of that name.
-const safePath = "import sys; sys.path = [p for p in sys.path if p]; "
-
-// Check tells whether a Python has a pylance that a worker can write with. An empty name is the default, as in Config.
-func Check(ctx context.Context, python string) error {
-	return checkWith(ctx, python, "import lance; print(lance.__version__)")
-}
-
-// QuickCheck is Check without the half second that pylance takes to load, so it passes a broken installation.
-func QuickCheck(ctx context.Context, python string) error {
-	err := checkWith(ctx, python, "from importlib.metadata import version; print(version('pylance'))")
-	if err != nil {
-		return Check(ctx, python) // not every installation has metadata
-	}
-	return nil
-}
-
-func checkWith(ctx context.Context, python, printVersion string) error {
-	path, err := findPython(python)
-	if err != nil {
-		return err
-	}
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, path, "-E", "-c", safePath+printVersion) //nolint:gosec // the operator names it
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return fmt.Errorf("%w for %s: %w: %s", ErrNoPylance, path, err, lastLine(stderr.Bytes()))
-	}
-	return checkVersion(path, string(lastLine(out)))
-}
-
-func lastLine(out []byte) []byte {
-	out = bytes.TrimSpace(out)
-	return out[bytes.LastIndexByte(out, '\n')+1:]
+	return "", &PythonError{"pylance is missing, and there is no Python 3.10 or newer to install it for", remedy.Do("install one beside yours")}
 }

@@ -103,7 +103,7 @@ func (w *Worker) Start(ctx context.Context) (err error) {
 	}
 	if other := checkVersion(w.python, w.found.Pylance); other != nil {
 		w.log.Warn("this worker only checks indexes, and takes no job that changes a table", "reason", other.Error(),
-			"next", "make a separate environment with "+requirement+", and name its Python with --python")
+			"next", separateEnvironment.Next)
 	}
 	about := w.Status()
 	w.log.Info("the worker takes jobs", "python", w.python, "engine", about.GetEngine(), "slots", about.GetSlots(),

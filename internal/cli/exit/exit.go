@@ -2,6 +2,7 @@
 package exit
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -64,10 +65,11 @@ func (e *Error) Next(action string, command ...string) *Error {
 	return e
 }
 
-// Parts returns the errors that were joined into one, such as those of a configuration.
+// Parts returns the errors that were joined into one, such as those of a configuration. An error that wraps several
+// others in words of its own stays whole, since those words would be lost.
 func Parts(err error) []error {
 	joined, ok := err.(interface{ Unwrap() []error })
-	if !ok {
+	if !ok || err.Error() != errors.Join(joined.Unwrap()...).Error() {
 		return []error{err}
 	}
 	var parts []error

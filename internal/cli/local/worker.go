@@ -10,6 +10,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/worker"
@@ -23,11 +24,11 @@ func (h *Host) findPython(ctx context.Context, named, folder string, check worke
 	if ctx.Err() != nil { // so the check says nothing
 		return "", ctx.Err()
 	}
-	if missing != nil && named != "" && h.became != 0 {
-		missing = fmt.Errorf("%w; this runs as user %d, who owns the journal, so name a Python that this user can run", missing, h.became)
+	if unusable, found := errors.AsType[*worker.PythonError](missing); found && named != "" {
+		return "", h.refusePython(unusable)
 	}
 	other, differs := errors.AsType[*worker.OtherPylanceError](missing)
-	if !differs && (!errors.Is(missing, worker.ErrNoPylance) || named != "") {
+	if !errors.Is(missing, worker.ErrNoPylance) {
 		return named, missing
 	}
 	if cache, err := cacheFolder(); err == nil && os.MkdirAll(filepath.Join(cache, "lancemaster"), 0o700) == nil {
@@ -57,6 +58,16 @@ func (h *Host) findPython(ctx context.Context, named, folder string, check worke
 	}
 	h.Warn("%s; installing a private pylance %s into %s (about 100 MB, once)", why, readers.Pylance, folder)
 	return worker.Install(ctx, folder, named)
+}
+
+// refusePython is the failure for a Python that the user has named.
+func (h *Host) refusePython(unusable *worker.PythonError) error {
+	cause := unusable.Cause
+	if h.became != 0 {
+		cause += fmt.Sprintf("; this runs as user %d, who owns the journal, so name a Python that this user can run", h.became)
+	}
+	step := unusable.Step.Preceded("leave out --python, and a private pylance is installed if need be; or ")
+	return exit.With(exit.Failed, "%s", cause).Next(step.Words(), step.Command...)
 }
 
 // cacheFolder is never one in which another user could leave a Python for root.

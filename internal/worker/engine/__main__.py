@@ -37,6 +37,8 @@ try:
 
         cluster = Ray()
 except ImportError as error:
+    if sys.version_info < (3, 10) or not isinstance(error, ModuleNotFoundError):
+        raise  # no package is merely missing, and the worker finds out what else is wrong
     package = error.name if error.name in {"ray", "numpy"} else REQUIREMENT
     install = (sys.executable, "-m", "pip", "install", package)
     print(Message(Reason.WORKER_OUTDATED, str(error), "run", install), file=sys.stderr)
