@@ -41,6 +41,17 @@ var ruleFlagGroups = []helpGroup{
 	{"Machine Flags", []string{"job-memory", "slots", "short-slots", "data", "option", "python", "log-level", "stop-with-stdin"}},
 }
 
+// briefHelps are for the commands whose help shows only the common flags. Their reference and man pages have all.
+var briefHelps = map[string]struct {
+	flags []string
+	rest  string
+}{
+	"lancemaster learn": {
+		[]string{"yes", "keep-versions", "never", "data", "addr", "output"},
+		"It also takes the flags for rules, machines and access that lancemaster run --help shows. All are listed in\ndocs/reference/cli/learn.md.",
+	},
+}
+
 // helpCmd is cobra's own, but for a topic that does not exist being an error.
 func (a *cli) helpCmd() *cobra.Command {
 	return &cobra.Command{
@@ -132,6 +143,9 @@ func commandSections(cmd *cobra.Command, width int) (sections []string) {
 }
 
 func flagSections(cmd *cobra.Command, width int) (sections []string) {
+	if brief, isBrief := briefHelps[cmd.CommandPath()]; isBrief {
+		return []string{flagSection(cmd.Flags(), helpGroup{"Common Flags", brief.flags}, width), reflowed(brief.rest, width)}
+	}
 	own := cmd.LocalFlags()
 	var names []string
 	own.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
@@ -140,15 +154,19 @@ func flagSections(cmd *cobra.Command, width int) (sections []string) {
 		groups = withOthers(ruleFlagGroups, "Other Flags", names)
 	}
 	for _, g := range groups {
-		set := new(pflag.FlagSet) // it keeps the order
-		for _, name := range g.names {
-			if f := own.Lookup(name); f != nil {
-				set.AddFlag(f)
-			}
-		}
-		sections = append(sections, section(g.title, set.FlagUsagesWrapped(width)))
+		sections = append(sections, flagSection(own, g, width))
 	}
 	return append(sections, section("Global Flags", cmd.InheritedFlags().FlagUsagesWrapped(width)))
+}
+
+func flagSection(flags *pflag.FlagSet, g helpGroup, width int) string {
+	set := new(pflag.FlagSet) // it keeps the order
+	for _, name := range g.names {
+		if f := flags.Lookup(name); f != nil {
+			set.AddFlag(f)
+		}
+	}
+	return section(g.title, set.FlagUsagesWrapped(width))
 }
 
 func (a *cli) completionCmd() *cobra.Command {
