@@ -27,12 +27,13 @@ func wantedIndexes(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) []
 		at := slices.IndexFunc(list, func(x rule.Index) bool { return use.IsOf(x.Column) })
 		switch {
 		case use.Text && at < 0 && !holdsVectors(d, use.Column):
-			list = append(list, forTextSearches(use, column, d)...)
+			list = append(list, forTextSearches(use, column, d, r, status)...)
 		case !holdsVectors(d, use.Column):
 			x, serves := scalarIndex(use)
 			if slices.ContainsFunc(d.Indexes, func(has lance.Index) bool { return isOn(has, column) }) {
 				x.Type = "" // other queries may need the type that it has
 			}
+			x.Name = learnedName(x, r, status)
 			if serves && at < 0 {
 				list = append(list, x)
 			}
@@ -78,15 +79,15 @@ var (
 	filtersLikeAnIndex = readers.Lance(15, 0)
 )
 
-// forTextSearches returns the full-text index of a column, and the scalar one if it is filtered, too. The first has the usual
-// name if that is free, so that the application's own replaces it.
-func forTextSearches(use rule.Use, column lance.Column, d *lance.Dataset) []rule.Index {
+// forTextSearches returns the full-text index of a column, and the scalar one if it is filtered, too.
+func forTextSearches(use rule.Use, column lance.Column, d *lance.Dataset, r *rule.Rule, status *job.PlannerStatus) []rule.Index {
 	text := rule.Index{Column: use.Column, Type: indextype.Inverted, Set: likeAScan}
+	text.Name = learnedName(text, r, status)
 	scalar, serves := scalarIndex(use)
-	scalar.Name = use.Column + "_values_idx"
+	scalar.Name = cmp.Or(learnedName(scalar, r, status), use.Column+"_values_idx")
 	for _, has := range d.Indexes {
 		switch {
-		case !isOn(has, column):
+		case !isOn(has, column), successor(has, d) != "":
 		case has.Type == indextype.Inverted:
 			text = rule.Index{Column: use.Column, Name: has.Name}
 		default:

@@ -213,7 +213,7 @@ func (p *planner) tasks() []Chore {
 	} else {
 		list = slices.Concat(list, cleanup, p.measure(builds))
 	}
-	list = slices.Concat(p.dropUnsafe(), list)
+	list = slices.Concat(p.dropUnsafe(), p.dropSuperseded(), list)
 	if p.damaged().Code != "" {
 		list = p.despiteDamage(list)
 	}
