@@ -91,7 +91,7 @@ func TestALearnedIndexEarnsItsPlace(t *testing.T) {
 		t.Fatal(learned)
 	}
 	said := d.says(0, "built id_idx", "run", folder)
-	if hits := application("search"); !strings.Contains(said, "built text_idx") || hits != learned.Stdout {
+	if hits := application("search"); !strings.Contains(said, "built text_learned_fts") || hits != learned.Stdout {
 		t.Errorf("the hits were %s, and are %s after:\n%s", learned.Stdout, hits, said)
 	}
 
@@ -103,5 +103,15 @@ func TestALearnedIndexEarnsItsPlace(t *testing.T) {
 	application("embed")
 	if said := d.says(0, note, "run", folder, "-o", "json"); strings.Contains(said, string(job.OutcomeNothingToDo)) {
 		t.Errorf("it is tried again:\n%s", said)
+	}
+
+	// Like LanceDB's create_fts_index, this replaces no index.
+	const ownIndex = "import lance, sys; lance.dataset(sys.argv[1]).create_scalar_index('text', 'INVERTED', replace=False)"
+	if r := programs.Run(t, d.env, python, "-c", ownIndex, table); r.Code != 0 {
+		t.Fatal(r)
+	}
+	d.says(0, "dropped text_learned_fts", "run", folder)
+	if said := d.says(0, note, "run", folder, "-o", "json"); strings.Contains(said, "text_learned_fts") {
+		t.Errorf("the learned index comes back:\n%s", said)
 	}
 }
