@@ -63,7 +63,7 @@ func TestOwnChildrenKeepTheirStatus(t *testing.T) {
 
 // statusAfterOrphan leaves a child a zombie while another one and its orphan end, and only then asks for its status.
 func statusAfterOrphan(ctx context.Context, code int) (int, error) {
-	child := exec.CommandContext(ctx, "sh", "-c", fmt.Sprint("exit ", code)) //nolint:gosec // It has only a number.
+	child := exec.CommandContext(ctx, "sh", "-c", fmt.Sprint("exit ", code))
 	if err := child.Start(); err != nil {
 		return -1, err
 	}

@@ -57,14 +57,14 @@ func installHook(folder, name string) error {
 		return err
 	}
 	path := filepath.Join(folder, name)
-	if present, _ := os.ReadFile(path); bytes.Equal(present, text) { //nolint:gosec // It is our own file.
+	if present, _ := os.ReadFile(path); bytes.Equal(present, text) {
 		return nil
 	}
 	draft, err := os.CreateTemp(folder, "draft-")
 	if err != nil {
 		return err
 	}
-	defer os.Remove(draft.Name())
+	defer func() { _ = os.Remove(draft.Name()) }() // after the rename, nothing is left
 	_, err = draft.Write(text)
 	if err := errors.Join(err, draft.Chmod(0o644), draft.Close()); err != nil {
 		return err
