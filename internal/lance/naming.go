@@ -87,6 +87,8 @@ type LatestVersion struct {
 	newest, twin ManifestName // twin: another name of the newest version
 	seen         [V2 + 1]string
 	names        int
+	conflictCopy string
+	sidecars     [V2 + 1]string // by the scheme that Lance sees in their names
 }
 
 // Add takes in the next name.
@@ -95,8 +97,12 @@ func (l *LatestVersion) Add(name string) error {
 		return &Error{Code: Unsupported, Reason: fmt.Sprintf("%s/ holds more than %d files", VersionsDir, MaxVersionFiles)}
 	}
 	m, ok, err := ParseManifestName(name)
-	if !ok || err != nil {
+	if err != nil {
 		return err
+	}
+	if !ok {
+		l.addOther(name)
+		return nil
 	}
 	l.seen[m.Scheme] = name
 	switch {
@@ -110,6 +116,9 @@ func (l *LatestVersion) Add(name string) error {
 
 // Result returns the newest manifest; ok is false when there was none.
 func (l *LatestVersion) Result() (m ManifestName, ok bool, err error) {
+	if l.conflictCopy != "" && l.newest.Version == 0 {
+		return m, false, conflictCopyError(l.conflictCopy)
+	}
 	if l.seen[V1] != "" && l.seen[V2] != "" {
 		return m, false, l.mixedSchemes()
 	}

@@ -93,7 +93,7 @@ const (
 type Finding struct {
 	File         string `cbor:"1,keyasint" json:"file" doc:"its path in the table, or its URI if it is elsewhere"`
 	Kind         string `cbor:"2,keyasint" json:"kind" doc:"manifest, data, blob, deletion, index, transaction, tag or branch"`
-	Problem      string `cbor:"3,keyasint" json:"problem" doc:"missing, empty, truncated, zeroed or corrupt; unapplied for the transaction of a late delete"`
+	Problem      string `cbor:"3,keyasint" json:"problem" doc:"missing, empty, truncated, zeroed or corrupt; unapplied for the transaction of a late delete; stray for a file of another program, such as a conflict copy"`
 	Scope        Scope  `cbor:"4,keyasint" json:"scope" enum:"current,history,recorded" doc:"history: only older versions need it; recorded: and a repair has recorded that"`
 	Detail       string `cbor:"5,keyasint,omitzero" json:"detail,omitzero"`
 	Branch       string `cbor:"6,keyasint,omitzero" json:"branch,omitzero" doc:"missing: the main one"`

@@ -17,15 +17,21 @@ const maxListings = 5
 
 // OpenSource reads the latest version of the dataset behind src, and keeps what [Reader] says if it is whole.
 func OpenSource(ctx context.Context, src tablefs.Source, whole bool) (*lance.Dataset, error) {
-	return InLatest(ctx, src, func(object lance.Object, newest lance.ManifestName) (*lance.Dataset, error) {
+	return inLatest(ctx, src, func(object lance.Object, newest lance.ManifestName, listed *lance.LatestVersion) (*lance.Dataset, error) {
 		d, err := lance.ReadManifest(ctx, object, newest, whole)
-		if file, dated := object.(interface{ Stored() time.Time }); dated && whole && err == nil {
+		if err == nil {
+			err = listed.CheckStrays(d.Writer)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if file, dated := object.(interface{ Stored() time.Time }); dated && whole {
 			d.Stored = file.Stored()
 		}
-		if whole && err == nil {
+		if whole {
 			d.TranslateCovers(smallFiles(ctx, src))
 		}
-		return d, err
+		return d, nil
 	})
 }
 
@@ -41,6 +47,12 @@ func smallFiles(ctx context.Context, src tablefs.Source) lance.ReadFile {
 
 // InLatest reads something of the newest manifest.
 func InLatest[T any](ctx context.Context, src tablefs.Source, read func(lance.Object, lance.ManifestName) (*T, error)) (*T, error) {
+	return inLatest(ctx, src, func(object lance.Object, newest lance.ManifestName, _ *lance.LatestVersion) (*T, error) {
+		return read(object, newest)
+	})
+}
+
+func inLatest[T any](ctx context.Context, src tablefs.Source, read func(lance.Object, lance.ManifestName, *lance.LatestVersion) (*T, error)) (*T, error) {
 	var last lance.ManifestName
 	for range maxListings {
 		var found lance.LatestVersion
@@ -62,7 +74,7 @@ func InLatest[T any](ctx context.Context, src tablefs.Source, read func(lance.Ob
 		if err != nil {
 			return nil, lance.ReadError(ctx, err, newest.Name)
 		}
-		d, err := read(object, newest)
+		d, err := read(object, newest, &found)
 		_ = object.Close() // opened for reading: nothing can be lost here
 		return d, err
 	}

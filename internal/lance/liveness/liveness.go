@@ -29,7 +29,7 @@ type account struct {
 	old      int64                // versions that the retention does not keep
 
 	branches        []inspect.Manifest // of all branches
-	detached        []inspect.Manifest // and those of tables inside this one
+	detached        []inspect.Manifest // and conflict copies, and those of tables inside this one
 	retired         []inspect.Manifest
 	repairs         []tablefs.Entry // their records
 	refs            map[string]bool // the files of tags and branches
@@ -134,6 +134,8 @@ func (a *account) add(f tablefs.Entry) bool {
 	retired, isRetired := inspect.AsRetired(f)
 	isVersion := isManifest && lance.FolderOf(f.Path) == lance.VersionsDir+"/"
 	switch {
+	case !isManifest && lance.IsManifestCopy(f.Path):
+		a.detached = append(a.detached, m)
 	case isVersion, !strings.HasSuffix(f.Path, lance.ManifestSuffix), !anyManifest.MatchString(f.Path):
 	case strings.HasPrefix(f.Path, lance.BranchesDir):
 		a.branches = append(a.branches, m)

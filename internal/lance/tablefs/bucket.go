@@ -37,7 +37,8 @@ func (b *bucket) list(ctx context.Context, q objectstore.Query) (objectstore.Lis
 
 func (b *bucket) versions() string { return b.root + lance.VersionsDir + "/" }
 
-// Versions lists the version files. If the first manifest is known to be the newest, as V2 names sort, it lists only that.
+// Versions lists the version files. If the first manifest is known to be the newest, as V2 names sort, it visits only that,
+// and the other kinds of files on its page.
 func (b *bucket) Versions(ctx context.Context, visit func(string) error) error {
 	b.newest = lance.ManifestName{}
 	q := objectstore.Query{Prefix: b.versions(), Most: FirstPage}
@@ -46,21 +47,22 @@ func (b *bucket) Versions(ctx context.Context, visit func(string) error) error {
 		if err != nil {
 			return err
 		}
+		settled := false
 		for _, o := range page.Objects {
 			name := strings.TrimPrefix(o.Key, q.Prefix)
+			m, isManifest, _ := lance.ParseManifestName(name)
+			if settled && isManifest {
+				continue
+			}
 			if err := visit(name); err != nil {
 				return err
 			}
-			m, isManifest, _ := lance.ParseManifestName(name)
-			if !isManifest || m.Version <= b.newest.Version {
-				continue
-			}
-			b.newest, b.listed = m, o
-			if b.Sorted() && m.Scheme == lance.V2 {
-				return nil
+			if isManifest && m.Version > b.newest.Version {
+				b.newest, b.listed = m, o
+				settled = b.Sorted() && m.Scheme == lance.V2
 			}
 		}
-		if page.Next == "" {
+		if settled || page.Next == "" {
 			return nil
 		}
 		q.From, q.Most = page.Next, 0

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote
 
+from engine.damage.strays import REF_SIDECAR
 from engine.damage.structure import Damage, File
 from engine.damage.versions import History
 from engine.lancelib import transactions
@@ -48,7 +49,7 @@ def read(store: Store, path: str) -> Ref | None:
 
 def parse(root: str, path: str, content: bytes | None) -> Ref | None:
     named = re.fullmatch(r"_refs/(tags|branches)/(.+)\.json", path)
-    if not named or content is None:
+    if not named or content is None or REF_SIDECAR.fullmatch(path):
         return None
     kind, key = KINDS[named[1]]
     file, name = File(root, path, kind), unquote(named[2])

@@ -16,6 +16,7 @@ from engine.integrity.manifests import Manifests
 from engine.integrity.orphans import SLACK
 from engine.integrity.rows import TAKE_BACK, Rows, Way
 from engine.integrity.steps import Step, versions
+from engine.integrity.strays import Strays
 from engine.integrity.survey import Survey, of
 from engine.lancelib.descriptions import is_filter
 from engine.lancelib.files import DATA, LocalStore
@@ -62,6 +63,7 @@ class Plan:
 
         self._require_evidence()
         self.late = LateDeletes(survey)
+        self.strays = Strays(survey)
         if survey.options.get("late_deletes"):  # a rule's job, which may do nothing else
             self.steps = self.late.steps
             self.obstacles = self.late.obstacles()
@@ -69,6 +71,7 @@ class Plan:
             return
         for history in survey.histories:
             self._set_aside(history)
+        self._set_strays_aside()
         with contextlib.ExitStack() as stack:  # the later stages can rely on no version that the first one removes
             for history, new in survey.manifests.items():
                 stack.enter_context(history.without(new.vacated))
@@ -90,7 +93,7 @@ class Plan:
 
     @property
     def needed(self) -> bool:
-        return bool(self.late.open) or any(self.scope(file) != RECORDED for file in self.survey.damages)
+        return bool(self.late.open or self.strays.findings) or any(self.scope(file) != RECORDED for file in self.survey.damages)
 
     @property
     def risks(self) -> dict[str, str]:
@@ -188,6 +191,13 @@ class Plan:
             self.steps.append(steps.forgoing(new))
             self.loss += Loss(unknown_commits=len(new.forgone))
         self.steps += [steps.vacating(new, number) for number in new.vacated]
+
+    def _set_strays_aside(self) -> None:
+        self.steps += self.strays.steps
+        self.aside += self.strays.aside
+        self.abandoned += self.strays.abandoned
+        self.leftovers = sorted({*self.leftovers, *self.strays.leftovers})
+        self.loss += self.strays.loss
 
     def _set_tags_aside(self, head: Version) -> None:
         history = head.history

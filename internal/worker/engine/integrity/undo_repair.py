@@ -12,7 +12,7 @@ from lance import LanceOperation
 from engine import commit
 from engine.damage import gates, refs
 from engine.damage.reading import Reader
-from engine.damage.versions import History, Roots, Version
+from engine.damage.versions import MANIFEST, History, Roots, Version
 from engine.integrity import late, swap, tested, undo_index
 from engine.integrity.manifests import UNDONE, by_application
 from engine.integrity.record import Record
@@ -140,7 +140,7 @@ def check_files(roots: Roots, record: Record) -> None:
         if roots.own.size(record.kept_as(path)) is None:
             raise refused(f"{record.kept_as(path)} is gone")
         taken = path not in record.get("restored") and roots.own.size(path) is not None
-        if taken and path.endswith(".manifest"):
+        if taken and MANIFEST.search(path):
             number = version_of(path[path.rindex("_versions/") :])
             raise refused(
                 f"the table has a new version {number}, which would be lost; the old one is in {record.folder}"

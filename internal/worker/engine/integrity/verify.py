@@ -16,8 +16,9 @@ from engine.integrity.record import FOLDER
 from engine.integrity.survey import Survey
 from engine.job import Job
 from engine.keys.find import add_key
+from engine.lancelib import errors
 from engine.message import Message, Reason, lancemaster, note
-from engine.outcome import Outcome, size
+from engine.outcome import Failure, Outcome, size
 from engine.protocol import Result
 from engine.report import MOST, Finding, Options, Report, counted, some
 
@@ -37,10 +38,26 @@ def verify(job: Job) -> Result:
     wary = job.request.get("attempt", 1) > 1 or options.get("suspects")
     with sandbox.used() if wary else contextlib.nullcontext():
         plan = examine(job, options)
+    if not plan.needed:
+        check_opens(job)
     found = report(plan)
     if options.get("count_keys") and not wary and not plan.needed:  # keys are read outside the sandbox
         count_keys(found, job, options)
     return {"outcome": Outcome.DONE, "message": summary(plan), "integrity": found}
+
+
+def check_opens(job: Job) -> None:
+    """Open the table as an application does. The survey opens versions by their numbers, which needs no listing."""
+    try:
+        job.table.open()
+    except Failure:
+        raise
+    except BaseException as error:  # a panic in Lance is no Exception
+        if errors.may_pass(error):
+            raise
+        why = f"Lance cannot open the table, although each of its files is whole: {errors.brief(error)}"
+        cure = f"move the files that Lance has not written out of {job.table.uri}/_versions, and keep them"
+        raise Failure(Outcome.DAMAGED, why).then(cure) from error
 
 
 def only_key(job: Job, options: Options) -> Result:
@@ -72,7 +89,7 @@ def examine(job: Job, options: Options, accepted: Collection[str] = ()) -> Plan:
         versions=sum(len(history.manifests) for history in survey.histories),
         files=len(survey.uses),
         bytes_read=survey.bytes_read,
-        damaged_files=len(unrecorded(plan)),
+        damaged_files=len(unrecorded(plan)) + len(plan.strays.findings),
     )
     return plan
 
@@ -94,6 +111,8 @@ def summary(plan: Plan) -> str:
     if files := unrecorded(plan):
         first = f"{survey.roots.name(files[0])} is {survey.damages[files[0]].problem}"
         return first if len(files) == 1 else f"{len(files):,} files are damaged: {first}"
+    if strays := plan.strays.findings:
+        return some([f"{stray['file']}: {stray['detail']}" for stray in strays], 1, "; ")
     if findings := plan.late.findings():
         return some([finding["detail"] for finding in findings], 1, "; ")
     read = f", and read {size(survey.bytes_read)}" if survey.bytes_read else ", without decoding rows"
@@ -105,12 +124,12 @@ def report(plan: Plan) -> Report:
     survey, files = plan.survey, ranked(plan)
     head = survey.histories[0].last_stored()
     notes = whole_again(survey) + broken_tags(plan) + lost_tags(survey) + plan.late.notes + survey.notes
-    findings = plan.late.findings() + [finding(plan, file) for file in files[:MOST]]
+    findings = plan.strays.findings + plan.late.findings() + [finding(plan, file) for file in files[:MOST]]
     found: Report = {
         "version": head.number if head else 0,
         "rows": head.rows if head else 0,
         "findings": findings[:MOST],
-        "more_findings": max(len(plan.late.open) + len(files) - MOST, 0),
+        "more_findings": max(len(plan.strays.findings) + len(plan.late.open) + len(files) - MOST, 0),
         "notices": [*list(dict.fromkeys(notes))[:6], limits(survey), *plan.obstacles[:OBSTACLES]],
         "read_next": survey.read_next,
     }

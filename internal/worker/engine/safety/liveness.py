@@ -35,6 +35,8 @@ OF_LANCE = re.compile(
 ANY_MANIFEST = re.compile(
     r"(?!_mem_wal/|_lancemaster)(?P<folder>.+/)?_versions/(?P<detached>d)?(?P<number>\d+)\.manifest(?P<staged>-[^/]+)?"
 )
+# What a sync tool or a person has made of a manifest. It may be another machine's commit of that version.
+COPY = re.compile(r"(tree/.+/)?_versions/(?!d?\d+\.manifest($|[-#]))[^./][^/]*\.manifest[^/]*")
 BRANCH_MANIFEST = re.compile(r"tree/.+/_versions/\d+\.manifest")
 
 
@@ -139,9 +141,11 @@ class Liveness:
 
     def _is_other_root(self, path: str) -> bool:
         """A manifest that is staged for DynamoDB has won or lost once its number is taken."""
-        name = ANY_MANIFEST.fullmatch(path) if ".manifest" in path else None
-        if not name:
+        if ".manifest" not in path:
             return False
+        name = ANY_MANIFEST.fullmatch(path)
+        if not name:
+            return bool(COPY.fullmatch(path))
         undecided = name["staged"] and manifest.version_of(name["number"]) > self.ds.version
         return bool(name["folder"] or name["detached"] or undecided)
 
@@ -217,7 +221,7 @@ def tracked_units(ds: LanceDataset, first: int) -> set[str]:
 def stored_units(table: Table, path: str) -> set[str]:
     """Read what a manifest names. Lance would leave out a branch's inherited indexes, and needs its ref."""
     content = table.files.content(path)
-    if content is None:
+    if content is None or (COPY.fullmatch(path) and not manifest.format_of(content)):
         return set()
     try:
         if not manifest.format_of(content):
