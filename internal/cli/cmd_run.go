@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -61,7 +60,7 @@ Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs at
 	f := cmd.Flags()
 	f.VisitAll(func(flag *pflag.Flag) { ruleFlagNames = append(ruleFlagNames, flag.Name) })
 	f.StringArrayVar(&o.Tables, "tables", nil, "the tables in the folder that the flags are for, as items or 'logs/*'; may be repeated; default: all")
-	f.StringArrayVar(&forget, "forget", nil, "remove the rule for these tables, or for one table also what was learned, and do nothing else")
+	f.StringArrayVar(&forget, "forget", nil, "remove the rules for these tables, as items or '**', and what was learned of them; do nothing else")
 	f.StringVarP(&o.File, "rules", "f", "", "a file of rules, as for lancemaster apply")
 	f.BoolVar(&dryRun, "dry-run", false, "show what would be done, but change no table and no rule")
 	f.BoolVarP(&quiet, "quiet", "q", false, "print only what needs a person, and each warning once")
@@ -83,10 +82,7 @@ func (a *cli) runOn(ctx context.Context, s *flow.Session, o flow.RunOptions, for
 			return err
 		}
 		shown.ServedBy()
-		return a.Print(removed.After, func(out *output.Page) {
-			out.Printf("removed the rule for %s\n", strings.Join(removed.Patterns, ", "))
-			view.RemovedRules(out, removed.Before, removed.After)
-		})
+		return a.Print(removed.After, func(out *output.Page) { view.Forgotten(out, removed) })
 	case dryRun:
 		plan, err := flow.Preview(ctx, s, o)
 		if plan == nil {

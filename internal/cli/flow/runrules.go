@@ -14,7 +14,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
-	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -181,40 +180,4 @@ func (s *Session) adapt(plan *report.Plan) {
 	for i, n := range plan.Notices {
 		plan.Notices[i].Reason = s.Locate(n.Reason, "", "")
 	}
-}
-
-// RemovedRules are the rules before and after some were removed.
-type RemovedRules struct {
-	Patterns      []string
-	Before, After api.Rules
-}
-
-// Forget removes the rules for some tables. No work follows, so that a person can read what protections are lost.
-func Forget(ctx context.Context, s *Session, tables []string) (removed RemovedRules, _ error) {
-	s.Need = local.NewJournal
-	err := s.Run(ctx, s.FindMaster, func(ctx context.Context) (err error) {
-		if removed.Before, err = s.Master.Rules(ctx); err != nil {
-			return err
-		}
-		for _, given := range tables {
-			pattern, err := s.pattern(ctx, given)
-			if err != nil {
-				return err
-			}
-			removed.Patterns = append(removed.Patterns, pattern)
-		}
-		level, err := s.Master.FeatureLevel(ctx)
-		if err != nil {
-			return err
-		}
-		change := api.RulesBody{Remove: removed.Patterns}
-		for _, pattern := range removed.Patterns {
-			if table := (&rule.Rule{Tables: pattern}).Table(); table != "" && level >= usage.Level {
-				change.Forget = append(change.Forget, table)
-			}
-		}
-		removed.After, err = s.Master.ChangeRules(ctx, change)
-		return err
-	})
-	return removed, err
 }

@@ -54,6 +54,7 @@ func (d *draft) finish() (job.Change, *refuse.Refusal) {
 // spellLearned says in the journal's terms what a rule for one table means if its learned uses are missing, or empty.
 func spellLearned(v ruleView, c job.ChangeRules) job.ChangeRules {
 	stored := newDraft(v, c.Header).rules
+	c.Forget = spellForgotten(v.Observed(), c.Forget)
 	c.Put = slices.Clone(c.Put)
 	for i := range c.Put {
 		r := &c.Put[i]
@@ -74,6 +75,23 @@ func spellLearned(v ruleView, c job.ChangeRules) job.ChangeRules {
 		c.Forget = nil
 	}
 	return c
+}
+
+// spellForgotten replaces each pattern by the observed tables that fit it, since the journal has only names.
+func spellForgotten(observed usage.Tables, given []string) (names []string) {
+	for _, tables := range given {
+		pattern := rule.Rule{Tables: tables}
+		if !pattern.Pattern() || observed.Of(tables) != nil {
+			names = append(names, tables)
+			continue
+		}
+		for _, t := range observed {
+			if pattern.Fits(t.Name) && !slices.Contains(names, t.Name) {
+				names = append(names, t.Name)
+			}
+		}
+	}
+	return names
 }
 
 // takeLearned moves the uses out of the rules for single tables, and returns what is left to store. An implied rule is left only
