@@ -58,7 +58,7 @@ func (r *Reader) History(ctx context.Context, locator string, options map[string
 		if newest.Modified.Before(h.through) { // another table was moved here
 			h = History{}
 		}
-		list := slices.DeleteFunc(slices.Clone(all), func(m Manifest) bool { return m.Modified.Before(h.through) })
+		list := slices.DeleteFunc(slices.Clone(all), func(m Manifest) bool { return m.Version <= h.Version && m.Modified.Before(h.through) })
 		finder := newBuildFinder()
 		for _, m := range list {
 			finder.known[m.Version] = m.Version <= h.Version && m.Modified.Equal(h.through)

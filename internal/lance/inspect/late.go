@@ -59,7 +59,7 @@ func newManifests(ctx context.Context, in tablefs.Folder, d *lance.Dataset, sinc
 	if _, onDisk := in.(tablefs.Dir); !onDisk || since.Version == 0 {
 		all, err := ListManifests(ctx, in, lateDepth)
 		return slices.DeleteFunc(all, func(m Manifest) bool {
-			return m.Version <= since.Version || m.Version > d.Version || since.Version == 0 && m.Modified.Before(since.At)
+			return m.Version <= since.Version || m.Version > d.Version || since.Version == 0 && m.Arrived.Before(since.At)
 		}), err
 	}
 	for version := max(since.Version, d.Version-lateDepth) + 1; version <= d.Version; version++ {

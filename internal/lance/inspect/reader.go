@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -40,6 +41,25 @@ func (r *Reader) open(ctx context.Context, locator string, options map[string]st
 		return d, err
 	}
 	return tablefs.InDataset(ctx, &r.FS, locator, options, func(ctx context.Context, in tablefs.Folder) (*lance.Dataset, error) { return r.WithBlobs(ctx, in, d) })
+}
+
+// Committed returns the time in a version's manifest, or the zero time if that is missing or cannot be decoded. A copy of the
+// table keeps that time, and a cleanup goes by it.
+func (r *Reader) Committed(ctx context.Context, locator string, options map[string]string, version int64, scheme lance.NamingScheme) (time.Time, error) {
+	return tablefs.InDataset(ctx, &r.FS, locator, options, func(ctx context.Context, in tablefs.Folder) (time.Time, error) {
+		file, err := tablefs.WithSize(ctx, in, manifestOf(scheme, version).Entry)
+		if err != nil {
+			return time.Time{}, err
+		}
+		o, err := ReadOutline(ctx, in, file, false)
+		switch {
+		case o != nil:
+			return o.Millis().Time(), nil
+		case slices.Contains([]lance.Code{lance.ManifestDamaged, lance.Unsupported, lance.TooNew}, lance.CodeOf(err)):
+			return time.Time{}, nil
+		}
+		return time.Time{}, err
+	})
 }
 
 // Written returns when a version of a dataset was written, or the zero time if there is no such version. That is one small

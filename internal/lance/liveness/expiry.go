@@ -22,6 +22,8 @@ type Expiry struct {
 const (
 	// expirySamples is how many of the versions that go are read, and how many of those that stay.
 	expirySamples = 500
+	// wholeHistory bounds the bytes of the manifests on a local disk that are all read, however many they are.
+	wholeHistory = 128 << 20
 	// OrphanAge is when a cleanup removes a file that no version has.
 	OrphanAge = 7 * 24 * time.Hour
 )
@@ -47,11 +49,23 @@ func (s *inventory) superseded(ctx context.Context, at time.Time) (n int, err er
 	return max(n-1, 0), err
 }
 
+// sample returns the versions of a list that are read. Only those tell for certain which files go.
+func (s *inventory) sample(list []inspect.Manifest) []inspect.Manifest {
+	var bytes int64
+	for _, m := range list {
+		bytes += m.Size
+	}
+	if _, onDisk := s.Folder.(tablefs.Dir); onDisk && bytes <= wholeHistory {
+		return list
+	}
+	return inspect.Sample(list, expirySamples)
+}
+
 // unitsOf returns what a sample of each list of versions refers to.
 func (s *inventory) unitsOf(ctx context.Context, lists ...[]inspect.Manifest) (map[string]bool, error) {
 	var some []inspect.Manifest
 	for _, list := range lists {
-		some = append(some, inspect.Sample(list, expirySamples)...)
+		some = append(some, s.sample(list)...)
 	}
 	units := map[string]bool{}
 	var unknown error

@@ -301,8 +301,8 @@ func (a *account) addKind(ctx context.Context, k kind) error {
 		a.alive[u] = true
 	}
 	a.addPinned(k, units)
-	if len(k.versions) > expirySamples {
-		a.addSkipped(k)
+	if len(a.sample(k.versions)) < len(k.versions) {
+		return a.addSkipped(ctx, k)
 	}
 	return nil
 }
@@ -330,14 +330,35 @@ func (a *account) take(unit string, bytes *int64) {
 	}
 }
 
-// addSkipped counts the files of versions that the sample has left out, by the time at which they were written.
-func (a *account) addSkipped(k kind) {
-	first, last := k.versions[0].Modified, k.versions[len(k.versions)-1].Modified
+// addSkipped counts the files of versions that the sample has left out, by the time at which they were written. Where a copy
+// has changed those times, each file that is left counts as expired, so that no cleanup deletes more than was announced.
+func (a *account) addSkipped(ctx context.Context, k kind) error {
+	first, last := k.versions[0], k.versions[len(k.versions)-1]
+	dated, err := a.keepTheirTimes(ctx, first, last)
 	for _, f := range a.files {
-		if !f.Modified.Before(first) && !f.Modified.After(last) {
+		meanwhile := !f.Modified.Before(first.Modified) && !f.Modified.After(last.Modified)
+		if dated && meanwhile || !dated && k.bytes == &a.space.Expired {
 			a.take(lance.Unit(f.Path), k.bytes)
 		}
 	}
+	return err
+}
+
+// storeDelay is by how much the time of a manifest's file may differ from that of its commit.
+const storeDelay = time.Minute
+
+// keepTheirTimes reports whether the files of some versions still have the times of their commits.
+func (a *account) keepTheirTimes(ctx context.Context, versions ...inspect.Manifest) (bool, error) {
+	for _, m := range versions {
+		o, err := inspect.ReadOutline(ctx, a.Folder, m.Entry, false)
+		if lance.CodeOf(err) == lance.ManifestDamaged {
+			return false, nil
+		}
+		if o == nil || o.At.Sub(m.Modified).Abs() > storeDelay {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // addUnnamed counts the files that no version names. None goes if a version may be lost.

@@ -98,6 +98,13 @@ func (r *Reader) Written(ctx context.Context, table job.Target, version int64, s
 	})
 }
 
+// Committed returns when a version of a table was committed; see [inspect.Reader.Committed].
+func (r *Reader) Committed(ctx context.Context, table job.Target, version int64, scheme lance.NamingScheme) (time.Time, error) {
+	return read(ctx, r, table, func(options storage.Options) (time.Time, error) {
+		return r.whole.Committed(ctx, table.Locator, options, version, scheme)
+	})
+}
+
 // SegmentBytes returns the size of an index segment; see [inspect.Reader.SegmentBytes].
 func (r *Reader) SegmentBytes(ctx context.Context, table job.Target, uuid string) (int64, error) {
 	return read(ctx, r, table, func(options storage.Options) (int64, error) {

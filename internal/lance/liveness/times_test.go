@@ -1,0 +1,50 @@
+package liveness
+
+import (
+	"math"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
+	"github.com/lancemaster/lancemaster/internal/test/long"
+	"github.com/lancemaster/lancemaster/internal/test/pylance"
+)
+
+// sampled is a local folder that is read as one in a store is.
+type sampled struct{ tablefs.Dir }
+
+func TestTheForecastOfALongHistoryNeedsNoFileTimes(t *testing.T) {
+	long.Test(t)
+	table := filepath.Join(t.TempDir(), "items.lance")
+	pylance.Run(t, "-c", `
+import lance, pyarrow as pa, sys
+for number in range(600): lance.write_dataset(pa.table({"id": [number]}), sys.argv[1], mode="overwrite")`, table)
+	files, err := tablefs.ListFiles(t.Context(), tablefs.Dir(table), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, err := Expiring(t.Context(), new(tablefs.FS), "file://"+table, nil, time.Now(), 0, job.Spared{From: math.MaxInt64})
+	if err != nil || want.Versions <= expirySamples {
+		t.Fatalf("the forecast is %+v, %v", want, err)
+	}
+
+	for i, f := range files { // a copy goes folder by folder
+		copied := time.Unix(int64(i), 0)
+		if err := os.Chtimes(filepath.Join(table, f.Path), copied, copied); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for _, in := range []tablefs.Folder{tablefs.Dir(table), sampled{tablefs.Dir(table)}} {
+		a, err := count(t.Context(), in, "file://"+table, Holds{At: time.Now(), FreshHandles: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := a.space.Removable(); got != want.Bytes {
+			t.Errorf("in a %T, %d bytes would go, and %d before the copy", in, got, want.Bytes)
+		}
+	}
+}
