@@ -111,6 +111,9 @@ func Move(from *os.Root, to string) error {
 	defer f.Close()
 	identity, err := from.ReadFile(IdentityFile)
 	if errors.Is(err, fs.ErrNotExist) { // it was moved, or never was a journal
+		for name := range exclusions {
+			_ = from.Remove(name) // it may have none
+		}
 		return from.Remove(LockFile)
 	}
 	if err == nil {

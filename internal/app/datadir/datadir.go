@@ -61,6 +61,7 @@ func Make(dir string) error {
 			return fmt.Errorf("others can read the data directory %s, and its mode cannot be changed to 0700: %w", dir, err)
 		}
 	}
+	Exclude(dir)
 	return nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -57,7 +58,7 @@ func (r *runner) chooseEdits(ctx context.Context) (standing []rule.Rule, err err
 		return nil, err
 	}
 	standing = slices.DeleteFunc(slices.Clone(all.Rules), func(stored rule.Rule) bool { return !rule.MayShareTables(stored.Tables, r.allTables) })
-	r.first = len(rule.Written(standing)) == 0
+	r.first = !slices.ContainsFunc(rule.Written(standing), r.reachesFolder)
 
 	// Nobody reads a warning between a run's start and its cleanup, so its flags take no protection away by accident.
 	flags := r.Edit
@@ -78,6 +79,13 @@ func (r *runner) chooseEdits(ctx context.Context) (standing []rule.Rule, err err
 		r.edits = append(r.edits, flags)
 	}
 	return standing, nil
+}
+
+// reachesFolder reports whether a rule that may share tables with the run's folder has them listed. In a tool folder, only one
+// that names it does.
+func (r *runner) reachesFolder(stored rule.Rule) bool {
+	tool := discover.ToolFolderAround(r.Catalog.Root, string(r.Folder))
+	return tool == "" || strings.HasPrefix(rule.Spelled(stored.Tables)+"/", r.Catalog.Name+uri.UnescapePath(strings.TrimPrefix(tool, r.Catalog.Root))+"/")
 }
 
 // checkTables refuses a new rule that fits no table. It is most likely misspelled, and so protects nothing.

@@ -13,6 +13,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 )
 
 // selection is the tables that an argument stands for. None of them is read, as they may be damaged.
@@ -79,6 +81,9 @@ func (s *selection) tables(ctx context.Context) (tables []TableOutcome, single b
 		return one(names.Table(ctx, s.arg))
 	case s.IsTable():
 		return one(string(s.Folder), nil)
+	case s.InToolFolder():
+		tables, err = s.listHere(ctx)
+		return tables, false, err
 	}
 	tables, err = listTables(ctx, s.Master, s.Catalog.Name, func(table string) bool { return strings.HasPrefix(table, s.Name()+"/") })
 	switch {
@@ -88,6 +93,25 @@ func (s *selection) tables(ctx context.Context) (tables []TableOutcome, single b
 		return one(string(s.Folder), nil)
 	}
 	return nil, false, s.Folder.NoTables()
+}
+
+// listHere lists the session's folder without the master, whose listing leaves it out.
+func (s *selection) listHere(ctx context.Context) (tables []TableOutcome, _ error) {
+	found, err := discover.NewFinder(new(inspect.Reader)).List(ctx, s.Catalog.Root, string(s.Folder), nil, discover.Thorough())
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range found {
+		outcome := api.Submitted{Outcome: outcomeNotStarted}
+		if t.Aside.Code != "" {
+			outcome = api.Submitted{Outcome: outcomeSkipped, Detail: t.Aside.Text()}
+		}
+		tables = append(tables, TableOutcome{Table: t.Locator, Submitted: outcome})
+	}
+	if len(tables) == 0 {
+		return nil, s.Folder.NoTables()
+	}
+	return tables, nil
 }
 
 // enterIfServed takes the argument for a folder if it is a path or a URI in one of the master's catalogs.

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // UndoPlan is what an undo would do.
@@ -62,7 +63,7 @@ func (s *Session) planUndo(ctx context.Context, id job.ID, check bool) (*UndoPla
 	}
 	// Each journal counts its jobs from 1, and that of a copied folder has the jobs of the original.
 	if table := s.PlaceOf(old.Target.DisplayName(), old.Target.Locator); s.Folder != "" && !s.Folder.Has(table) {
-		return nil, exit.With(exit.Failed, "job %d was on %s, which is not in %s; nothing was changed", id, table, s.Folder).Next(local.OtherJournal)
+		return nil, exit.With(exit.Failed, "job %d was on %s, which is not in %s; nothing was changed", id, table, s.Folder).Next(s.otherFolder(old.Target))
 	}
 	if check {
 		_, err := s.Master.Submit(ctx, intake.Submission{Mutation: mutation.Undo, Undo: id, DryRun: true})
@@ -75,6 +76,14 @@ func (s *Session) planUndo(ctx context.Context, id job.ID, check bool) (*UndoPla
 		}
 	}
 	return &UndoPlan{Table: s.NameOf(old.Target), Effect: undoEffect(old), Undoes: old}, nil
+}
+
+// otherFolder is the next step if a job was on a table outside the session's folder.
+func (s *Session) otherFolder(table job.Target) string {
+	if table.Catalog != s.Catalog.Name || uri.Within(table.Locator, s.Catalog.Root) {
+		return local.OtherJournal
+	}
+	return "this journal was copied or moved here, and an undo would change the table at the job's own path; undo it there, or move the folder back first"
 }
 
 func (s *Session) undo(ctx context.Context, id job.ID) (*api.Job, error) {

@@ -77,7 +77,7 @@ func (s *Session) startOnCopy(ctx context.Context, root Folder, data string) err
 	if err := s.makeTemporaryJournal(); err != nil {
 		return err
 	}
-	if err := datadir.Copy(s.root.files(data), s.Data); err != nil {
+	if err := datadir.Copy(s.outside.files(data), s.Data); err != nil {
 		return fmt.Errorf("the journal in %s has no room, and cannot be copied to %s: %w; name another folder in TMPDIR", data, s.Data, err)
 	}
 	s.Copied = true

@@ -23,9 +23,9 @@ const (
 // inboxEvery is how often a master that goes on looks into its inbox.
 const inboxEvery = 5 * time.Second
 
-// leaves reports whether the session does without the journal. Root's must first get the rules of its predecessor.
+// leaves reports whether the session does without the journal. One outside the folder must first get the rules of its predecessor.
 func (s *Session) leaves(data string) bool {
-	if s.root != nil && (s.root.isMoving() || len(s.root.rules) > 0) {
+	if s.outside != nil && (s.outside.isMoving() || len(s.outside.rules) > 0) {
 		return false
 	}
 	return s.Manner == LeavesFree || s.Manner == TakesFree && datadir.InUse(data)

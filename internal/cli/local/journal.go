@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -98,7 +100,7 @@ func (h *Host) NearestJournal(f Folder) (root Folder, found bool, err error) {
 		if err != nil {
 			return "", false, err
 		}
-		if _, err := os.Stat(data); err == nil || h.rootHasJournal(at) {
+		if _, err := os.Stat(data); err == nil || h.hasJournalOutside(at) {
 			return at, true, nil
 		}
 	}
@@ -126,12 +128,37 @@ func (h *Host) journalBelow(f Folder) (inner, data string) {
 			inner, data = filepath.Dir(path), path
 			return filepath.SkipAll
 		case !entry.IsDir():
-		case strings.HasPrefix(entry.Name(), "."), strings.HasSuffix(path, lance.Suffix), IsFolder(filepath.Join(path, "_versions")):
+		case strings.HasPrefix(entry.Name(), "."), discover.IsToolFolder(path), strings.HasSuffix(path, lance.Suffix), IsFolder(filepath.Join(path, "_versions")):
 			return filepath.SkipDir
 		}
 		return nil
 	})
 	return inner, data
+}
+
+// checkPlace refuses a data directory whose file system cannot hold a journal.
+func (h *Host) checkPlace(f Folder, data string) error {
+	err := datadir.Probe(data)
+	if err == nil {
+		return nil
+	}
+	other := "DIR"
+	if state, ok := h.StateFolder(); ok && datadir.Probe(state) == nil {
+		other = safetext.Quoted(filepath.Join(state, FileNameOf(f)))
+	}
+	advice := "keep the journal on a local disk: give this and later commands --data " + other
+	if _, unread := datadir.Read(data); unread == nil {
+		advice += "; copy the present one there first, if it has your rules"
+	}
+	return exit.With(exit.Failed, "%s cannot hold the journal: %v", data, err).Next(advice)
+}
+
+// explainStart replaces the error of a master's start if the journal's file system has caused it.
+func (h *Host) explainStart(err error, f Folder, data string) error {
+	if _, busy := errors.AsType[*datadir.InUseError](err); err == nil || busy {
+		return err
+	}
+	return cmp.Or(h.checkPlace(f, data), err)
 }
 
 // warnOfOtherJournals is for up, which goes on.

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
@@ -54,6 +55,26 @@ func (s *Session) FindMaster(ctx context.Context) error {
 	if s.Remote.Named() {
 		return s.useNamedMaster(ctx)
 	}
+	for {
+		if err := s.findFolderMaster(ctx); !errors.Is(err, errJournalTaken) {
+			return err
+		}
+		select {
+		case <-time.After(takenPause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// errJournalTaken says that a master answers at the default address while a process has the folder's journal. Most likely both
+// are one up that is starting. It writes its address into the journal once it is ready.
+var errJournalTaken = errors.New("another process has the journal")
+
+// takenPause is the time between two tries while that is undecided.
+const takenPause = 200 * time.Millisecond
+
+func (s *Session) findFolderMaster(ctx context.Context) error {
 	root, data, err := s.journal()
 	if err == nil && s.Options.Data == "" {
 		data, err = s.placeJournal(root, data)
@@ -64,7 +85,7 @@ func (s *Session) FindMaster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	first := !IsFolder(data) && !s.root.isMoving()
+	first := !IsFolder(data) && !s.outside.isMoving()
 	if s.Rescues && !first && !hasRoom(data, journalRoom) { // an up would die of its next write, too
 		return s.startOnCopy(ctx, root, data)
 	}
@@ -73,7 +94,12 @@ func (s *Session) FindMaster(ctx context.Context) error {
 		return err
 	}
 	if s.Options.Data == "" {
-		if found, err := s.useDefaultMaster(ctx, data, first); found || err != nil {
+		found, err := s.useDefaultMaster(ctx, data, first)
+		if errors.Is(err, errJournalTaken) && s.leaves(data) {
+			s.unserved = root
+			return nil
+		}
+		if found || err != nil {
 			s.Inbox = ""
 			return err
 		}
@@ -100,8 +126,8 @@ func (s *Session) FindRunningMaster(ctx context.Context) (found bool, err error)
 			continue
 		}
 		data, _ := s.journalOf(root)
-		if s.rootHasJournal(root) && !IsFolder(data) {
-			data = s.rootJournalOf(root)
+		if s.hasJournalOutside(root) && !IsFolder(data) {
+			data = s.outsideJournalOf(root)
 		}
 		if found, err := s.useUp(ctx, data); found || err != nil {
 			return found, err
@@ -113,6 +139,11 @@ func (s *Session) FindRunningMaster(ctx context.Context) (found bool, err error)
 
 // startOwn starts the session's own master, on the journal or in its place. first says that there is none yet.
 func (s *Session) startOwn(ctx context.Context, root Folder, data string, first bool) error {
+	if first && s.Need == NewJournal { // before anything is left there
+		if err := s.checkPlace(root, data); err != nil {
+			return err
+		}
+	}
 	switch {
 	case s.leaves(data):
 		s.unserved = root
@@ -123,24 +154,25 @@ func (s *Session) startOwn(ctx context.Context, root Folder, data string, first 
 		s.NoJournal = true
 		return exit.With(exit.Failed, "%s has no journal, and no master serves it", s.Folder).
 			Next("name its journal with --data, or see its tables with", remedy.Lancemaster("scan", s.Folder.String())...)
-	case s.Need <= PreviewJournal && (first || !isWritable(data) && !s.root.isMoving()):
+	case s.Need <= PreviewJournal && (first || !isWritable(data) && !s.outside.isMoving()):
 		return s.startWithoutJournal(ctx, root)
 	case first && s.Rescues && !hasRoom(data, journalRoom):
 		s.Copied = true
 		return s.startWithoutJournal(ctx, root)
 	}
-	return s.awaitJournal(ctx, root, data)
+	s.warnOfSync(root, data)
+	return s.explainStart(s.awaitJournal(ctx, root, data), root, data)
 }
 
 func (s *Session) hasJournal(data string) bool {
-	_, err := fs.Stat(s.root.files(data), datadir.IdentityFile)
+	_, err := fs.Stat(s.outside.files(data), datadir.IdentityFile)
 	return !errors.Is(err, fs.ErrNotExist) || !s.Inbox.IsEmpty()
 }
 
 // awaitJournal starts the session's own master once no other run has the journal.
 func (s *Session) awaitJournal(ctx context.Context, root Folder, data string) error {
 	for warned := false; ; warned = true {
-		err := s.root.move() // both wait a moment for the lock
+		err := s.outside.move() // both wait a moment for the lock
 		if err == nil {
 			err = s.startMaster(ctx, root, data)
 		}
@@ -228,7 +260,7 @@ func (s *Session) Dial() (err error) {
 
 // useUp connects to a lancemaster up that has the journal. One that was killed has left its address behind.
 func (s *Session) useUp(ctx context.Context, data string) (found bool, _ error) {
-	if content, err := fs.ReadFile(s.root.files(data), datadir.AddressFile); err == nil {
+	if content, err := fs.ReadFile(s.outside.files(data), datadir.AddressFile); err == nil {
 		address := strings.TrimSpace(string(content))
 		found, _ = s.probe(ctx, address, func() (*client.Client, error) { return s.Remote.ConnectLocal(address) })
 	}
@@ -238,7 +270,13 @@ func (s *Session) useUp(ctx context.Context, data string) (found bool, _ error) 
 // useDefaultMaster connects to a master at the default address that serves the folder. Its rules and those of a journal do
 // not know of each other, so a person has to choose between them.
 func (s *Session) useDefaultMaster(ctx context.Context, data string, first bool) (found bool, _ error) {
-	found, err := s.probe(ctx, DefaultAddress, s.Remote.Connect)
+	folder := s.Folder
+	found, err := s.probe(ctx, cmp.Or(s.defaultAddress, DefaultAddress), s.Remote.Connect)
+	if (found || err != nil) && datadir.InUse(data) {
+		s.disconnect()
+		s.Folder = folder
+		return false, errJournalTaken
+	}
 	choose := fmt.Sprintf("use that master with --addr %s, or run apart from it with --data %s", DefaultAddress, safetext.Quoted(data))
 	switch {
 	case found && !first:
@@ -247,6 +285,16 @@ func (s *Session) useDefaultMaster(ctx context.Context, data string, first bool)
 		return false, exit.With(exit.Failed, "a master at %s may serve %s, but does not say so: %v", DefaultAddress, s.Folder, err).Next(choose)
 	}
 	return found, ctx.Err()
+}
+
+// disconnect takes back a probe that has found a master.
+func (s *Session) disconnect() {
+	if s.Master != nil {
+		s.Master.Close()
+	}
+	s.Master = nil
+	s.Address = ""
+	s.Catalog = api.Catalog{}
 }
 
 // probe uses the master at an address, if there is one that serves the folder.
@@ -343,7 +391,7 @@ func (s *Session) startMaster(ctx context.Context, root Folder, data string) err
 	if _, err := s.FindCatalog(ctx); err != nil {
 		return err
 	}
-	if err := errors.Join(s.noteOrigin(data, Folder(s.Catalog.Root)), s.root.restore(ctx, s.Master)); err != nil {
+	if err := errors.Join(s.noteOrigin(data, Folder(s.Catalog.Root)), s.outside.restore(ctx, s.Master)); err != nil {
 		return err
 	}
 	if err := CheckStore(ctx, s.Master, s.Catalog.Name); err != nil {
@@ -384,8 +432,8 @@ func (s *Session) StartOnCopy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if root.OnDisk() && exposedToOthers(root.String()) {
-		data = s.rootJournalOf(root)
+	if root.OnDisk() && exposedToOthers(root.String()) || !IsFolder(data) && s.hasJournalOutside(root) {
+		data = s.outsideJournalOf(root)
 	}
 	if !IsFolder(data) {
 		return fs.ErrNotExist

@@ -5,18 +5,21 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app"
+	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/app/service"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/inbox"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 )
 
 // Need says what a command needs of a folder's journal, if no master serves the folder.
@@ -73,12 +76,13 @@ type Session struct {
 	Inbox     inbox.Folder  // of the folder's journal; empty if the master has another one
 	Taken     inbox.Receipt // of what the session's own master has found there
 
-	unserved  Folder // the journal's, if the session does without that
-	inboxDue  time.Time
-	bare      bool         // the folder is a table that lacks the suffix in a store, or is empty or set aside
-	root      *rootJournal // nil, unless root keeps the folder's journal outside of it
-	hasWorker bool
-	stop      context.CancelCauseFunc
+	unserved       Folder // the journal's, if the session does without that
+	inboxDue       time.Time
+	bare           bool            // the folder is a table that lacks the suffix in a store, or is empty or set aside
+	outside        *outsideJournal // nil, unless the folder's journal is kept outside of it
+	hasWorker      bool
+	defaultAddress string // in place of DefaultAddress, for tests
+	stop           context.CancelCauseFunc
 }
 
 // IsTable reports whether the session's folder is one table.
@@ -117,7 +121,7 @@ func (s *Session) Run(ctx context.Context, find, work func(context.Context) erro
 		err = s.stopped(context.Cause(ctx))
 	}
 	if s.Own != nil && !s.Temporary {
-		s.root.publish(ctx, s.Master)
+		s.outside.publish(ctx, s.Master)
 	}
 	s.stop(nil)
 	if s.Own != nil {
@@ -134,7 +138,10 @@ func (s *Session) close() {
 	if s.Master != nil {
 		s.Master.Close()
 	}
-	s.root.close()
+	s.outside.close()
+	if s.Posts() { // that may have made the journal's folder
+		datadir.Exclude(filepath.Dir(string(s.Inbox)))
+	}
 	if s.Temporary {
 		_ = os.RemoveAll(s.Data) // it is in the temporary folder
 	}
@@ -160,6 +167,11 @@ func (s *Session) CancelLeftovers(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, StopTimeout)
 	defer cancel()
 	return s.Own.CancelLeftovers(ctx)
+}
+
+// InToolFolder reports whether the session's folder is one that a listing of its catalog leaves out, such as .snapshots.
+func (s *Session) InToolFolder() bool {
+	return discover.ToolFolderAround(s.Catalog.Root, string(s.Folder)) != ""
 }
 
 // Name is what the session's folder is called in its catalog.

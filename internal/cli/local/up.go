@@ -65,24 +65,30 @@ func checkFree(ctx context.Context, address string) error {
 // Serve runs the master until a signal comes.
 func (h *Host) Serve(ctx context.Context, u Up) (err error) {
 	reclaim := remedy.Lancemaster("reclaim", u.Tables.String()).With(u.dataFlag()...)
-	var root *rootJournal
+	var outside *outsideJournal
 	if u.Data == "" {
-		if u.Data, root, err = h.ownJournal(u.Tables); err != nil {
+		if u.Data, outside, err = h.ownJournal(u.Tables); err != nil {
 			return err
 		}
-		defer root.close()
+		defer outside.close()
 		h.warnOfOtherJournals(u.Tables)
 	}
 	if err := checkFree(ctx, u.Listen); err != nil { // before anything is installed
 		return err
 	}
-	if err = root.move(); err == nil {
-		err = h.serve(ctx, u, root)
+	if !IsFolder(u.Data) {
+		if err := h.checkPlace(u.Tables, u.Data); err != nil {
+			return err
+		}
+	}
+	h.warnOfSync(u.Tables, u.Data)
+	if err = outside.move(); err == nil {
+		err = h.serve(ctx, u, outside)
 	}
 	return withReclaim(err, u.Data, reclaim)
 }
 
-func (h *Host) serve(ctx context.Context, u Up, root *rootJournal) error {
+func (h *Host) serve(ctx context.Context, u Up, outside *outsideJournal) error {
 	signals, end := h.stopSignals(u.Options)
 	defer end()
 	serving, stopServing := context.WithCancel(ctx)
@@ -102,8 +108,8 @@ func (h *Host) serve(ctx context.Context, u Up, root *rootJournal) error {
 			if err != nil {
 				return nil, err
 			}
-			master, err = app.StartSingle(ctx, options)
-			return master, err
+			master, err = h.startWhenFree(ctx, options)
+			return master, h.explainStart(err, u.Tables, u.Data)
 		},
 		Started: func() error {
 			address := master.Addrs().HTTP
@@ -111,7 +117,7 @@ func (h *Host) serve(ctx context.Context, u Up, root *rootJournal) error {
 			if err := errors.Join(h.noteOrigin(u.Data, u.Tables), os.WriteFile(addressFile, []byte(address+"\n"), 0o600)); err != nil {
 				return err
 			}
-			if err := root.follow(ctx, address); err != nil {
+			if err := outside.follow(ctx, address); err != nil {
 				return err
 			}
 			if err := h.followInbox(serving, u, address); err != nil {
@@ -122,9 +128,32 @@ func (h *Host) serve(ctx context.Context, u Up, root *rootJournal) error {
 		Stopping: func() {
 			stopServing()
 			_ = os.Remove(addressFile) // one that stays is found to be wrong
-			_ = root.follow(ctx, master.Addrs().HTTP)
+			_ = outside.follow(ctx, master.Addrs().HTTP)
 		},
 	})
+}
+
+// upPatience bounds how long up waits for a command that has its journal.
+const upPatience = 2 * time.Minute
+
+// startWhenFree starts the master of up. It waits for a command that ends by itself, such as a run, but not for another up.
+func (h *Host) startWhenFree(ctx context.Context, o app.SingleOptions) (*app.Single, error) {
+	deadline := time.Now().Add(upPatience)
+	for warned := false; ; warned = true {
+		master, err := app.StartSingle(ctx, o) // it waits a moment for the lock
+		if _, busy := errors.AsType[*datadir.InUseError](err); !busy || time.Now().After(deadline) {
+			return master, err
+		}
+		if address, unread := os.ReadFile(filepath.Join(o.DataDir, datadir.AddressFile)); unread == nil && Listens(ctx, strings.TrimSpace(string(address))) {
+			return nil, err
+		}
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if !warned {
+			h.Warn("another command has the journal in %s; waiting for it", o.DataDir)
+		}
+	}
 }
 
 // CheckStore says why a master cannot list a catalog.

@@ -103,6 +103,17 @@ func (r *Rule) Table() string {
 	return ""
 }
 
+// Spelled returns the table of a pattern, or else the folder before its first wildcard.
+func Spelled(pattern string) string {
+	parts := strings.Split(pattern, "/")
+	for i, part := range parts {
+		if parts[i] = escaped.ReplaceAllString(part, "$1"); strings.ContainsAny(escaped.ReplaceAllString(part, ""), stars) {
+			return strings.Join(parts[:i], "/")
+		}
+	}
+	return strings.Join(parts, "/")
+}
+
 var escaped = regexp.MustCompile(`\\(.)`)
 
 // In returns the patterns of the rules that are about a catalog's tables.

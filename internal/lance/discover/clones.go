@@ -76,7 +76,7 @@ func (f *Finder) ClonesAgain(ctx context.Context, locator string, options map[st
 		mu.Lock()
 		defer mu.Unlock()
 		// What is missing below the root was deleted. Without the root itself, a disk may be missing.
-		if err != nil && (lance.CodeOf(err) != lance.DatasetMissing || at == locator) && path.Base(at) != "lost+found" {
+		if err != nil && (lance.CodeOf(err) != lance.DatasetMissing || at == locator) {
 			found.Doubt = err
 		}
 	}
@@ -86,7 +86,7 @@ func (f *Finder) ClonesAgain(ctx context.Context, locator string, options map[st
 		if p.trusted && lance.CodeOf(err) == lance.DatasetMissing {
 			return false
 		}
-		s.failed(p.locator, err)
+		s.fail(p, err)
 		var plain proof
 		var proven bool
 		if err == nil && strings.HasSuffix(p.locator, lance.Suffix) { // the search looks into any other folder, too

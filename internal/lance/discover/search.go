@@ -25,6 +25,8 @@ type Effort struct {
 	Namespaces func(folders []string)
 	// Routine says that the search repeats, and that nobody waits for it. It may then miss for a while that a name has moved.
 	Routine bool
+	// Named are the locators of folders, and of tables without their suffix, that count although they are in a tool folder.
+	Named []string
 }
 
 func (e Effort) saw(n *namespace) {
@@ -57,14 +59,25 @@ type place struct {
 	link    bool
 	top     bool // the search begins or goes on here, so it is never trusted
 	trusted bool
+	tool    *toolFolder // that it is in; nil: none
 }
 
 func (p place) child(name string) place {
-	return place{Folder: p.In(name), locator: uri.Below(p.locator, name), around: p.around}
+	child := place{Folder: p.In(name), locator: uri.Below(p.locator, name), around: p.around, tool: p.tool}
+	if child.tool == nil && IsToolFolder(child.locator) {
+		child.tool = &toolFolder{locator: child.locator}
+	}
+	return child
 }
 
 // JournalName is that of a folder's journal. It holds no tables, and may be closed to whoever searches.
 const JournalName = ".lancemaster"
+
+// IsJournalName reports whether a folder is a journal, or a sync tool's conflict copy of one.
+func IsJournalName(name string) bool {
+	rest, found := strings.CutPrefix(name, JournalName)
+	return found && (rest == "" || strings.Contains(strings.ToLower(rest), "conflict"))
+}
 
 // search walks folders, many at once.
 type search struct {
@@ -133,6 +146,12 @@ func (s *search) work(ctx context.Context) {
 
 // visit reports a table, and returns where to look next.
 func (s *search) visit(ctx context.Context, p place) (more []place) {
+	if p.tool != nil && s.isNamed(p) {
+		p.tool = nil
+	}
+	if p.tool != nil && p.tool.reported.Load() && !s.leadsToNamed(p) {
+		return nil
+	}
 	t := p.around.describe(p.locator)
 	t.Link = p.link
 	likely := strings.HasSuffix(p.locator, lance.Suffix) || t.Alias != ""
@@ -149,7 +168,7 @@ func (s *search) visit(ctx context.Context, p place) (more []place) {
 		s.report(ctx, p, t)
 		return nil
 	case err != nil:
-		s.failed(p.locator, err)
+		s.fail(p, err)
 		return nil
 	case isTable(listed):
 		s.report(ctx, p, mark(listed, t))
@@ -166,7 +185,7 @@ func (s *search) visit(ctx context.Context, p place) (more []place) {
 		s.report(ctx, p, t)
 		return nil
 	case p.link && !s.follows(p):
-		if t.Aside = linkedFolder; s.named {
+		if t.Aside = linkedFolder; s.named && p.tool == nil {
 			s.read(ctx, p, t)
 		}
 		return nil
@@ -186,8 +205,21 @@ func (s *search) follows(p place) bool {
 	return s.follow != nil && s.follow(path)
 }
 
-// report passes a table on, with the reason if no job could name it.
+// fail passes a failure on. Many tool folders are closed to all but root, and a search for names wants nothing from them.
+func (s *search) fail(p place, err error) {
+	if p.tool == nil || !s.named && !lance.AccessDenied(err) {
+		s.failed(p.locator, err)
+	}
+}
+
+// report passes a table on, with the reason if no job could name it. A search for names gets a tool folder in its place.
 func (s *search) report(ctx context.Context, p place, t Table) bool {
+	if p.tool != nil && s.named {
+		if !p.tool.reported.Swap(true) {
+			s.read(ctx, place{locator: p.tool.locator}, Table{Locator: p.tool.locator, Aside: copiesOfTool})
+		}
+		return true
+	}
 	if _, err := uri.Normalize(t.Locator); err != nil && t.Aside.Code == "" {
 		t.Aside = reason.TableSkipped.With(err.Error())
 	}
@@ -196,7 +228,7 @@ func (s *search) report(ctx context.Context, p place, t Table) bool {
 
 func (s *search) descend(ctx context.Context, p place, listed tablefs.Page) (more []place) {
 	// The registry may be on a later page than its tables.
-	if s.named && p.from == "" && (listed.Next != "" || slices.Contains(listed.Names, registryName)) && s.turn() == nil {
+	if s.named && p.tool == nil && p.from == "" && (listed.Next != "" || slices.Contains(listed.Names, registryName)) && s.turn() == nil {
 		if n := s.finder.namespace(ctx, p, p.locator); n != nil {
 			p.around = append(namespaces{n}, p.around...)
 			if s.saw(n); n.err != nil && ctx.Err() == nil {
@@ -205,10 +237,10 @@ func (s *search) descend(ctx context.Context, p place, listed tablefs.Page) (mor
 		}
 	}
 	if listed.Next != "" {
-		more = append(more, place{Folder: p.Folder, locator: p.locator, from: listed.Next, around: p.around, top: true})
+		more = append(more, place{Folder: p.Folder, locator: p.locator, from: listed.Next, around: p.around, top: true, tool: p.tool})
 	}
 	for _, name := range listed.Names {
-		if name != registryName && name != JournalName && !asideName.MatchString(name) {
+		if name != registryName && !IsJournalName(name) && !asideName.MatchString(name) {
 			more = append(more, p.child(name))
 		}
 	}

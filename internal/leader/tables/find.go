@@ -138,12 +138,26 @@ func resolve(ctx context.Context, in source.Source, place string, suffixed bool)
 	return in.Resolve(ctx, place)
 }
 
+// namedInToolFolders returns the places in a catalog's tool folders that its rules spell out.
+func (r *Reader) namedInToolFolders(c *catalog.Catalog) (named []string) {
+	var patterns []string
+	r.state.Read(func(l *job.Live) { patterns = rule.In(l, c.Name) })
+	for _, pattern := range patterns {
+		path, inside := strings.CutPrefix(rule.Spelled(pattern), c.Name+"/")
+		if locator := uri.Below(c.Root, path); inside && discover.ToolFolderAround(c.Root, locator) != "" {
+			named = append(named, locator)
+		}
+	}
+	return named
+}
+
 // List finds the tables of a catalog at and below a locator, sorted by name; see [source.Source].
 func (r *Reader) List(ctx context.Context, below job.Target, effort discover.Effort) ([]Found, error) {
 	c, err := r.catalogOf(below)
 	if err != nil {
 		return nil, err
 	}
+	effort.Named = r.namedInToolFolders(c)
 	listed, err := r.sourceOf(c).List(ctx, below.Locator, effort)
 	all := r.catalogs()
 	homeOf, claims := r.homes(ctx, all, below.Locator), r.claims(ctx, all)

@@ -23,43 +23,50 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
-// rootJournal is root's journal of a folder in which another user can write. It is in root's state folder: inside, it would
-// keep that user from copying or deleting the folder, and the user could swap it for one that tells root what to do.
+// outsideJournal is the journal of a folder that is no place for one, and so is in the state folder. Either a sync tool would
+// copy it, or it is root's and another user can write in the folder. There it would keep that user from copying or deleting
+// the folder, and the user could swap it for one that tells root what to do.
 //
 // A note takes its place, which all may read. It keeps others from maintaining the tables under other rules, and carries the
-// rules along when the folder moves. Root reads it only if it has no journal of the folder, and only if root wrote it.
+// rules along when the folder moves or reaches another machine. It is read only where the folder has no journal yet, and by
+// root only if root wrote it.
 //
 // Its methods do nothing for nil.
-type rootJournal struct {
+type outsideJournal struct {
 	data, note string
+	heading    string      // of the note
 	old        *os.Root    // the journal that an earlier release has left in the folder
 	rules      []rule.Rule // of the note, for a new journal
 }
 
 // placeJournal returns where the journal of a folder really is. data is its usual place.
 func (s *Session) placeJournal(root Folder, data string) (_ string, err error) {
-	if os.Geteuid() != 0 && s.Need <= PreviewJournal && isFile(data) {
-		s.root = &rootJournal{note: data}
-		s.root.rules, err = readNote(data, false)
+	if os.Geteuid() != 0 && s.Need <= PreviewJournal && isFile(data) && !isSyncNote(data) {
+		s.outside = &outsideJournal{note: data}
+		s.outside.rules, err = readNote(data, false)
 		return data, err
 	}
-	data, s.root, err = s.ownJournal(root)
+	data, s.outside, err = s.ownJournal(root)
 	return data, err
 }
 
 // ownJournal is journalOf for a master that is about to start. For root, it may change this process's user.
-func (h *Host) ownJournal(f Folder) (data string, _ *rootJournal, err error) {
+func (h *Host) ownJournal(f Folder) (data string, _ *outsideJournal, err error) {
 	if data, err = h.journalOf(f); err != nil || !f.OnDisk() {
 		return data, nil, err
 	}
-	if os.Geteuid() != 0 && isFile(data) {
+	isRoot := os.Geteuid() == 0
+	found, err := os.Lstat(data)
+	j := &outsideJournal{data: h.outsideJournalOf(f), note: data, heading: rootHeading}
+	switch {
+	case exposedToOthers(f.String()):
+	case isSyncNote(data), errors.Is(err, fs.ErrNotExist) && h.avoidsSync(f):
+		j.heading = syncHeading
+	case !isFile(data):
+		return data, nil, nil
+	case !isRoot:
 		return "", nil, maintainedByRoot(f, data, "run this command as root")
 	}
-	if !exposedToOthers(f.String()) && !isFile(data) {
-		return data, nil, nil
-	}
-	j := &rootJournal{data: h.rootJournalOf(f), note: data}
-	found, err := os.Lstat(j.note)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return j.data, j, nil
@@ -71,9 +78,14 @@ func (h *Host) ownJournal(f Folder) (data string, _ *rootJournal, err error) {
 		if !found.Mode().IsRegular() {
 			h.Warn("warning: root follows its own journal of %s, and not the rules in %s, which another user can change", f, j.note)
 		}
+	case isRoot && ownerOf(found) != 0 && isSyncNote(j.note):
+		if err := h.becomeOwner(f, found); err != nil {
+			return "", nil, err
+		}
+		return h.ownJournal(f)
 	case found.Mode().IsRegular():
-		if j.rules, err = readNote(j.note, true); err != nil {
-			err = maintainedByRoot(f, j.note, fmt.Sprintf("this copy is not trusted (%v), so read it first", err))
+		if j.rules, err = readNote(j.note, isRoot); err != nil {
+			err = j.untrusted(f, err)
 		}
 	case ownerOf(found) == 0: // an administrator's link
 		return linkedJournal(j.note)
@@ -83,12 +95,23 @@ func (h *Host) ownJournal(f Folder) (data string, _ *rootJournal, err error) {
 	return j.data, j, err
 }
 
-func maintainedByRoot(f Folder, note, advice string) error {
-	return exit.With(exit.Failed, "root maintains %s, by the rules in %s; %s", f, note, advice).
-		Next("to take those rules over, move that file to rules.yaml, and run", remedy.Lancemaster("run", f.String(), "--rules", "rules.yaml")...)
+func (j *outsideJournal) untrusted(f Folder, why error) error {
+	advice := fmt.Sprintf("this copy is not trusted (%v), so read it first", why)
+	if j.heading == rootHeading {
+		return maintainedByRoot(f, j.note, advice)
+	}
+	return takeOver(f, exit.With(exit.Failed, "the rules of %s are in %s; %s", f, j.note, advice))
 }
 
-func linkedJournal(link string) (string, *rootJournal, error) {
+func maintainedByRoot(f Folder, note, advice string) error {
+	return takeOver(f, exit.With(exit.Failed, "root maintains %s, by the rules in %s; %s", f, note, advice))
+}
+
+func takeOver(f Folder, failure *exit.Error) error {
+	return failure.Next("to take those rules over, move that file to rules.yaml, and run", remedy.Lancemaster("run", f.String(), "--rules", "rules.yaml")...)
+}
+
+func linkedJournal(link string) (string, *outsideJournal, error) {
 	target, err := filepath.EvalSymlinks(link)
 	if err == nil && exposedToOthers(target) {
 		err = fmt.Errorf("%s leads to %s, which other users can change; if you trust them, name it with --data", link, target)
@@ -96,7 +119,7 @@ func linkedJournal(link string) (string, *rootJournal, error) {
 	return target, nil, err
 }
 
-func (h *Host) rootJournalOf(f Folder) string {
+func (h *Host) outsideJournalOf(f Folder) string {
 	state, ok := h.StateFolder()
 	if !ok || exposedToOthers(state) {
 		state = filepath.Join(rootHome(), ".local", "state", "lancemaster")
@@ -104,9 +127,12 @@ func (h *Host) rootJournalOf(f Folder) string {
 	return filepath.Join(state, FileNameOf(f.Resolved()))
 }
 
-// rootHasJournal holds also if the folder's owner has removed the note.
-func (h *Host) rootHasJournal(f Folder) bool {
-	return f.OnDisk() && exposedToOthers(f.String()) && IsFolder(h.rootJournalOf(f))
+// hasJournalOutside holds also if the folder's owner has removed the note.
+func (h *Host) hasJournalOutside(f Folder) bool {
+	if !f.OnDisk() || !IsFolder(h.outsideJournalOf(f)) {
+		return false
+	}
+	return exposedToOthers(f.String()) || isFile(filepath.Join(f.String(), journalFolder)) || h.avoidsSync(f)
 }
 
 func isFile(path string) bool {
@@ -149,18 +175,30 @@ func noteText(path string, ofRoot bool) ([]byte, error) {
 		return nil, errors.New("another user can write it")
 	}
 	text, err := io.ReadAll(io.LimitReader(f, rulefile.MaxBytes))
-	if err != nil || !bytes.HasPrefix(text, []byte(noteHeading)) { // the error of a parser might quote a secret file
+	if err != nil || !bytes.HasPrefix(text, []byte(rootHeading)) && !bytes.HasPrefix(text, []byte(syncHeading)) { // the error of a parser might quote a secret file
 		return nil, cmp.Or(err, errors.New("it is no note of lancemaster"))
 	}
 	return text, nil
 }
 
-const noteHeading = "# Root maintains these tables with lancemaster, by these rules. Changing this file changes nothing.\n"
+// A note's first line says why the journal is elsewhere.
+const (
+	rootHeading = "# Root maintains these tables with lancemaster, by these rules. Changing this file changes nothing.\n"
+	syncHeading = "# lancemaster maintains these tables by these rules. The folder is synced, so each machine keeps its own journal.\n"
+)
 
-func (j *rootJournal) isMoving() bool { return j != nil && j.old != nil }
+func isSyncNote(path string) bool {
+	if !isFile(path) {
+		return false
+	}
+	text, err := noteText(path, false)
+	return err == nil && bytes.HasPrefix(text, []byte(syncHeading))
+}
+
+func (j *outsideJournal) isMoving() bool { return j != nil && j.old != nil }
 
 // files are those of the journal, wherever it is now.
-func (j *rootJournal) files(data string) fs.FS {
+func (j *outsideJournal) files(data string) fs.FS {
 	if j.isMoving() {
 		return j.old.FS()
 	}
@@ -168,7 +206,7 @@ func (j *rootJournal) files(data string) fs.FS {
 }
 
 // move takes the journal of an earlier release out of the folder.
-func (j *rootJournal) move() error {
+func (j *outsideJournal) move() error {
 	if !j.isMoving() {
 		return nil
 	}
@@ -180,7 +218,7 @@ func (j *rootJournal) move() error {
 	return nil
 }
 
-func (j *rootJournal) close() {
+func (j *outsideJournal) close() {
 	if j.isMoving() {
 		_ = j.old.Close() // nothing is written through it
 		j.old = nil
@@ -188,7 +226,7 @@ func (j *rootJournal) close() {
 }
 
 // restore gives a new journal the rules of the note.
-func (j *rootJournal) restore(ctx context.Context, c *client.Client) error {
+func (j *outsideJournal) restore(ctx context.Context, c *client.Client) error {
 	if j == nil || len(j.rules) == 0 {
 		return nil
 	}
@@ -200,7 +238,7 @@ func (j *rootJournal) restore(ctx context.Context, c *client.Client) error {
 }
 
 // publish brings the note up to date. The journal does not depend on it, so a full or read-only disk is no failure.
-func (j *rootJournal) publish(ctx context.Context, c *client.Client) {
+func (j *outsideJournal) publish(ctx context.Context, c *client.Client) {
 	if j == nil || c == nil || len(j.rules) > 0 {
 		return
 	}
@@ -214,8 +252,8 @@ func (j *rootJournal) publish(ctx context.Context, c *client.Client) {
 	if err != nil {
 		return
 	}
-	text := fmt.Appendf(nil, "%s# The journal is in %s\n%s\n", noteHeading, safetext.Quoted(j.data), rules)
-	if old, err := noteText(j.note, true); err == nil && bytes.Equal(old, text) {
+	text := fmt.Appendf(nil, "%s# The journal is in %s\n%s\n", j.heading, safetext.Quoted(j.data), rules)
+	if old, err := noteText(j.note, os.Geteuid() == 0); err == nil && bytes.Equal(old, text) {
 		return
 	}
 	_ = WriteFile(j.note, 0o644, true, func(f *os.File) error {
@@ -225,7 +263,7 @@ func (j *rootJournal) publish(ctx context.Context, c *client.Client) {
 }
 
 // follow is restore and publish for the master of up.
-func (j *rootJournal) follow(ctx context.Context, address string) error {
+func (j *outsideJournal) follow(ctx context.Context, address string) error {
 	if j == nil {
 		return nil
 	}
