@@ -35,8 +35,8 @@ It maintains only tables that have a rule, from lancemaster keep or from an earl
 The worker needs Python 3.10 or newer. If that has no pylance, or one that does not fit, a private one is installed into
 your cache folder, once. Your own packages stay as they are.
 
-The journal is in DIR/.lancemaster, and for a URI or a synced folder in ~/.local/state/lancemaster. Ctrl-C stops both; the
-next start goes on where this one ended, also after DIR was moved or copied.
+The journal is in DIR/.lancemaster, and for a URI or a synced folder in ~/.local/state/lancemaster. Ctrl-C stops both;
+the next start goes on where this one ended, also after DIR was moved or copied.
 
 Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`,
 		Example: `  lancemaster up

@@ -43,10 +43,11 @@ def history(table: Path, times: str) -> None:
     random.seed(1)
     seen: set[Path] = set()
     for step in range(11):
-        if step % 3 == 2:
+        mode = ("overwrite", "append", "delete")[step % 3]
+        if mode == "delete":
             lance.dataset(table).delete("id % 50 = 0")
         else:
-            lance.write_dataset(rows(100 * step), table, mode="append" if step % 3 else "overwrite")
+            lance.write_dataset(rows(100 * step), table, mode=mode)
         committed = NOW - (31.5 - 3 * step) * DAY
         for file in sorted({path for path in table.rglob("*") if path.is_file()} - seen):
             if file.suffix == ".manifest":

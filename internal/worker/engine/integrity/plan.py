@@ -93,7 +93,9 @@ class Plan:
 
     @property
     def needed(self) -> bool:
-        return bool(self.late.open or self.strays.findings) or any(self.scope(file) != RECORDED for file in self.survey.damages)
+        return bool(self.late.open or self.strays.findings) or any(
+            self.scope(file) != RECORDED for file in self.survey.damages
+        )
 
     @property
     def risks(self) -> dict[str, str]:
