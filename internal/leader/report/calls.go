@@ -32,6 +32,8 @@ func (c CallUse) endsWithScan() bool {
 type TableCalls struct {
 	Table  string       `json:"table"`
 	Totals []usage.Call `json:"totals"`
+
+	BuiltAt times.Millis `json:"-"` // of its newest index
 }
 
 // Scans counts the calls that used no index.
@@ -47,7 +49,11 @@ func (c *CallSummary) add(t *Table) {
 	if totals := usage.Totals(calls...); len(totals) > 0 {
 		c.Tables++
 		c.Totals = totalsOf(append(c.Totals, compared(calls, t.Outlook.ObservedIndexes)...))
-		c.Worst = append(c.Worst, TableCalls{t.Name, totals})
+		table := TableCalls{Table: t.Name, Totals: totals}
+		for _, x := range t.Outlook.ObservedIndexes {
+			table.BuiltAt = max(table.BuiltAt, x.BuiltAt)
+		}
+		c.Worst = append(c.Worst, table)
 	}
 }
 

@@ -91,6 +91,7 @@ var (
 	callsDesc    = gauge("observed_calls", "Calls that lancemaster learn has seen, by kind and by whether they used an index. Only on the leader.", "kind", "indexed")
 	worstCalls   = gauge("table_observed_calls", "Observed calls of the 20 tables with the most that used no index. Only on the leader.", "table", "kind", "indexed")
 	lastCallDesc = gauge("table_last_call_timestamp_seconds", "When a kind of call was last seen, of the same 20 tables. Only on the leader.", "table", "kind")
+	builtDesc    = gauge("table_last_build_timestamp_seconds", "When the newest index was built, of the same 20 tables. Only on the leader.", "table")
 
 	lowDesc    = gauge("low_recall_indexes", "Indexes whose recall is below their target or clearly below what they had, or that give wrong rows or distances. Only on the leader.")
 	recallDesc = gauge("index_recall", "The last measured recall@10, of the 20 worst indexes. Only on the leader.", "table", "index")
@@ -105,7 +106,7 @@ type collector struct{ *Service }
 func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		tablesDesc, lateDesc, failedDesc, wrongDesc, rowsDesc, overdueDesc, waitingDesc, stalledDesc, worstRows, worstLag, lowDesc, recallDesc, filterDesc, targetDesc,
-		unreadDesc, troubledDesc, troubleDesc, catalogDesc, delayedDesc, holdDesc, observedDesc, callsDesc, worstCalls, lastCallDesc,
+		unreadDesc, troubledDesc, troubleDesc, catalogDesc, delayedDesc, holdDesc, observedDesc, callsDesc, worstCalls, lastCallDesc, builtDesc,
 	} {
 		ch <- d
 	}
@@ -190,6 +191,9 @@ func collectCalls(calls report.CallSummary, send func(*prometheus.Desc, float64,
 		send(callsDesc, float64(c.Count-c.Indexed), string(c.Kind), "false")
 	}
 	for _, t := range calls.Worst {
+		if t.BuiltAt != 0 {
+			send(builtDesc, float64(t.BuiltAt.Time().Unix()), t.Table)
+		}
 		for _, c := range t.Totals {
 			send(worstCalls, float64(c.Indexed), t.Table, string(c.Kind), "true")
 			send(worstCalls, float64(c.Count-c.Indexed), t.Table, string(c.Kind), "false")

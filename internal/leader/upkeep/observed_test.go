@@ -190,6 +190,9 @@ func TestScansBeforeTheBuildAreToldFromLaterOnes(t *testing.T) {
 		w.keep(aiming(0.9, "vec"))
 		w.wait(hour)
 		expect("after the build", true)
+		if got := w.series("table_last_build_timestamp_seconds"); got != 1 {
+			t.Errorf("the build has %d series", got)
+		}
 
 		w.called(usage.Call{Kind: usage.Search, Column: "vec"})
 		w.write("t", 10)
