@@ -11,7 +11,7 @@ import (
 const (
 	maxPoints    = 48
 	maxMarks     = 24
-	timelineSpan = 90 * times.Day
+	TimelineSpan = 90 * times.Day
 )
 
 // Timeline is how a table has changed, for charts. Its lists have the oldest first, and are replaced, never changed.
@@ -54,7 +54,7 @@ func (p Point) Like(o Point) bool {
 // With adds a point. To make room, it drops the one whose neighbours are closest for their age.
 func (t Timeline) With(p Point) Timeline {
 	p.At = max(p.At, t.Last().At)
-	expired := p.At - times.Millis(timelineSpan.Milliseconds())
+	expired := p.At - times.Millis(TimelineSpan.Milliseconds())
 	points := append(slices.DeleteFunc(slices.Clone(t.Points), func(old Point) bool { return old.At < expired }), p)
 	if len(points) > maxPoints {
 		gap := func(i int) times.Millis {

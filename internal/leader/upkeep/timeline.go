@@ -25,8 +25,9 @@ func withBuilds(t job.Timeline, status *job.PlannerStatus) job.Timeline {
 		return t
 	}
 	var builds []job.Mark
+	since := times.MillisOf(t.Last().At.Time().Add(-job.TimelineSpan))
 	for _, x := range status.Clone().Indexes {
-		for _, b := range x.Quality.Builds(t.Points[0].At) {
+		for _, b := range x.Quality.Builds(since) {
 			if b.At < t.Marks[0].At {
 				builds = append(builds, job.Mark{At: b.At, Job: b.Job, Mutation: mutation.Create})
 			}
