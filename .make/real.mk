@@ -23,7 +23,7 @@ $(BIN)/lancedb/$(LANCEDB_PYTHON)-$(LANCEDB_NODE):
 AXE := 4.14.1
 
 .PHONY: browser
-browser: build pylance $(BIN)/tools/versitygw $(BIN)/axe/$(AXE) ## The web UI; SCREENSHOTS=folder keeps screenshots (chromium, npm)
+browser: build pylance $(BIN)/tools/versitygw $(BIN)/axe/$(AXE) $(BIN)/twins/lancedb-0.42.1/done ## The web UI; SCREENSHOTS=folder keeps screenshots (chromium, npm)
 	LANCEMASTER_BIN='$(BIN)' LANCEMASTER_AXE='$(BIN)/axe/node_modules/axe-core/axe.min.js' LANCEMASTER_SCREENSHOTS='$(if $(SCREENSHOTS),$(abspath $(SCREENSHOTS)))' \
 		$(GO) test -tags real -count=1 -v -timeout 10m -run '^TestBrowser$$' ./internal/test/real/
 $(BIN)/axe/$(AXE):
@@ -34,7 +34,7 @@ $(BIN)/axe/$(AXE):
 screenshots: ## Retake the screenshots in docs/images (chromium, npm)
 	mkdir -p '$(BIN)/screenshots' docs/images
 	$(MAKE) browser SCREENSHOTS='$(BIN)/screenshots'
-	cd '$(BIN)/screenshots' && cp home.png table.png '$(CURDIR)/docs/images/'
+	cd '$(BIN)/screenshots' && cp home.png table.png calls.png '$(CURDIR)/docs/images/'
 
 AZURITE := 3.37.0
 

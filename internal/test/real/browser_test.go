@@ -22,6 +22,7 @@ func TestBrowser(t *testing.T) {
 	}
 	t.Run("failover", browseDuringFailover)
 	t.Run("trouble", browseForTrouble)
+	t.Run("gain", browseForTheGain)
 }
 
 // unfold opens the form that creates an index.
