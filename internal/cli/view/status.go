@@ -56,7 +56,7 @@ func statusCard(out *output.Page, s *local.Session, status api.Status) {
 	c.Add("last 30 days", cmp.Or(strings.Join(work, ", "), "no rows indexed, and no space freed"))
 	c.Add("recall", text.RecallRange(status.Gains))
 	if sum := status.Summary; sum.Tables > 0 {
-		callLines(out, c, sum.Calls.Totals)
+		callLines(out, c, sum.Calls.Uses())
 		if others := sum.Tables - sum.Calls.Tables; others > 0 && sum.Calls.Tables > 0 {
 			c.Add("calls", "none observed of "+text.Counted(others, "other table"))
 		}

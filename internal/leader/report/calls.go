@@ -13,14 +13,26 @@ import (
 // CallSummary sums up what the applications of some tables were seen to do.
 type CallSummary struct {
 	Tables int          `json:"tables" doc:"of which lancemaster learn has seen a log"`
-	Totals []CallUse    `json:"totals,omitzero" doc:"for each kind"`
+	Totals []usage.Call `json:"totals,omitzero" doc:"for each kind"`
 	Worst  []TableCalls `json:"worst,omitzero" doc:"the 20 tables with the most calls that used no index"`
+
+	BeforeIndex []usage.Kind `json:"before_index,omitzero" doc:"the kinds for which, wherever the latest call scanned, its index was only built afterwards"`
+
+	unexplained map[usage.Kind]int // counts the shapes whose latest call scanned, and not before a build
+}
+
+// Uses returns the totals, each with what BeforeIndex says of it.
+func (c *CallSummary) Uses() (list []CallUse) {
+	for _, total := range c.Totals {
+		list = append(list, CallUse{total, slices.Contains(c.BeforeIndex, total.Kind)})
+	}
+	return list
 }
 
 // CallUse counts the calls of one kind, in the light of the indexes that there are now.
 type CallUse struct {
 	usage.Call
-	BeforeIndex bool `json:"before_index,omitzero" doc:"wherever the latest call scanned, its index was only built afterwards"`
+	BeforeIndex bool // the latest one scanned, and its index was only built afterwards
 }
 
 // endsWithScan reports whether the latest of the calls is known to have used no index.
@@ -48,7 +60,8 @@ func (c *CallSummary) add(t *Table) {
 	calls := t.Observed().Value().Calls
 	if totals := usage.Totals(calls...); len(totals) > 0 {
 		c.Tables++
-		c.Totals = totalsOf(append(c.Totals, compared(calls, t.Outlook.ObservedIndexes)...))
+		c.Totals = usage.Totals(append(c.Totals, totals...)...)
+		c.explainScans(compared(calls, t.Outlook.ObservedIndexes))
 		table := TableCalls{Table: t.Name, Totals: totals}
 		for _, x := range t.Outlook.ObservedIndexes {
 			table.BuiltAt = max(table.BuiltAt, x.BuiltAt)
@@ -57,20 +70,18 @@ func (c *CallSummary) add(t *Table) {
 	}
 }
 
-// totalsOf returns one entry for each kind that a log has shown.
-func totalsOf(list []CallUse) (totals []CallUse) {
-	var plain []usage.Call
-	early := map[usage.Kind]bool{}
-	unexplained := map[usage.Kind]bool{}
-	for _, c := range list {
-		plain = append(plain, c.Call)
-		early[c.Kind] = early[c.Kind] || c.BeforeIndex
-		unexplained[c.Kind] = unexplained[c.Kind] || c.endsWithScan() && !c.BeforeIndex
+// explainScans keeps those kinds in BeforeIndex of which all the latest scans so far came before a build.
+func (c *CallSummary) explainScans(calls []CallUse) {
+	for _, call := range calls {
+		switch {
+		case call.BeforeIndex && !slices.Contains(c.BeforeIndex, call.Kind):
+			c.BeforeIndex = append(c.BeforeIndex, call.Kind)
+		case !call.BeforeIndex && call.endsWithScan():
+			count(&c.unexplained, call.Kind)
+		}
 	}
-	for _, c := range usage.Totals(plain...) {
-		totals = append(totals, CallUse{c, early[c.Kind] && !unexplained[c.Kind]})
-	}
-	return totals
+	c.BeforeIndex = slices.DeleteFunc(c.BeforeIndex, func(kind usage.Kind) bool { return c.unexplained[kind] > 0 })
+	slices.Sort(c.BeforeIndex)
 }
 
 // ObservedCalls returns each kind of call that was seen.

@@ -176,7 +176,8 @@ func TestScansBeforeTheBuildAreToldFromLaterOnes(t *testing.T) {
 		expect := func(when string, beforeIndex bool) {
 			t.Helper()
 			shown := w.show("t").ObservedCalls()
-			totals := w.service.List(report.Query{}).Summary.Calls.Totals
+			calls := w.service.List(report.Query{}).Summary.Calls
+			totals := calls.Uses()
 			if len(shown) != 1 || len(totals) != 1 || shown[0].BeforeIndex != beforeIndex || totals[0].BeforeIndex != beforeIndex {
 				t.Errorf("%s, the table has %+v, and all have %+v", when, shown, totals)
 			}
