@@ -64,7 +64,7 @@ var checkpointNote = regexp.MustCompile(`^_indices/([0-9a-f-]{36})/checkpoint-[a
 func foreignIndex(path string) (folder string, found bool) {
 	rest, isIndex := strings.CutPrefix(path, lance.IndicesDir)
 	name, _, inFolder := strings.Cut(rest, "/")
-	return lance.IndicesDir + name, isIndex && inFolder && !ofLance.MatchString(path) && !strings.HasPrefix(name, ".")
+	return lance.IndicesDir + name, isIndex && inFolder && !ofLance.MatchString(path) && strings.IndexAny(name, ".@") != 0
 }
 
 // anyManifest matches those of the table, of a branch, and of a table inside it.

@@ -110,8 +110,9 @@ def check_foreign_indexes(job: Job, harm: str) -> None:
 
 
 def foreign_indexes(table: Table) -> list[str]:
+    """Leave out the folders of file servers, such as .AppleDouble and @eaDir."""
     names = {path.split("/")[1] for path in table.files.under("_indices") if path.count("/") > 1}
-    return [f"_indices/{name}" for name in sorted(names) if not re.fullmatch(r"[0-9a-f-]{36}|\..*", name)]
+    return [f"_indices/{name}" for name in sorted(names) if not re.fullmatch(r"[0-9a-f-]{36}|[.@].*", name)]
 
 
 def unreadable(request: Request, ds: LanceDataset) -> dict[str, Message]:

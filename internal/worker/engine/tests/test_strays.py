@@ -11,7 +11,7 @@ import pytest
 
 from engine.lancelib.table import Table
 from engine.outcome import Outcome
-from engine.safety import orphans
+from engine.safety import orphans, readers
 from engine.tests.damages import append, content, digests, found, job, manifests, plain, repair, run, undo, verify
 
 SYNCTHING = "{}.sync-conflict-20270105-120000-ABCDEFG.manifest"
@@ -152,6 +152,14 @@ def test_a_sidecar_file_is_damage_only_for_a_lance_that_fails_on_it(
     assert lance.dataset(uri).count_rows() == 300
     assert not found(verify(uri))
     assert found(run(job(uri, "VERIFY", oldest_reader="lance-3.0"))["integrity"]) == [sidecar]
+
+
+def test_the_folder_of_a_file_server_is_no_foreign_index(uri: str) -> None:
+    for folder in ("@eaDir", ".AppleDouble", "fts"):
+        Path(uri, "_indices", folder).mkdir(parents=True)
+        Path(uri, "_indices", folder, "file").write_bytes(APPLE_DOUBLE)
+
+    assert readers.foreign_indexes(Table(uri, None)) == ["_indices/fts"]
 
 
 def test_a_table_that_does_not_open_is_never_whole(uri: str, monkeypatch: pytest.MonkeyPatch) -> None:
