@@ -323,7 +323,7 @@ func (s *Server) record(ctx context.Context, id job.ID) (*job.Record, error) {
 	rec, err := s.cfg.State.Job(id)
 	if err == nil && (rec == nil || !s.sees(ctx)(rec.Target)) {
 		return nil, &refuse.Refusal{Code: refuse.CodeNotFound, Message: fmt.Sprintf("there is no job %d", id),
-			Step: remedy.Run("a job that ended long ago may have been removed; list the jobs with", remedy.Lancemaster("job", "list"))}
+			Step: remedy.Run("jobs are removed after retention.keep, and a rule's routine ones also once 50 newer ones have followed; list the jobs with", remedy.Lancemaster("job", "list"))}
 	}
 	return rec, err
 }

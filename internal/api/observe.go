@@ -35,6 +35,8 @@ type Observed struct {
 	Saved   bool     `json:"saved"`
 	Learned bool     `json:"learned,omitzero" doc:"the learned uses of a table have changed"`
 	Unruled []string `json:"tables_without_rule,omitzero" doc:"these get no index"`
+
+	NewRules []rule.Rule `json:"new_rules,omitzero" doc:"that adopted tables have got; they compact, and delete old versions"`
 }
 
 func (s *Server) observe(ctx context.Context, in *struct{ Body Observations }) (out Observed, _ error) {
@@ -65,9 +67,26 @@ func (s *Server) observe(ctx context.Context, in *struct{ Body Observations }) (
 		if _, err := s.cfg.Journal.Propose(ctx, c); err != nil {
 			return out, err
 		}
+		out.NewRules = s.adopted(c.Adopt)
 	}
 	out.Unruled = s.reported(c.Reports, targets, out.Saved)
 	return out, nil
+}
+
+// adopted returns the rules that some tables have got, which had none. It logs each, since nobody has written it.
+func (s *Server) adopted(tables []string) (made []rule.Rule) {
+	s.cfg.State.Read(func(l *job.Live) {
+		for _, table := range tables {
+			if r := rule.For(l.Rules(), table); r.IsImplied() {
+				made = append(made, *r)
+			}
+		}
+	})
+	for _, r := range made {
+		s.cfg.Logger.Warn("learn has given a table a rule, which compacts it and deletes its old versions",
+			"table", r.Table(), "keep_versions", r.Keeps().InDays())
+	}
+	return made
 }
 
 // reported passes reports on to maintenance, and returns the tables that it leaves out.

@@ -10,9 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/joblist"
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
-	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -32,6 +30,9 @@ type Status struct {
 	Gaps      []string             `json:"gaps,omitzero" doc:"rules that count for no table, or name a column that none has"`
 	Notices   reason.Notices       `json:"notices,omitzero" doc:"the gaps with their codes"`
 	Troubles  []report.Trouble     `json:"troubles,omitzero" doc:"the 20 worst tables and catalogs of each code, also damaged tables under no rule"`
+
+	Findings     []report.TableFinding `json:"findings,omitzero" doc:"10 of those that are only warnings, unfinished erasures first; worse ones stand with their tables"`
+	MoreFindings int                   `json:"more_findings,omitzero"`
 
 	Failed     []FailedJob `json:"failed" doc:"in the last 24 hours, and not made up for by a later job; the 10 newest"`
 	MoreFailed int         `json:"more_failed,omitzero"`
@@ -59,7 +60,18 @@ type FailedJob struct {
 
 // Fine reports whether it is known that nothing needs a person.
 func (s Status) Fine() bool {
-	return !s.Summary.Incomplete && len(s.Warnings)+len(s.Attention)+len(s.Degraded)+len(s.Gaps)+len(s.Failed) == 0
+	return !s.Summary.Incomplete && len(s.Warnings)+len(s.Attention)+len(s.Degraded)+len(s.Gaps)+len(s.Failed) == 0 &&
+		!slices.ContainsFunc(s.Findings, func(f report.TableFinding) bool { return f.Job != 0 })
+}
+
+// OtherFailures are the failed jobs of which no finding of the listed tables tells.
+func (s Status) OtherFailures() []FailedJob {
+	return slices.DeleteFunc(slices.Clone(s.Failed), func(j FailedJob) bool {
+		tells := func(f report.Finding) bool { return f.Refused && f.Code == j.Why.Code }
+		return j.Spec.OfRule() && slices.ContainsFunc(slices.Concat(s.Attention, s.Degraded), func(t report.TableHealth) bool {
+			return t.Locator == j.Target.Locator && slices.ContainsFunc(t.Found(), tells)
+		})
+	})
 }
 
 // Critical reports whether something is, by the rule of doctor and of the alerts.
@@ -107,9 +119,10 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (Status, error) {
 	}
 	s.addWork(&out, s.sees(ctx))
 	addDelays(&out, tables.Summary.Delays)
-	if err := s.addFailed(&out, s.sees(ctx)); err != nil {
+	if err := s.addEnded(&out, s.sees(ctx)); err != nil {
 		return Status{}, err
 	}
+	addWarnings(&out, tables.Summary.Warnings)
 	out.Gains, err = s.cfg.Upkeep.Gains(ctx, scope(ctx))
 	return out, err
 }
@@ -150,97 +163,34 @@ func (s *Server) addWork(out *Status, sees func(job.Target) bool) {
 	}
 }
 
-// addFailed looks through the newest jobs that have ended, for failures and losses.
-func (s *Server) addFailed(out *Status, sees func(job.Target) bool) error {
-	page, err := s.cfg.State.List(joblist.Query{
-		States: []job.State{job.StateCommitted, job.StateNotCommitted, job.StateUnknown}, Limit: joblist.MaxPageLimit, Visible: sees,
-	})
-	since := times.MillisOf(s.cfg.Now().Add(-FailedWithin))
-	for _, r := range lossyRepairs(page.Jobs) {
+// addEnded adds what the newest jobs have left: failures, losses and unfinished erasures.
+func (s *Server) addEnded(out *Status, sees func(job.Target) bool) error {
+	jobs, err := s.recentJobs(joblist.Query{States: []job.State{job.StateCommitted, job.StateNotCommitted, job.StateUnknown}, Visible: sees})
+	for _, r := range lossyRepairs(jobs) {
 		out.Losses = append(out.Losses, s.view(r))
 	}
+	failures := s.recentFailures(jobs)
 	out.Failed = []FailedJob{}
-	for _, f := range unresolvedFailures(page.Jobs, s.plannerStatus) {
-		switch {
-		case f.Result.At < since:
-		case f.Spec.OfRule() && f.Result.Why == reason.TableBusy: // it is among the delays
-		case len(out.Failed) < statusRows:
-			out.Failed = append(out.Failed, FailedJob{s.view(&f.Record), f.Times})
-		default:
-			out.MoreFailed++
-		}
+	for _, f := range failures[:min(len(failures), statusRows)] {
+		out.Failed = append(out.Failed, FailedJob{s.view(&f.Record), f.Times})
 	}
+	out.MoreFailed = len(failures) - len(out.Failed)
+	out.Findings = slices.DeleteFunc(unfinishedErasures(jobs), s.isBeingErased)
 	return err
 }
 
-// lossyRepairs returns those among ended jobs, the newest first, that no later one has undone.
-func lossyRepairs(ended []*job.Record) (repairs []*job.Record) {
-	undone := map[job.ID]bool{}
-	for _, r := range ended {
-		switch {
-		case undone[r.ID]:
-		case r.Spec.Mutation == mutation.Undo && r.WentWell():
-			undone[r.Spec.Undoes.Job] = true
-		case r.Report().HasLost() && len(repairs) < statusRows:
-			repairs = append(repairs, r)
-		}
-	}
-	return repairs
-}
-
-// plannerStatus is empty for a table without one. If it cannot be read, the jobs alone decide.
-func (s *Server) plannerStatus(table job.TableKey) *job.PlannerStatus {
-	record, _ := s.cfg.State.TableRecord(table)
-	return record.PlannerStatus().Clone()
-}
-
-// task is what a job was for.
-type task struct {
-	table    job.TableKey
-	index    string
-	mutation mutation.Kind
-	erasure  bool // the compaction that erases
-	keyOnly  bool
-}
-
-func taskOf(r *job.Record) task {
-	t := task{table: r.Target.TableKey(), index: r.Target.IndexName, mutation: r.Spec.Mutation, keyOnly: r.Spec.Integrity.KeyOnly}
-	t.erasure = t.mutation == mutation.Compact && r.Spec.Erase
-	if t.mutation.Builds() {
-		t.mutation = mutation.Create
-	}
-	return t
-}
-
-// unresolvedFailures returns the failures among ended jobs, the newest first, after which the same task has not gone well.
-// Of a rule's successes only the newest of each kind is kept, so the table's status has a say.
-func unresolvedFailures(ended []*job.Record, statusOf func(job.TableKey) *job.PlannerStatus) (failed []*FailedJob) {
-	mended, newest := map[task]bool{}, map[task]*FailedJob{}
-	for _, r := range ended {
-		t := taskOf(r)
-		if r.WentWell() {
-			mended[t] = true
-			t.erasure = false // it takes the place of the last ordinary compaction
-			mended[t] = true
-			continue
-		}
-		if r.Result == nil || r.Result.Reason == job.ReasonCancelled || r.Cancelled != nil {
-			continue
-		}
-		status := statusOf(t.table)
-		backsOff := slices.ContainsFunc(status.Backoffs, func(b job.Backoff) bool {
-			return b.TriedAt == r.CreatedAt && b.Mutation == r.Spec.Mutation && b.Index == t.index
+func (s *Server) isBeingErased(table report.TableFinding) (open bool) {
+	s.cfg.State.Read(func(l *job.Live) {
+		open = slices.ContainsFunc(l.Jobs(), func(r *job.Record) bool {
+			return r.Spec.Erase && r.Target.Locator == table.Locator && !r.State.Terminal()
 		})
-		onAll := t
-		onAll.index = ""
-		switch {
-		case t.erasure && status.Erasure.RewrittenAt > r.Result.At, (mended[t] || mended[onAll]) && !backsOff:
-		case newest[t] != nil:
-			newest[t].Times++
-		default:
-			newest[t] = &FailedJob{JobOf(r), 1}
-			failed = append(failed, newest[t])
-		}
-	}
-	return failed
+	})
+	return open
+}
+
+func addWarnings(s *Status, ofTables []report.TableFinding) {
+	byName := func(a, b report.TableFinding) int { return cmp.Compare(a.Table, b.Table) }
+	all := slices.Concat(s.Findings, slices.SortedStableFunc(slices.Values(ofTables), byName))
+	s.Findings = all[:min(len(all), statusRows)]
+	s.MoreFindings = len(all) - len(s.Findings)
 }

@@ -187,5 +187,7 @@ func (s *Server) showTable(ctx context.Context, in *tableQuery) (report.TableHea
 	if err != nil {
 		return t, unreadable(ctx, target.Locator, admission.DatasetRefusal(err))
 	}
-	return t, nil
+	ofJobs, err := s.jobFindings(target.Target)
+	t.Findings = t.Findings.With(ofJobs...)
+	return t, err
 }

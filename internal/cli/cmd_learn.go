@@ -106,8 +106,8 @@ func (a *cli) watch(ctx context.Context, cmd *cobra.Command, s *flow.Session, o 
 		learner.Log = log
 		if o.Yes {
 			_, release = service.StopSignals(syscall.SIGHUP, syscall.SIGPIPE) // those of an impatient host must not cost the last save
-			stop = learner.Follow(ctx)
 		}
+		stop = learner.Follow(ctx)
 	})
 	stop()
 	if err != nil {
@@ -134,10 +134,7 @@ func (a *cli) readLog(ctx context.Context, s *flow.Session, o flow.LearnOptions)
 	if a.Interactive() {
 		return a.learn(ctx, learner)
 	}
-	stop := func() {}
-	if o.Yes {
-		stop = learner.Follow(ctx)
-	}
+	stop := learner.Follow(ctx)
 	err := errors.Join(copyUntilSignal(ctx, o.Log, a.In), o.Log.Close())
 	stop()
 	if err != nil {

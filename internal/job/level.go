@@ -30,6 +30,8 @@ const (
 	// BusyLevel is the first at which a status says what compactions have lost to other writers, and at which an erasure has
 	// its own backoff and no charge.
 	BusyLevel int32 = 6
+	// HistoryLevel is the first with LatestJob.Earlier. Below it, a rule's job is removed as soon as the next of its kind has gone well.
+	HistoryLevel int32 = 7
 )
 
 // FieldLevel returns the feature level that added a field.

@@ -66,6 +66,33 @@ type LatestJob struct {
 	Mutation mutation.Kind `cbor:"1,keyasint" json:"mutation"`
 	Job      ID            `cbor:"2,keyasint" json:"job_id"`
 	At       times.Millis  `cbor:"3,keyasint" json:"at"`
+	// Earlier are the routine successes of this kind that are still kept, the oldest first. The list is replaced, never changed.
+	Earlier []ID `cbor:"4,keyasint,omitzero" json:"-" level:"7"`
+}
+
+// KeptSuccesses is how many routine successes of each kind a table keeps beside the newest, so that a busy one does not fill the
+// journal. All other jobs stay for the whole retention.
+const KeptSuccesses = 50
+
+// IsRoutineSuccess reports whether a rule's maintenance job has gone well. An erasure is never routine, since its record is evidence.
+func (r *Record) IsRoutineSuccess() bool {
+	return r.Creator == ActorSystem && r.Spec.Mutation.Upkeep() && !r.Spec.Erase && r.WentWell()
+}
+
+// supersede returns the earlier jobs that are kept once a newer one has gone well, and the one that is removed for that, or nil.
+func (j LatestJob) supersede(v View) (earlier []ID, removed *Record) {
+	old := v.Job(j.Job)
+	switch {
+	case old == nil || old.Creator != ActorSystem || old.Live():
+		return j.Earlier, nil
+	case v.Cluster().Level < HistoryLevel:
+		return nil, old
+	case !old.IsRoutineSuccess():
+		return j.Earlier, nil
+	case len(j.Earlier) < KeptSuccesses:
+		return append(slices.Clip(j.Earlier), j.Job), nil
+	}
+	return append(slices.Clone(j.Earlier[1:]), j.Job), v.Job(j.Earlier[0]) // nil after its retention
 }
 
 // Last returns when a mutation last went well, or 0.
@@ -110,8 +137,8 @@ func (r *Record) WentWell() bool {
 	return r.State == StateCommitted || r.State == StateNotCommitted && r.Result.Reason == ReasonIfConditionNoop
 }
 
-// CountMaintenance adds an ended maintenance job to what is known of its table. The master's own job of the same kind before it is
-// forgotten.
+// CountMaintenance adds an ended maintenance job to what is known of its table. The oldest routine success of the same
+// kind may be removed for it.
 func CountMaintenance(v View, c Complete, change Change) Change {
 	r := change.Jobs[0].New
 	old := v.TableRecord(change.Jobs[0].New.Target.TableKey())
@@ -142,8 +169,10 @@ func CountMaintenance(v View, c Complete, change Change) Change {
 		if i < 0 {
 			next.Newest = append(next.Newest, now)
 		} else {
-			if old := v.Job(next.Newest[i].Job); old != nil && old.Creator == ActorSystem && !old.Live() {
-				change.Jobs = append(change.Jobs, JobChange{Old: old})
+			var removed *Record
+			now.Earlier, removed = next.Newest[i].supersede(v)
+			if removed != nil {
+				change.Jobs = append(change.Jobs, JobChange{Old: removed})
 			}
 			next.Newest[i] = now
 		}

@@ -60,54 +60,6 @@ func (t *table) refresh() int {
 	return seldom
 }
 
-// banners are what is said of a table, by severity.
-type banners struct {
-	Urgent  []reason.Reason // a person has to act
-	Remarks reason.Notices  // refused tasks, lag beyond the rule, warnings, and problems that no task is about
-	Routine reason.Notices  // notes, and what maintenance deals with by itself
-}
-
-// Banners sorts the notices, the refused tasks and the lag.
-func (t *table) Banners() (b banners) {
-	if t.Blocked != "" {
-		b.Urgent = append(b.Urgent, t.Blocker())
-	}
-	for _, n := range t.Notices {
-		n.Reason = report.OnOwnPage(n.Reason)
-		switch {
-		case n.Code == t.BlockedWhy.Code:
-		case n.Severity == reason.Failure && t.needsAttention(n.Code):
-			b.Urgent = append(b.Urgent, n.Reason)
-		case n.Severity == reason.Note, n.Severity == reason.Failure && slices.Contains(t.Routine, n.Code):
-			b.Routine = append(b.Routine, n)
-		default:
-			b.Remarks = append(b.Remarks, n)
-		}
-	}
-	var first reason.Notices
-	for _, trouble := range t.Troubles {
-		if trouble.Condition == report.Late {
-			first = append(first, report.OnOwnPage(trouble.Reason).As(reason.Warning))
-		}
-	}
-	for _, task := range t.Next {
-		if task.Wrong {
-			b.Urgent = append(b.Urgent, cannot(task))
-		} else if task.Refused {
-			first = append(first, cannot(task).As(reason.Warning))
-		}
-	}
-	b.Remarks = append(first, b.Remarks...)
-	return b
-}
-
-func (t *table) needsAttention(code reason.Code) bool {
-	return t.Condition == report.Attention &&
-		slices.ContainsFunc(t.Troubles, func(trouble report.Trouble) bool {
-			return trouble.Code == code && trouble.Condition == report.Attention
-		})
-}
-
 // call is a row of what the application was seen to do.
 type call struct {
 	usage.Call
@@ -120,12 +72,6 @@ func (t *table) Calls() (list []call) {
 		list = append(list, call{c.Call, text.Calls(c.Call), text.IndexUse(c)})
 	}
 	return list
-}
-
-func cannot(task planner.Chore) reason.Reason {
-	why := report.OnOwnPage(task.Refusal())
-	why.Detail = "Cannot " + why.Detail
-	return why
 }
 
 // BeingChecked reports whether an index is. A table has one check at a time.

@@ -58,20 +58,23 @@ func (s *site) words() template.FuncMap {
 		"unprotected":  text.Unprotected, "forbidden": text.Forbidden,
 		"protectCommand": text.ProtectCommand,
 
-		"verb":      verb,
-		"state":     text.State,
-		"badge":     badgeOf,
-		"task":      task,
-		"change":    text.Change,
-		"happened":  text.Happened,
-		"why":       text.Why,
-		"took":      s.took,
-		"brief":     brief,
-		"left":      text.Left,
-		"percent":   percent,
-		"failed":    func(j api.Job) bool { return j.Failed() },
-		"retryable": api.Job.MayRetry,
-		"requestID": client.NewRequestID, // makes it safe to send a form twice
+		"verb":           verb,
+		"state":          text.State,
+		"badge":          badgeOf,
+		"task":           task,
+		"change":         text.Change,
+		"happened":       text.Happened,
+		"why":            text.Why,
+		"took":           s.took,
+		"brief":          brief,
+		"onOwnPage":      onOwnPage,
+		"known":          knownActor,
+		"learnedColumns": learnedColumns,
+		"left":           text.Left,
+		"percent":        percent,
+		"failed":         func(j api.Job) bool { return j.Failed() },
+		"retryable":      api.Job.MayRetry,
+		"requestID":      client.NewRequestID, // makes it safe to send a form twice
 
 		"indexTypes":     indextype.All,
 		"metrics":        indextype.Metrics,
@@ -143,6 +146,29 @@ var fileName = regexp.MustCompile(`\b([0-9a-f]{8})[0-9a-f]{12,}([0-9a-f]{4})\b`)
 func brief(message, locator string) template.HTML {
 	message = strings.NewReplacer(locator+"/", "", fmt.Sprintf("dataset %q: ", locator), "", fmt.Sprintf("table %q: ", locator), "").Replace(message)
 	return wrap(fileName.ReplaceAllString(message, "$1…$2"))
+}
+
+func onOwnPage(f report.Finding) report.Finding {
+	f.Reason = report.OnOwnPage(f.Reason)
+	return f
+}
+
+// knownActor is nothing for the caller of a master that asks for no token.
+func knownActor(actor string) string {
+	if actor == job.ActorAnonymous {
+		return ""
+	}
+	return actor
+}
+
+// learnedColumns are those that a rule indexes without naming them.
+func learnedColumns(r rule.Rule) (columns []string) {
+	for _, use := range r.Learned {
+		if !r.Names(use.Column) {
+			columns = append(columns, use.Column)
+		}
+	}
+	return columns
 }
 
 // took is nothing for a job that no worker has had.

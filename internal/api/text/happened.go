@@ -90,8 +90,8 @@ func Happened(j api.Job) string {
 		return joined("nothing to do", oneLine(r.Idle().Detail))
 	case Noop(j):
 		return joined("nothing to do", oneLine(r.Message))
-	case j.State == job.StateCommitted && j.Spec.Mutation == mutation.Drop && j.Creator == job.ActorSystem: // a rule has no other cause
-		return joined(done(j)+", as it is unsafe", oneLine(j.Spec.Origin.Reason))
+	case j.State == job.StateCommitted && j.Spec.Mutation == mutation.Drop && j.Creator == job.ActorSystem:
+		return joined(done(j), oneLine(j.Spec.Origin.Reason))
 	case j.State == job.StateCommitted:
 		return done(j)
 	case len(j.LateResults) > 0:

@@ -61,7 +61,8 @@ type LearnResult struct {
 	Unruled   []string           `json:"tables_without_rule,omitzero"` // and so without indexes
 	Forbidden []job.ForbiddenJob `json:"forbidden_jobs,omitzero"`      // by the saved rules
 
-	FirstRule bool        `json:"-"` // a table had none so far
+	NewRules  []rule.Rule `json:"-"` // of the tables that had none so far, unless saving them has said what they delete
+	OfService bool        `json:"-"` // it was all saved while the application ran
 	HowToLog  remedy.Step `json:"-"`
 }
 
@@ -78,6 +79,9 @@ type Learner struct {
 	surveyed time.Time                // when all tables were last read
 	disowned time.Time                // when the queries without an owner were last forgotten
 	placed   int64                    // queries without a table that were given to one
+
+	probed       []string // the logged tables that probe has looked for
+	folderJudged bool     // it is known to be the right one, or was said to be wrong
 
 	saving
 	result LearnResult
@@ -245,6 +249,7 @@ func (l *Learner) report() error {
 	res := &l.result
 	res.Folder = l.Session.Folder.String()
 	res.HowToLog = l.howToLog()
+	res.OfService = l.followed
 	res.Log = l.Log.Stats()
 	res.Log.Unreadable -= l.placed
 	l.adapt(&res.Plan)
@@ -255,9 +260,12 @@ func (l *Learner) report() error {
 				tasks = append(tasks, w.Chore)
 			}
 		}
+		t.seen.Ended = l.Wrapped
 		t.seen.Explain(cmp.Or(rule.Find(res.Rules, rule.OnlyTable(t.seen.Name)), &rule.Rule{Learned: t.uses}), tasks)
 		res.Tables = append(res.Tables, t.seen)
-		res.FirstRule = res.FirstRule || ruleFor(rule.Written(l.rules), t.seen.Name) == nil
+		if own := rule.Find(res.Rules, rule.OnlyTable(t.seen.Name)); own != nil && !l.Yes && ruleFor(l.rules, t.seen.Name) == nil {
+			res.NewRules = append(res.NewRules, *own)
+		}
 	}
 	l.offerSharedRules()
 	return l.Seen(res)

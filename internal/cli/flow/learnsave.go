@@ -37,16 +37,21 @@ type saving struct {
 	failing  bool
 }
 
-// Follow saves what is new, until the function that it returns is called. It outlasts all failures.
+// Follow watches the log until the function that it returns is called, and with Yes saves what is new. It outlasts all failures.
 func (l *Learner) Follow(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var following sync.WaitGroup
 	following.Go(func() {
 		l.unused.HasChild = l.Wrapped
 		for sleep(ctx, saveEvery) == nil {
+			if !l.Yes {
+				l.probe(ctx)
+				continue
+			}
 			l.followed = true
 			if l.isDue() {
-				l.noteRound(ctx, l.backgroundRound(ctx))
+				l.noteRound(ctx, l.backgroundRound(ctx, inBackground, l.saveNews))
+				l.judgeFolder(l)
 			}
 		}
 		l.unused.HasChild = false
@@ -58,7 +63,7 @@ func (l *Learner) Follow(ctx context.Context) (stop func()) {
 }
 
 // backgroundRound keeps a panic from ending the process, and the application with it.
-func (l *Learner) backgroundRound(ctx context.Context) (err error) {
+func (l *Learner) backgroundRound(ctx context.Context, prepare func(*local.Session), work func(context.Context) error) (err error) {
 	defer func() {
 		if fault := recover(); fault != nil {
 			err = fmt.Errorf("a fault of lancemaster: %v", fault)
@@ -66,7 +71,7 @@ func (l *Learner) backgroundRound(ctx context.Context) (err error) {
 	}()
 	// A consistent read is an entry in Raft's log. Once a master has answered, its own state will do until something fails.
 	ctx = client.WithStaleReads(ctx, !l.savedAt.IsZero() && !l.failing)
-	return l.round(ctx, inBackground, l.saveNews)
+	return l.round(ctx, prepare, work)
 }
 
 func inBackground(s *local.Session) {
@@ -168,6 +173,9 @@ func (l *Learner) save(ctx context.Context, ifNew bool) (err error) {
 func (l *Learner) noteReceipt(r *inbox.Receipt) {
 	l.changed = l.changed || r.Changed
 	l.oldLevel = r.OldLevel
+	if l.Yes { // else the report has said it before the question
+		l.AnnounceRules(r)
+	}
 	l.result.Forbidden = append(l.result.Forbidden, r.Forbidden...)
 	for _, table := range r.Unruled {
 		if !slices.Contains(l.result.Unruled, table) {

@@ -22,8 +22,9 @@ const (
 
 // Receipt is what masters have made of some entries.
 type Receipt struct {
-	Changed   bool     // a rule, or what was learned
-	Unruled   []string // tables that get no index
+	Changed   bool        // a rule, or what was learned
+	Unruled   []string    // tables that get no index
+	NewRules  []rule.Rule // of tables that had none
 	Forbidden []job.ForbiddenJob
 	OldLevel  bool // the cluster keeps only what was learned, in its rules
 }
@@ -96,6 +97,7 @@ func (r *Receipt) send(ctx context.Context, c *client.Client, list Entries, leve
 	answer, err := c.Observe(ctx, body)
 	r.Changed = r.Changed || answer.Learned
 	r.Unruled = append(r.Unruled, answer.Unruled...)
+	r.NewRules = append(r.NewRules, answer.NewRules...)
 	return answer.Saved, err
 }
 
@@ -120,6 +122,9 @@ func (r *Receipt) editRule(ctx context.Context, c *client.Client, e Entry, level
 		return nil
 	}
 	edited, err := c.EditRules(ctx, api.EditRulesBody{Rules: edits, Plan: api.PlanNone}, false)
+	if present == nil && err == nil {
+		r.NewRules = append(r.NewRules, edited.Rules...)
+	}
 	r.Forbidden = append(r.Forbidden, edited.Forbidden...)
 	r.Changed = r.Changed || slices.ContainsFunc(edited.Rules, func(now rule.Rule) bool { return now.Changes(rule.Find(all.Rules, now.Tables)) })
 	return err

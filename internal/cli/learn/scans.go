@@ -20,6 +20,12 @@ import (
 type Scan struct {
 	Column string `json:"column"`
 	Why    string `json:"why"`
+	Past   bool   `json:"past,omitzero"` // later calls use the column's index, or none has come since that was built
+}
+
+// IsPast reports whether the call only shows how the table was read before it had its indexes.
+func (c Call) IsPast() bool {
+	return len(c.Scans) > 0 && !slices.ContainsFunc(c.Scans, func(s Scan) bool { return !s.Past })
 }
 
 // Explain says of each call which columns it scans. r is the rule that follows, and tasks are those of the table under it.
@@ -29,13 +35,13 @@ func (t *Table) Explain(r *rule.Rule, tasks []planner.Chore) {
 	for i := range t.Calls {
 		c := &t.Calls[i]
 		if c.Kind == planlog.Search && !c.searchesIndex {
-			c.Scans = append(c.Scans, Scan{c.Column, cmp.Or(t.planned(c.Column, tasks), t.unusedBySearch(c))})
+			c.Scans = append(c.Scans, t.unusedBySearch(c, tasks))
 		}
 		if len(c.Texts) > 0 && !slices.Contains(t.Notes, tiedTexts) {
 			t.Notes = append(t.Notes, tiedTexts)
 		}
 		for _, column := range c.Texts {
-			c.Scans = append(c.Scans, Scan{column, cmp.Or(t.planned(column, tasks), t.unusedByText(column))})
+			c.Scans = append(c.Scans, t.unusedByText(c, column, tasks))
 		}
 		for _, condition := range c.Conditions {
 			if !c.Postfilter && !slices.Contains(c.indexed, condition.Column) { // a postfilter reads only the hits
@@ -72,23 +78,23 @@ func (t *Table) noteMetrics(r *rule.Rule, tasks []planner.Chore) {
 
 func (t *Table) explainCondition(c *Call, condition predicate.Condition, tasks []planner.Chore) {
 	x, indexed := t.indexOn(condition.Column)
-	var why string
+	scan := Scan{Column: condition.Column}
 	switch {
 	case condition.Operator == predicate.Other:
-		why = "no index answers such a comparison"
+		scan.Why = "no index answers such a comparison"
 	case !indexed:
-		why = cmp.Or(t.planned(condition.Column, tasks), noIndex)
+		scan.Why = cmp.Or(t.planned(condition.Column, tasks), noIndex)
 	case !answers(x, condition.Operator):
-		why = fmt.Sprintf("%s is of the type %s, which does not answer this", x.Name, x.Type)
+		scan.Why = fmt.Sprintf("%s is of the type %s, which does not answer this", x.Name, x.Type)
 	case c.Kind == usage.Upsert && x.Type == string(indextype.BloomFilter):
-		why = x.Name + " is a BLOOMFILTER, which serves only lookups"
+		scan.Why = x.Name + " is a BLOOMFILTER, which serves only lookups"
 	case c.FromHistory:
 		c.Indexes = with(c.Indexes, x.Name)
 		return
 	default:
-		why = bypassed(x)
+		scan = t.bypassed(c, condition.Column, x)
 	}
-	if scan := (Scan{condition.Column, why}); !slices.Contains(c.Scans, scan) {
+	if !slices.Contains(c.Scans, scan) {
 		c.Scans = append(c.Scans, scan)
 	}
 }
@@ -116,29 +122,44 @@ func (t *Table) planned(column string, tasks []planner.Chore) string {
 	return ""
 }
 
-func (t *Table) unusedBySearch(c *Call) string {
+func (t *Table) unusedBySearch(c *Call, tasks []planner.Chore) Scan {
 	x, indexed := t.indexOn(c.Column)
-	switch {
-	case !indexed:
-		return noIndex
+	switch why := t.planned(c.Column, tasks); {
+	case why != "" || !indexed:
+		return Scan{Column: c.Column, Why: cmp.Or(why, noIndex)}
 	case x.Metric != "" && x.Metric != c.Metric:
-		return fmt.Sprintf("%s is for %s, and stays so until the rule has --metric %s", x.Name, x.Metric, c.Metric)
+		return Scan{Column: c.Column, Why: fmt.Sprintf("%s is for %s, and stays so until the rule has --metric %s", x.Name, x.Metric, c.Metric)}
 	}
-	if h := t.handles[[2]string{c.Column, c.Metric}]; h != nil && h.indexedSince != 0 {
-		return "later ones use " + x.Name
-	}
-	return bypassed(x)
+	return t.bypassed(c, c.Column, x)
 }
 
-func (t *Table) unusedByText(column string) string {
-	if x, indexed := t.textIndexOn(column); indexed {
-		return bypassed(x)
+func (t *Table) unusedByText(c *Call, column string, tasks []planner.Chore) Scan {
+	why := t.planned(column, tasks)
+	if x, indexed := t.textIndexOn(column); indexed && why == "" {
+		return t.bypassed(c, column, x)
 	}
-	return "it has no full-text index"
+	return Scan{Column: column, Why: cmp.Or(why, "it has no full-text index")}
 }
 
-func bypassed(x api.Index) string {
-	return fmt.Sprintf("the application opened the table before %s was built, so restart it; or its Lance does not use that index here", x.Name)
+// bypassed says why a call has scanned a column that has an index now. A table gets at most one order to restart.
+func (t *Table) bypassed(c *Call, column string, x api.Index) Scan {
+	usesItLater := func(other Call) bool {
+		return other.lastAt >= c.lastAt && slices.Contains(other.Indexes, x.Name) && !other.FromHistory
+	}
+	switch {
+	case c.lastAt != 0 && slices.ContainsFunc(t.Calls, usesItLater):
+		return Scan{Column: column, Why: "later ones use " + x.Name, Past: true}
+	case c.lastAt != 0 && c.lastAt < x.CreatedAt:
+		return Scan{Column: column, Why: x.Name + " was built after the last of them", Past: true}
+	}
+	note := "if the application opened the table before its indexes were built, restart it, or have it call checkout_latest()"
+	if t.Ended {
+		note = "if the application opened the table before its indexes were built, it uses them from its next start on"
+	}
+	if !slices.Contains(t.Notes, note) {
+		t.Notes = append(t.Notes, note)
+	}
+	return Scan{Column: column, Why: "the application does not use " + x.Name + " here"}
 }
 
 // answers reports whether an index's type can answer an operator. Of a type that is not known, it is assumed.

@@ -44,6 +44,7 @@ type Call struct {
 	Indexes []string `json:"indexes,omitzero"` // that it uses
 	Scans   []Scan   `json:"scans,omitzero"`
 
+	lastAt        times.Millis
 	searchesIndex bool
 	text          string   // the column of a text search, if it is known to have one
 	indexed       []string // the columns of its conditions that an index answers
@@ -59,6 +60,7 @@ type Table struct {
 
 	Fragments int      `json:"-"` // when it was first seen
 	Key       []string `json:"-"` // of the first upserts in the log
+	Ended     bool     `json:"-"` // the application has, so nobody needs to restart it
 
 	schema  *lance.Dataset
 	indexes []api.Index
@@ -104,7 +106,7 @@ func (t *Table) AddQueries(queries ...planlog.Query) (seen usage.Seen) {
 }
 
 func (t *Table) callOf(q planlog.Query) Call {
-	c := Call{Kind: q.Kind, Count: q.Count, Conditions: t.known(slices.Concat(q.Conditions, q.Verbatim)), Postfilter: q.Postfilter}
+	c := Call{Kind: q.Kind, Count: q.Count, Conditions: t.known(slices.Concat(q.Conditions, q.Verbatim)), Postfilter: q.Postfilter, lastAt: q.LastAt}
 	t.noteUnread(q, c)
 	for _, name := range append([]string{q.Index}, q.ScalarIndexes...) {
 		if x, found := t.indexNamed(name); found {
@@ -178,10 +180,12 @@ func (t *Table) add(c Call) {
 	for i, earlier := range t.Calls {
 		merged := c
 		merged.Count = earlier.Count
+		merged.lastAt = earlier.lastAt
 		merged.MinLimit = earlier.MinLimit
 		merged.MaxLimit = earlier.MaxLimit
 		if reflect.DeepEqual(merged, earlier) {
 			t.Calls[i].Count += c.Count
+			t.Calls[i].lastAt = max(earlier.lastAt, c.lastAt)
 			t.Calls[i].MinLimit = min(cmp.Or(earlier.MinLimit, c.MinLimit), cmp.Or(c.MinLimit, earlier.MinLimit))
 			t.Calls[i].MaxLimit = max(earlier.MaxLimit, c.MaxLimit)
 			return

@@ -20,6 +20,7 @@ const (
 	Warning   Label = "warning"
 	Skipped   Label = "skipped"
 	Deferred  Label = "deferred"
+	Routine   Label = "routine"
 	Note      Label = "note"
 )
 

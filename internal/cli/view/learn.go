@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job/hint"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -22,7 +23,7 @@ import (
 // Seen shows the calls, and the rules that follow.
 func Seen(out *output.Page, res *flow.LearnResult) {
 	for _, t := range res.Tables {
-		callsText(out, t)
+		callsText(out, t, res.OfService && !out.Wide)
 	}
 	if len(res.Tables) > 0 && res.Log.Plans == 0 {
 		out.Printf("note: no query plans were seen, so this is only what the history shows\n")
@@ -38,6 +39,10 @@ func Seen(out *output.Page, res *flow.LearnResult) {
 	if !res.Changed || len(res.Rules) == 0 {
 		return
 	}
+	out.Printf("note: before the application casts an indexed column, or indexes it without replace=True, it must drop that index with drop_index()\n")
+	if res.OfService && !out.Wide {
+		return
+	}
 	out.Printf("\nThis follows, in the form of a file for --rules:\n\n")
 	for line := range strings.Lines(rulesYAML(res.Rules)) {
 		out.Line(output.Unbroken(strings.TrimSuffix(line, "\n")))
@@ -45,19 +50,40 @@ func Seen(out *output.Page, res *flow.LearnResult) {
 	out.Printf("\n")
 	lostText(out, res.Plan.Lost)
 	workWarningsText(out, res.Plan)
-	if res.FirstRule {
-		out.Printf("note: a rule also has its table compacted and cleaned up; see --never and --keep-versions\n")
+	for _, warning := range local.ExpiryWarnings(res.NewRules) {
+		warning.Step = remedy.Do("if you need those versions, give learn --keep-versions, or --never cleanup")
+		out.Notices(output.Labelled(reason.Notices{warning}))
 	}
 	cleanupText(out, res.Plan)
 }
 
-func callsText(out *output.Page, t *learn.Table) {
+// callsText lists the calls of a table. Those from before its indexes are only counted, and for a service also those that use them.
+func callsText(out *output.Page, t *learn.Table, ofService bool) {
 	if t.Logged != "" {
 		out.Printf("%s, which the log calls %s:\n", t.Name, t.Logged)
 	} else {
 		out.Printf("%s:\n", t.Name)
 	}
-	shown := output.First(out, output.Many, t.Calls)
+	var listed []learn.Call
+	var past, served int64
+	for _, c := range t.Calls {
+		switch {
+		case c.IsPast() && !out.Wide:
+			past += c.Count
+		case ofService && c.FromHistory && len(c.Scans) == 0:
+		case ofService && len(c.Indexes) > 0 && len(c.Scans) == 0:
+			served += c.Count
+		default:
+			listed = append(listed, c)
+		}
+	}
+	if served > 0 {
+		out.Printf("  %s used an index\n", text.Counted(int(served), "call"))
+	}
+	if past > 0 {
+		out.Printf("  %s scanned before an index was in use\n", text.Counted(int(past), "call"))
+	}
+	shown := output.First(out, output.Many, listed)
 	for _, c := range shown {
 		out.Printf("  %s\n", strings.TrimSuffix(text.CallCount(c.Kind, c.Count, c.FromHistory)+": "+c.Shape(), ": "))
 		if len(c.Indexes) > 0 {
@@ -67,7 +93,7 @@ func callsText(out *output.Page, t *learn.Table) {
 			out.Printf("    scans %s: %s\n", scan.Column, scan.Why)
 		}
 	}
-	out.More("  ", len(t.Calls)-len(shown))
+	out.More("  ", len(listed)-len(shown))
 	for _, note := range t.Notes {
 		out.Printf("  note: %s\n", note)
 	}

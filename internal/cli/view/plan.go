@@ -128,7 +128,7 @@ func Rules(out *output.Page, list api.Rules) {
 	for _, r := range list.Rules {
 		says := text.RuleExtras(r)
 		if r.IsImplied() {
-			says = strings.TrimSuffix("implied: "+says, ": ")
+			says = strings.TrimSuffix("implied by learn: "+says, ": ")
 		}
 		t.Row(r.Tables, times.Duration(r.MaxLag()), text.Retention(r), out.Age(r.UpdatedAt), says, r.UpdatedBy)
 	}

@@ -3,7 +3,6 @@ package view
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"strings"
 	"time"
 
@@ -37,8 +36,9 @@ func Status(out *output.Page, s *local.Session, status api.Status) {
 		subject := fmt.Sprintf("job %d, %s, %s ago", j.ID, text.TableName(j.Target), out.Age(j.Result.At))
 		out.Notice(lossNotice(subject, j))
 	}
-	conditionText(out, s, status, report.Late, output.Behind)
-	conditionText(out, s, status, report.Degraded, output.Degraded)
+	conditionText(out, s, status, report.Late)
+	conditionText(out, s, status, report.Degraded)
+	warningsText(out, s, status)
 	for _, n := range output.First(out, output.Few, status.Advice) {
 		out.Notice(output.Notice{Label: output.Note, Subject: n.Subject, Reason: s.Locate(n.Reason, "", "")})
 	}
@@ -103,18 +103,19 @@ func attentionText(out *output.Page, s *local.Session, status api.Status) {
 		out.Line("Not all tables were read yet.")
 	}
 	out.FewNotices(warningNotices(s, status.Warnings, true))
-	conditionText(out, s, status, report.Attention, output.Attention)
-	failed := output.First(out, output.Few, status.Failed)
+	conditionText(out, s, status, report.Attention)
+	others := status.OtherFailures()
+	failed := output.First(out, output.Few, others)
 	for _, f := range failed {
 		n := failureNotice(f.Job)
 		n.Subject += ", " + out.Age(f.Result.At) + " ago"
 		if f.Times > 1 {
 			n.Subject += fmt.Sprintf(" (%d times)", f.Times)
 		}
-		n.Reason = s.Locate(n.Reason, text.TableName(f.Target), f.Target.Locator)
+		n.Reason = s.Locate(brief(out, n.Reason), text.TableName(f.Target), f.Target.Locator)
 		out.Notice(n)
 	}
-	if more := len(status.Failed) + status.MoreFailed - len(failed); more > 0 {
+	if more := len(others) + status.MoreFailed - len(failed); more > 0 {
 		out.Printf("failed: and %d more\n", more)
 		out.Step(remedy.Run("", remedy.Lancemaster("job", "list", "--state", "failed")))
 	}
@@ -136,23 +137,35 @@ func warningNotices(s *local.Session, warnings []members.Warning, urgent bool) (
 }
 
 // conditionText names the worst tables that have a condition.
-func conditionText(out *output.Page, s *local.Session, status api.Status, c report.Condition, label output.Label) {
+func conditionText(out *output.Page, s *local.Session, status api.Status, c report.Condition) {
 	tables := output.First(out, output.Few, status.Worst(c))
 	for _, t := range tables {
-		why := t.Why()
-		if c == report.Late && why.Text() == "" {
-			why = reason.IndexLag.With("its indexes lag by " + text.Span(time.Duration(t.Lag))).For(t.Name)
-		}
-		out.Notice(output.Notice{Label: label, Subject: t.Name, Reason: s.Locate(why, t.Name, t.Locator)})
-		for _, refusal := range t.Refusals() {
-			if !reflect.DeepEqual(refusal, why) {
-				out.Notice(output.Notice{Label: output.Refused, Subject: t.Name, Reason: s.Locate(refusal, t.Name, t.Locator)})
-			}
+		shown := output.First(out, output.Few, t.Found().AtLeast(report.SeverityDegraded))
+		for _, f := range shown {
+			out.Notice(findingNotice(out, s, report.TableFinding{Table: t.Name, Locator: t.Locator, Finding: withLag(f, t)}))
 		}
 	}
 	if all := status.Summary.Conditions[c]; all > len(tables) {
-		out.Printf("%s: %s in all\n", label, text.Counted(all, "table"))
+		out.Printf("%s: %s in all\n", severityLabels[report.Severity(c)], text.Counted(all, "table"))
 		out.Step(remedy.Run("", remedy.Lancemaster("table", "list", "--state", string(c))))
+	}
+}
+
+// withLag gives a lag without a known cause its length.
+func withLag(f report.Finding, t report.TableHealth) report.Finding {
+	if f.Code == reason.IndexLag && f.Detail == "" && t.Lag > 0 {
+		f.Detail = "its indexes lag by " + text.Span(time.Duration(t.Lag))
+	}
+	return f
+}
+
+func warningsText(out *output.Page, s *local.Session, status api.Status) {
+	shown := output.First(out, output.Few, status.Findings)
+	for _, f := range shown {
+		out.Notice(findingNotice(out, s, f))
+	}
+	if more := len(status.Findings) + status.MoreFindings - len(shown); more > 0 {
+		out.Printf("%s: and %d more\n", output.Warning, more)
 	}
 }
 

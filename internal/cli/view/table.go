@@ -184,7 +184,7 @@ func tableRows(out *output.Page, tables []report.TableHealth) {
 			size = text.Bytes(v.Size())
 		}
 		t.Row(v.Name, v.Condition.Words(), rows, size, indexes, text.LowestRecall(v.Quality), next,
-			v.UnindexedRows, text.Bytes(v.Reclaimable), v.Rule, out.Age(v.LookedAt), inOneLine(v.Why()))
+			v.UnindexedRows, text.Bytes(v.Reclaimable), v.Rule, out.Age(v.LookedAt), inOneLine(brief(out, v.Why())))
 	}
 	t.End()
 }
@@ -229,19 +229,8 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 	if v.ErasedUntil != 0 {
 		c.Add("erased", "all that was removed before "+v.ErasedUntil.Time().UTC().Format(time.RFC3339))
 	}
-	if why := v.Blocker(); why.Code == reason.LanceTooNew { // damage is among the failures
-		c.Reason("problem", why)
-	}
-	for _, n := range v.Failures() {
-		c.Reason("problem", report.OnOwnPage(n.Reason))
-	}
-	for _, n := range v.Notices.OrTexts(reason.Warning, v.Warnings) {
-		c.Reason("warning", report.OnOwnPage(n.Reason))
-	}
+	findingLines(out, c, v.Found())
 	nextLines(out, c, v)
-	for _, n := range v.Notices.OrTexts(reason.Note, v.Notes) {
-		c.Reason("note", n.Reason)
-	}
 	if v.Done != nil {
 		for _, j := range v.Done.Newest {
 			c.Addf("done", "%s, %s ago, job %d", strings.ToLower(j.Mutation.String()), out.Age(j.At), j.Job)
@@ -277,19 +266,13 @@ func verifiedText(out *output.Page, v report.TableHealth) string {
 	return said
 }
 
-func refusalOf(out *output.Page, task planner.Chore) reason.Reason {
-	why := report.OnOwnPage(task.Refusal())
-	if !task.Stuck && task.At.Time().After(out.Now) {
-		why.Detail += "; it is tried again in " + out.Age(task.At)
-	}
-	return why
-}
-
 // nextLines says what will be done for a table, or why nothing is.
 func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 	for i, n := range v.Next {
-		if n.Refused {
-			c.Reason("refused", refusalOf(out, n))
+		if n.Refused { // a finding says why
+			if !n.Stuck && n.At.Time().After(out.Now) {
+				c.Addf("next", "%s; it is tried again in %s", n.Text, out.Age(n.At))
+			}
 			continue
 		}
 		text := n.Text
@@ -313,7 +296,7 @@ func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 		c.Add("next", "nothing else: the table needs attention")
 	case v.Blocked != "":
 		c.Add("next", "nothing: the table needs attention")
-	case len(v.Next) == 0 && len(v.Problems) > 0:
+	case len(v.Next) == 0 && len(v.Found().AtLeast(report.SeverityDegraded)) > 0:
 		c.Add("next", "nothing: its rule does not cover that")
 	case len(v.Next) == 0:
 		c.Add("next", "nothing: the table is healthy")

@@ -17,8 +17,11 @@ func TestTableShowDoesNotAdviseItself(t *testing.T) {
 		why := code.With("").For("lake/t")
 		var out output.Page
 		TableHealth(&out, report.TableHealth{
-			Notices: reason.Notices{why.As(reason.Failure), why.As(reason.Warning)},
-			Next:    []planner.Chore{{Why: why, Waits: why.Line()}, {Why: why, Refused: true}},
+			Findings: report.Findings{
+				{Severity: report.SeverityAttention, Reason: why}, {Severity: report.SeverityDegraded, Reason: why, Refused: true},
+				{Severity: report.SeverityWarning, Reason: why},
+			},
+			Next: []planner.Chore{{Why: why, Waits: why.Line()}, {Why: why, Refused: true}},
 		})
 		if page := out.String(); strings.Count(page, string(code)) != 4 || strings.Contains(page, "table show") {
 			t.Errorf("the page is:\n%s", page)

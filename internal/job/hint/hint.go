@@ -8,8 +8,11 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // columnWord is a column as an argument. Lance's backticks keep it from being taken for a flag.
@@ -41,6 +44,14 @@ func RebuildCommand(table, column, index string, recall float64) remedy.Command 
 // KeepCommand is the command that puts one table under a rule.
 func KeepCommand(table string) remedy.Command {
 	return remedy.Lancemaster("keep", rule.OnlyTable(table))
+}
+
+// VersionsExpire says that a rule which learn has made deletes the versions of its table after a retention, and how to keep them.
+func VersionsExpire(r *rule.Rule, retention times.Duration) reason.Reason {
+	why := reason.VersionsExpire.Withf("the rule from learn compacts the table, and deletes versions older than %s for good; its first cleanup waits for a day",
+		retention.InDays())
+	never := strings.ToLower(strings.Join(append(slices.Clip(r.Never), mutation.Cleanup.String()), ","))
+	return why.Then(remedy.Run("if you need those versions, choose a --keep-versions, or keep all with", remedy.Lancemaster("keep", r.Tables, "--never", never)))
 }
 
 // MetricCommand is the command that has the rule for some tables index a column for a metric. has are the indexes that it keeps.

@@ -34,6 +34,8 @@ type Query struct {
 	Limit         int          // 1..MaxPageLimit
 	// Visible says whether the caller may know of a table; nil: of all.
 	Visible func(job.Target) bool
+	// Also is a further condition, or nil. It is asked once of each job that meets all others, in the order of the list.
+	Also func(*job.Record) bool
 	// PageToken continues after the page that returned it; empty begins at the newest job.
 	PageToken string
 }
@@ -59,7 +61,8 @@ func (q Query) Accepts(r *job.Record) bool {
 	if strings.Contains(part, "/") { // a word alone would find every table below a root that has it
 		names = append(names, t.Locator)
 	}
-	return slices.ContainsFunc(names, func(name string) bool { return strings.Contains(strings.ToLower(name), part) })
+	found := slices.ContainsFunc(names, func(name string) bool { return strings.Contains(strings.ToLower(name), part) })
+	return found && (q.Also == nil || q.Also(r))
 }
 
 // Page is one page of jobs.

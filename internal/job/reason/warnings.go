@@ -21,6 +21,8 @@ var (
 		"correct the rule's --filter")
 	RetentionOverruled = define("RETENTION_OVERRULED", "a rule removes versions that the table's own config keeps",
 		"take --keep-versions out of the rule, or shorten the table's setting")
+	VersionsExpire = define("VERSIONS_EXPIRE", "a rule that learn has made will delete the table's old versions",
+		"to keep them, give the rule --never cleanup, or a longer --keep-versions")
 	RuleUnused = define("RULE_UNUSED", "a rule applies to no table",
 		"correct its pattern, or remove it")
 	TableSkipped = define("TABLE_SKIPPED", "rules leave a table or a folder alone", "")

@@ -67,6 +67,11 @@ func (r *Rule) VerifyBudget() int64 { return cmp.Or(r.VerifyBytes, defaultVerify
 // Allows reports whether the rule lets a mutation happen by itself.
 func (r *Rule) Allows(m mutation.Kind) bool { return !slices.Contains(r.Never, m.String()) }
 
+// DeletesByDefault reports whether the rule deletes old versions, although it says nothing of them.
+func (r *Rule) DeletesByDefault() bool {
+	return r.Allows(mutation.Cleanup) && r.KeepVersions == 0 && r.EraseWithin == 0
+}
+
 // RowLimit is how many unindexed rows are too many in a table of some rows, or 0 if the rule does not say.
 func (r *Rule) RowLimit(rows int64) int64 {
 	if r.RowsShare == 0 {

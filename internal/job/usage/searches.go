@@ -74,12 +74,14 @@ func (s Searches) stillScan() bool {
 }
 
 // Bypassing returns the searches that still scan beside an index, which has been there since a time. Those with another metric
-// count only if the index serves none any more, since no index serves two.
+// count only if the index serves none any more, since no index serves two. A stale handle ends with its instance.
 func (s Seen) Bypassing(column, metric string, since, now times.Millis) (_ Searches, found bool) {
 	served := s.SearchesOf(column, metric)
 	for _, some := range s.Searches {
 		recent := some.ScannedAt > since && now.Time().Sub(some.ScannedAt.Time()) < ScanMemory
-		if recent && some.stillScan() && (rule.Use{Column: column}).IsOf(some.Column) && (some == served || some.Replace(served)) {
+		staleHandle := some == served && some.ScannedAt > some.EndedAt
+		otherMetric := some != served && some.Replace(served)
+		if recent && some.stillScan() && (rule.Use{Column: column}).IsOf(some.Column) && (staleHandle || otherMetric) {
 			return some, true
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -39,6 +40,8 @@ type Problem struct {
 	Cure Cure
 	// Column is the one on which to build an index, if that helps, and Index the one to rebuild there.
 	Column, Index string
+	// Searches are those that scan, if that is the problem.
+	Searches usage.Searches
 	// Degree is how many times the limit is reached: 1 or more.
 	Degree float64
 	// OnlyWarns says that it fails no run, though the table needs attention: earlier releases ended such a run with 0.

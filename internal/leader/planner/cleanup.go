@@ -39,6 +39,15 @@ func (p *planner) retentionWarnings() reason.Notices {
 	return reason.Notices{why.As(reason.Warning)}
 }
 
+// unchosenRetention returns that of the rule of an observed table, if nobody has chosen it and no cleanup has applied it yet.
+func (p *planner) unchosenRetention() times.Duration {
+	ofLearn := p.Usage != nil && p.given.Table() != ""
+	if !ofLearn || !p.given.DeletesByDefault() || !p.last(mutation.Cleanup).IsZero() {
+		return 0
+	}
+	return p.retention()
+}
+
 // cleanup removes old versions at least once a day, if there can be some. It is overdue when it has missed a turn.
 func (p *planner) cleanup() (list []Chore, overdue bool) {
 	keep := p.retention()

@@ -146,13 +146,21 @@ func (p *planner) changesTextSearches(use rule.Use) reason.Reason {
 	return reason.Reason{}
 }
 
-// notYet says why a learned scalar index has to wait, or nothing.
+func paysFrom(rows int64) reason.Reason {
+	return reason.TooFewRows.Withf("an index pays for its maintenance only from %s on", counted(rows, "row")).Then(remedy.Step{})
+}
+
+// notYet says why a learned index has to wait, or nothing.
 func (p *planner) notYet(x rule.Index) reason.Reason {
 	if !p.optional(x) {
+		onlyLearned := p.Rule.UseOf(x.Column).Column != "" && !p.Rule.Names(x.Column)
+		if onlyLearned && p.report.Rows != indextype.RowsUnknown && p.report.Rows < rule.VectorRows {
+			return paysFrom(rule.VectorRows)
+		}
 		return reason.Reason{}
 	}
 	if p.report.Rows < rule.ScalarRows {
-		return reason.TooFewRows.Withf("an index pays for its maintenance only from %s on", counted(rule.ScalarRows, "row")).Then(remedy.Step{})
+		return paysFrom(rule.ScalarRows)
 	}
 	if why := p.changesTextSearches(p.Rule.UseOf(x.Column)); x.Type == indextype.Inverted && why.Code != "" {
 		return why.Then(remedy.Step{})

@@ -101,6 +101,8 @@ type Plan struct {
 	Engine      readers.Engine // that writes the table, if one is known to
 	// Warnings say what a person should know of its indexes, and fail nothing.
 	Warnings reason.Notices
+	// UnchosenRetention is that of a rule which learn has made, until its first cleanup. Otherwise it is 0.
+	UnchosenRetention times.Duration
 	// AppBuilds are the application's recent builds, and AppManaged the indexes that are left to it because of them.
 	AppBuilds  []job.AppBuild
 	AppManaged []string
@@ -183,6 +185,7 @@ func For(in Input) Plan {
 	for i, q := range out.Quality {
 		out.Quality[i].MetricSource = p.metricOf(p.index(q.Index).Column, q.Index).Source
 	}
+	out.UnchosenRetention = p.unchosenRetention()
 	out.Damage = p.damage()
 	out.Engine = cmp.Or(in.Manifest.Engine, in.History.Engine)
 	out.speakToEngine()
@@ -268,6 +271,7 @@ func (p *planner) schedule(c *Chore) {
 		if b.Cause != job.CausePreempted && !p.holdsBack(b, *c) {
 			continue
 		}
+		c.TriedAt = max(c.TriedAt, b.TriedAt)
 		if b.Declined() && c.build != nil {
 			c.decline(b)
 			return

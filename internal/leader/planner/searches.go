@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/estimate"
 	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -25,7 +26,7 @@ func (p *planner) bypassedIndexes() (list []health.Problem) {
 	for _, x := range p.report.Indexes {
 		if scans, found := p.bypassing(x); found {
 			why := p.whyBypassed(p.index(x.Name), scans)
-			list = append(list, health.Problem{Reason: why, Cure: health.Application, Degree: math.MaxFloat64}) // after wrong rows
+			list = append(list, health.Problem{Reason: why, Cure: health.Application, Searches: scans, Degree: math.MaxFloat64}) // after wrong rows
 		}
 	}
 	return list
@@ -39,17 +40,19 @@ func (p *planner) bypassing(x health.IndexHealth) (_ usage.Searches, found bool)
 	}
 	empty, _ := health.CoversNothing(p.Manifest, x.Name)
 	scans, found := st.Bypassing(p.Usage, since, times.MillisOf(p.Now))
-	return scans, found && !empty && !p.differs(x.Name)
+	harmless := p.report.Rows < estimate.LosslessRows && scans.Metric == metricIn(st.Set) // the index of so few rows is hardly faster
+	return scans, found && !empty && !harmless && !p.differs(x.Name)
 }
 
+// whyBypassed ends with the searches that scan. Reports add when those were last seen, since the journal learns that late.
 func (p *planner) whyBypassed(st job.IndexStatus, scans usage.Searches) reason.Reason {
 	has := metricIn(st.Set)
 	if scans.Metric == has {
-		why := reason.SearchesScan.Withf("searches of %s still scan the table, last at %s; most likely the application has had it open since before %s was built",
-			st.Column, minute(scans.ScannedAt), st.Name)
+		why := reason.SearchesScan.Withf("most likely the application opened the table before %s was built, so searches of %s still scan it", st.Name, st.Column)
 		return why.Then(remedy.Do("restart your application, or have it call checkout_latest()"))
 	}
-	why := reason.SearchesScan.Withf("searches with %s scan the table, since %s is for %s; %s", scans.Metric, st.Name, has, p.observedMetrics(st.Column))
+	why := reason.SearchesScan.Withf("%s is for %s%s, so the table is scanned by searches of %s with %s",
+		st.Name, has, LastSeen(p.searches(st.Column, has).LastAt), st.Column, scans.Metric)
 	action := "switch this table with"
 	if scans.Metric == l2 {
 		action = "if they name no metric, restart your application, which then gets " + has + "; else " + action
@@ -57,7 +60,13 @@ func (p *planner) whyBypassed(st job.IndexStatus, scans usage.Searches) reason.R
 	return why.Then(remedy.Run(action, p.metricCommand(st.Column, scans.Metric)))
 }
 
-func minute(at times.Millis) string { return at.Time().UTC().Format("2006-01-02 15:04 MST") }
+// LastSeen says in parentheses when some searches were, or nothing for 0.
+func LastSeen(at times.Millis) string {
+	if at == 0 {
+		return ""
+	}
+	return at.Time().UTC().Format(" (last seen 2006-01-02 15:04 MST)")
+}
 
 func (p *planner) searches(column, metric string) usage.Searches {
 	return p.Usage.Value().SearchesOf(column, metric)
@@ -67,9 +76,7 @@ func (p *planner) searches(column, metric string) usage.Searches {
 func (p *planner) observedMetrics(column string) string {
 	metrics := slices.Clone(p.Rule.UseOf(column).Metrics)
 	for i, metric := range metrics {
-		if at := p.searches(column, metric).LastAt; at != 0 {
-			metrics[i] += " (last seen " + minute(at) + ")"
-		}
+		metrics[i] += LastSeen(p.searches(column, metric).LastAt)
 	}
 	return fmt.Sprintf("the queries on %s send %s", column, strings.Join(metrics, " and "))
 }

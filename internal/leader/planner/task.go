@@ -36,9 +36,10 @@ type Chore struct {
 	MetricSource indextype.MetricSource `json:"metric_source,omitzero" enum:"request,rule,queries,index,application,unknown" doc:"the evidence for that metric"`
 	Optional     bool                   `json:"optional,omitzero" doc:"the index would serve observed queries, and no rule names it; it fails nothing if it cannot be built"`
 
-	Rows    int64       `json:"-"` // that wait for it
-	Options job.Options `json:"-"`
-	AnyHour bool        `json:"-"` // it may begin outside of the rule's hours
+	TriedAt times.Millis `json:"-"` // when its last job was submitted, if that has failed
+	Rows    int64        `json:"-"` // that wait for it
+	Options job.Options  `json:"-"`
+	AnyHour bool         `json:"-"` // it may begin outside of the rule's hours
 
 	exclusive bool // no other task begins while it is due
 	asked     bool // see job.Spec.Asked

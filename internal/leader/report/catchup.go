@@ -82,15 +82,15 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 	m.newer.Add(t.Name, t.Outlook.NewerWriter)
 	poor := t.poorRecall()
 	undone := -1 // the task that Attention tells of
+	urgent := slices.DeleteFunc(t.findings(d, now).AtLeast(SeverityAttention), func(f Finding) bool { return f.Code == reason.RecallPoor })
 	switch {
-	case t.attention(now) > 0, t.lowRecall() && !t.due(now):
-		h := t.Health(d, now)
-		m.Attention = append(m.Attention, Unread(t.Name, t.Locator, h.Why()))
+	case len(urgent) > 0:
+		m.Attention = append(m.Attention, Unread(t.Name, t.Locator, urgent[0].Reason))
 		if t.Failed.Code != "" {
 			return
 		}
-		if h.Blocked == "" && h.LockOut == "" {
-			undone = slices.IndexFunc(h.Next, isWrong)
+		if !urgent[0].isIn(inBlocked | inLockOut) {
+			undone = slices.IndexFunc(t.Outlook.Tasks, func(c planner.Chore) bool { return c.Wrong })
 		}
 	case p.NotSubmitted:
 		why := reason.Refused.With("its jobs could not be submitted").Then(remedy.Do("the master's log says why, which a run shows with -o wide"))

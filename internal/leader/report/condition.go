@@ -2,12 +2,7 @@ package report
 
 import (
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/lancemaster/lancemaster/internal/job/reason"
-	"github.com/lancemaster/lancemaster/internal/lance/health"
-	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 // Condition says in a word how a table is.
@@ -42,41 +37,31 @@ func (c Condition) Words() string {
 
 // Condition says in a word how the table is.
 func (t *Table) Condition(now time.Time) Condition {
+	return t.condition(t.findings(Details{}, now), now)
+}
+
+// condition follows from the worst finding, except that work which is due may still cure a problem.
+func (t *Table) condition(all Findings, now time.Time) Condition {
+	has := func(s Severity) bool {
+		return slices.ContainsFunc(all, func(f Finding) bool { return f.Severity == s })
+	}
 	switch {
 	case t.Rule == nil:
 		return NoRule
-	case t.attention(now) > 0, (t.lowRecall() || t.poorRecall() != "") && !t.due(now):
+	case has(SeverityAttention):
 		return Attention
-	case t.Overdue(now) > 0:
+	case has(SeverityBehind):
 		return Late
-	case t.refused():
+	case all.hasRefusal():
 		return Degraded
 	case t.Polled.IsZero(), t.due(now):
 		return Due
-	case slices.ContainsFunc(t.Outlook.Problems, t.unplanned):
+	case has(SeverityDegraded):
 		return Degraded
-	case len(t.Outlook.Problems) > 0:
+	case has(SeverityRoutine):
 		return Due
 	}
 	return Healthy
-}
-
-// unplanned reports whether no task is scheduled against a problem.
-func (t *Table) unplanned(p health.Problem) bool {
-	return !slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Chore) bool {
-		return (!c.Stuck || c.AwaitsHold()) && (strings.EqualFold(c.Mutation.String(), string(p.Cure)) || c.Builds(p.Column))
-	})
-}
-
-// routine returns the codes of which every problem has its task.
-func (t *Table) routine() (codes []reason.Code) {
-	for _, p := range t.Outlook.Problems {
-		isLeft := func(other health.Problem) bool { return other.Code == p.Code && t.unplanned(other) }
-		if !slices.Contains(codes, p.Code) && !slices.ContainsFunc(t.Outlook.Problems, isLeft) {
-			codes = append(codes, p.Code)
-		}
-	}
-	return codes
 }
 
 func (t *Table) due(now time.Time) bool {
@@ -88,12 +73,8 @@ func (t *Table) due(now time.Time) bool {
 	return false
 }
 
-func (t *Table) refused() bool {
-	return slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Chore) bool { return c.Refused })
-}
-
-func (t *Table) lowRecall() bool {
-	return slices.ContainsFunc(t.Outlook.Quality, func(q planner.IndexQuality) bool { return q.Low != "" })
+func (list Findings) hasRefusal() bool {
+	return slices.ContainsFunc(list, func(f Finding) bool { return f.Refused })
 }
 
 // poorRecall names an index that has no target and finds few neighbours, or is empty.
@@ -123,18 +104,15 @@ const (
 	unreadable = 2
 )
 
-func (t *Table) attention(now time.Time) int {
-	switch {
-	case t.Failed.Code != "":
-		return unreadable
-	case t.Outlook.Blocked.Code != "" || slices.ContainsFunc(t.Outlook.Tasks, isWrong),
-		slices.ContainsFunc(t.Outlook.Problems, health.Problem.NeedsPerson),
-		t.Outlook.Erasure.Missed(now).Code != "",
-		slices.ContainsFunc(t.Outlook.Quality, func(q planner.IndexQuality) bool { return q.Wrong != "" }),
-		slices.ContainsFunc(t.Remembered, func(c reason.Code) bool { return c != reason.RecallLow && c != reason.RecallPoor }):
-		return wrong
+// attention is 0 for a table that needs no person, or only for its recall.
+func (list Findings) attention() int {
+	for _, f := range list.AtLeast(SeverityAttention) {
+		if f.isIn(inError) {
+			return unreadable
+		}
+		if !f.onlyRecall {
+			return wrong
+		}
 	}
 	return 0
 }
-
-func isWrong(c planner.Chore) bool { return c.Wrong }

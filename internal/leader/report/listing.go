@@ -68,8 +68,9 @@ func (t *Table) Rank(q Query, now time.Time) (first, second float64) {
 			first = -1
 		}
 	default:
-		first = float64(min(slices.Index(Conditions, t.Condition(now)), 2) - t.attention(now))
-		if first == 2 && !t.refused() {
+		all := t.findings(Details{}, now)
+		first = float64(min(slices.Index(Conditions, t.condition(all, now)), 2) - all.attention())
+		if first == 2 && !all.hasRefusal() {
 			first++
 		}
 		return first, -t.degree()

@@ -36,6 +36,8 @@ type Summary struct {
 	Troubled map[reason.Code]int `json:"troubled,omitzero" doc:"how many tables have each trouble, also damaged ones under no rule"`
 	Delayed  map[reason.Code]int `json:"-"`
 	Troubles []Trouble           `json:"-"`
+	// Warnings are the findings of that severity.
+	Warnings []TableFinding `json:"-"`
 	// Delays has the first task of each table that waits for writers or for space.
 	Delays []Delay `json:"-"`
 	// Holds are those of batch jobs, the oldest first.
@@ -74,13 +76,15 @@ func (s *Summary) AddCondition(t *Table, now time.Time) { count(&s.Conditions, t
 
 // Add counts a table. Of one under no rule, only the troubles count.
 func (s *Summary) Add(t *Table, now time.Time) {
-	for _, trouble := range t.Troubles(now) {
+	all := t.findings(Details{}, now)
+	for _, trouble := range t.troubles(all) {
 		s.Troubles = append(s.Troubles, trouble)
 		count(&s.Troubled, trouble.Code)
 	}
 	if t.Rule == nil {
 		return
 	}
+	s.addWarnings(t, all)
 	s.addDelays(t)
 	s.Calls.add(t)
 	if t.Polled.IsZero() && t.Failed.Code != reason.TableDamaged {
@@ -102,7 +106,7 @@ func (s *Summary) Add(t *Table, now time.Time) {
 	if late > 0 {
 		s.Late++
 	}
-	switch t.attention(now) {
+	switch all.attention() {
 	case unreadable:
 		s.Unreadable++
 	case wrong:
@@ -119,6 +123,14 @@ func (s *Summary) Add(t *Table, now time.Time) {
 	}
 	if rows > 0 || late > 0 {
 		s.Worst = append(s.Worst, Standing{t.Name, rows, max(late, 0)})
+	}
+}
+
+func (s *Summary) addWarnings(t *Table, all Findings) {
+	for _, f := range all {
+		if f.Severity == SeverityWarning {
+			s.Warnings = append(s.Warnings, TableFinding{t.Name, t.Locator, f})
+		}
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -23,6 +24,7 @@ type Table struct {
 
 	Polled   time.Time     // zero: never with success
 	Failed   reason.Reason // why the last poll failed
+	FailedAt times.Millis
 	Outlook  Outlook
 	Unused   int64     // bytes, by the last audit and the jobs since
 	DueSince time.Time // since when tasks wait to be submitted
@@ -55,7 +57,8 @@ type Outlook struct {
 	StaleSince   time.Time // of the index that has waited longest for an optimize
 	Revision     int64     // of the status
 
-	ObservedIndexes []usage.Index // those of a table that has Usage
+	ObservedIndexes   []usage.Index // those of a table that has Usage
+	UnchosenRetention times.Duration
 }
 
 // OutlookOf keeps of a plan what the loop and the reports need.
@@ -64,7 +67,7 @@ func OutlookOf(p planner.Plan) Outlook {
 		Report: p.Report, Problems: p.Problems, Quality: p.Quality, Tasks: p.Tasks, Blocked: p.Blocked, OldestReader: p.OldestReader, Revision: p.Status.Rev(),
 		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Engine: p.Engine, Warnings: p.Warnings, NewerWriter: p.NewerWriter,
 		StaleSince: StaleSince(p.Status, p.AppManaged), Indexable: p.Indexable, Erasure: p.Erasure, Usage: p.Usage,
-		Leases: p.Leases, ObservedIndexes: observedIndexes(p),
+		Leases: p.Leases, ObservedIndexes: observedIndexes(p), UnchosenRetention: p.UnchosenRetention,
 	}
 }
 

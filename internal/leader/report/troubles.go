@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/alert"
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -53,78 +52,29 @@ func ReasonOf(err error) reason.Reason {
 	return code.With(err.Error())
 }
 
-// errorText is a reason as the released fields named error have it. Those of a store's errors have no next step.
-func errorText(why reason.Reason) string {
-	if slices.Contains([]reason.Code{reason.Unreadable, reason.StoreUnreachable, reason.AccessDenied}, why.Code) {
-		return why.Text()
-	}
-	return why.Line()
-}
+// Troubles returns those of the table, the worst first.
+func (t *Table) Troubles(now time.Time) []Trouble { return t.troubles(t.findings(Details{}, now)) }
 
-// troubles are those of one table, with each code once.
-type troubles struct {
-	table *Table
-	list  []Trouble
-}
-
-func (ts *troubles) add(c Condition, why reason.Reason, degree float64) {
-	if why.Code == "" || slices.ContainsFunc(ts.list, func(t Trouble) bool { return t.Code == why.Code }) {
-		return
-	}
-	t := Trouble{Table: ts.table.Name, Condition: c, Reason: why.For(ts.table.Name), degree: degree}
-	t.Remembered = ts.table.Polled.IsZero() && why.Code != ts.table.Failed.Code
-	if !strings.Contains(t.Table, "://") {
-		t.Catalog, _, _ = strings.Cut(t.Table, "/")
-	}
-	ts.list = append(ts.list, t)
-}
-
-// Troubles returns those of the table, the worst first. What was found before a failed poll still counts.
-func (t *Table) Troubles(now time.Time) []Trouble {
-	ts := troubles{table: t}
-	o := &t.Outlook
-	ts.add(Attention, t.Failed, 0)
-	ts.add(Attention, o.Blocked, 0)
-	ts.add(Attention, o.Erasure.Missed(now), now.Sub(o.Erasure.At).Seconds())
-	for _, p := range o.Problems {
-		if p.NeedsPerson() {
-			ts.add(Attention, p.Reason, 0)
+// troubles has the worst finding of each code that alerts are about. A low recall counts also while it is being cured.
+func (t *Table) troubles(all Findings) (list []Trouble) {
+	for _, f := range all {
+		if !f.isIn(inTroubles) || slices.ContainsFunc(list, func(earlier Trouble) bool { return earlier.Code == f.Code }) {
+			continue
 		}
-	}
-	for i := range o.Tasks {
-		if o.Tasks[i].Wrong {
-			ts.add(Attention, o.Tasks[i].Why, 0)
+		trouble := Trouble{Table: t.Name, Condition: Condition(f.Severity), Reason: f.Reason, degree: f.degree}
+		if f.onlyRecall {
+			trouble.Condition = Attention
 		}
-	}
-	for _, q := range o.Quality {
-		var degree float64
-		if recall, _ := q.Recall(); q.Wrong == "" {
-			degree = -recall
+		if f.isIn(inProblems) {
+			trouble.Step = f.Step.Or(f.Code.With("").For(t.Name).Step)
 		}
-		ts.add(Attention, q.Why(), degree)
-	}
-	for _, code := range t.Remembered {
-		ts.add(Attention, code.With(""), 0)
-	}
-	if t.Rule != nil && t.Overdue(now) > 0 {
-		ts.add(Late, t.whyLate(), t.Overdue(now).Seconds())
-	}
-	for i := range o.Tasks {
-		if o.Tasks[i].Refused {
-			ts.add(Degraded, o.Tasks[i].Why, 0)
+		trouble.Remembered = t.Polled.IsZero() && f.Code != t.Failed.Code
+		if !strings.Contains(t.Name, "://") {
+			trouble.Catalog, _, _ = strings.Cut(t.Name, "/")
 		}
+		list = append(list, trouble)
 	}
-	return ts.list
-}
-
-func (t *Table) whyLate() reason.Reason {
-	late := reason.IndexLag.With("")
-	for i := range t.Outlook.Tasks {
-		if c := &t.Outlook.Tasks[i]; c.Mutation == mutation.Optimize && !c.Options.Routine.MergeOnly && c.Why.Code != "" {
-			return c.Explain(late)
-		}
-	}
-	return late
+	return list
 }
 
 // WorstTroubles sorts a list, catalogs and damage first, and keeps at most n tables and n catalogs of each code. Ties go by

@@ -109,7 +109,7 @@ func TestALibraryThatReplacesItsIndexIsKnownFromTheFirstBuild(t *testing.T) {
 			})
 			w.keep(rule.Rule{Tables: "lake/t", FreshHandles: fresh})
 			w.expectMaintenance(3*hour, fresh, fresh)
-			if lines := w.show("t").Refusals(); !fresh && (len(lines) != 1 || !strings.Contains(lines[0].Line(), "Agno") || !strings.Contains(lines[0].Line(), "--fresh-handles")) {
+			if lines := w.refusals("t"); !fresh && (len(lines) != 1 || !strings.Contains(lines[0].Line(), "Agno") || !strings.Contains(lines[0].Line(), "--fresh-handles")) {
 				t.Errorf("the refusals are %q", lines)
 			}
 		})

@@ -203,6 +203,7 @@ func (r *run) setFailure(t *table, why reason.Reason) {
 		r.recheck(t)
 	}
 	t.Failed = why
+	t.FailedAt = times.MillisOf(r.cfg.Now())
 }
 
 func (t *table) retryPause() time.Duration {

@@ -26,11 +26,12 @@ func (t *table) details(now time.Time) report.Details {
 	return d
 }
 
-func (t *table) view(stored *job.TableRecord, status *job.PlannerStatus, now time.Time, halted reason.Reason) report.TableHealth {
+func (t *table) view(stored *job.TableRecord, status *job.PlannerStatus, now time.Time, halted reason.Reason, notes ...reason.Reason) report.TableHealth {
 	d := t.details(now)
 	d.Record = stored
 	d.Status = status
 	d.Halted = halted
+	d.Notes = notes
 	return t.Health(d, now)
 }
 
@@ -72,22 +73,32 @@ func (s *Service) Show(ctx context.Context, found tables.Found) (report.TableHea
 	shown.Polled = v.read
 	shown.Failed = reason.Reason{}
 	shown.Unused = v.unused
-	out := shown.view(v.input.Record, plan.Status, v.read, halted)
+	handles, unknown := s.openHandles(v)
+	var skipped reason.Reason
+	if found.Aside.Code != "" {
+		skipped = reason.TableSkipped.With("rules leave it alone: " + found.Aside.Detail).Then(found.Aside.Step)
+	}
+	out := shown.view(v.input.Record, plan.Status, v.read, halted, unknown, skipped)
 	out.Timeline = new(withBuilds(v.input.Record.RecordedTimeline().With(v.point(plan.Report)), plan.Status))
 	out.Observed = shown.Observed() // with its history
 	out.MemWAL = s.cfg.Tables.MemWAL(ctx, target, v.input.Manifest)
-	if !v.rule.FreshHandles {
-		held, err := paid(v, func(ctx context.Context) (liveness.Handles, error) { return s.cfg.Tables.Held(ctx, target) })
-		if err != nil {
-			out = out.WithNote(reason.Unreadable.With("what is kept for open handles is not known: " + err.Error()).Then(remedy.Step{}))
-		} else if held.Bytes > 0 {
-			out.Handles = &held
-		}
-	}
-	if found.Aside.Code != "" {
-		out = out.WithNote(reason.TableSkipped.With("rules leave it alone: " + found.Aside.Detail).Then(found.Aside.Step))
-	}
+	out.Handles = handles
 	return out, nil
+}
+
+// openHandles returns what cleanups keep for them, or nil. If that cannot be read, it says why.
+func (s *Service) openHandles(v *visit) (_ *liveness.Handles, unknown reason.Reason) {
+	if v.rule.FreshHandles {
+		return nil, unknown
+	}
+	held, err := paid(v, func(ctx context.Context) (liveness.Handles, error) { return s.cfg.Tables.Held(ctx, v.target) })
+	if err != nil {
+		return nil, reason.Unreadable.With("what is kept for open handles is not known: " + err.Error()).Then(remedy.Step{})
+	}
+	if held.Bytes == 0 {
+		return nil, unknown
+	}
+	return &held, unknown
 }
 
 func (r *run) copyOf(locator string) table {

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
@@ -115,6 +116,7 @@ func (s *Service) glance(ctx context.Context, p places, found []namedTable) []re
 				t.Polled = v.read
 			} else if ctx.Err() == nil {
 				t.Failed = report.ReasonOf(err)
+				t.FailedAt = times.MillisOf(s.cfg.Now())
 			}
 			list[i] = t.view(v.input.Record, nil, s.cfg.Now(), reason.Reason{})
 			return nil

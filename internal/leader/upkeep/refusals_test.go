@@ -77,11 +77,20 @@ func expectSkipped(t *testing.T, level int32, code reason.Code, answer func(*wor
 		w.keep(rule.Rule{Tables: "lake/t"})
 		w.wait(5 * time.Minute)
 		w.write("t", 1000)
-		if got := w.show("t").Refusals(); len(got) != 1 || !strings.HasSuffix(got[0].Detail, "in b: job 1 skipped it: too old; upgrade") {
+		if got := w.refusals("t"); len(got) != 1 || !strings.HasSuffix(got[0].Detail, "in b: job 1 skipped it: too old; upgrade") {
 			t.Errorf("refused are %q", got)
 		}
 		if why := w.show("t").Why(); why.Code != code {
 			t.Errorf("the reason is %+v", why)
 		}
 	})
+}
+
+func (w *world) refusals(table string) (list []reason.Reason) {
+	for _, f := range w.show(table).Findings {
+		if f.Refused {
+			list = append(list, f.Reason)
+		}
+	}
+	return list
 }

@@ -120,8 +120,8 @@ func TestTextSearchesGetAnIndexOnlyWhereNoneChangesItsHits(t *testing.T) {
 		kind   indextype.Type
 		want   []string
 	}{
-		"no index":             {readers.Lance(15, 0), "", "", []string{"body_idx", "body_values_idx"}},
-		"the name is taken":    {readers.Lance(15, 0), "body", indextype.BTree, []string{"body_fts"}},
+		"no index":             {readers.Lance(15, 0), "", "", []string{"body_learned_fts", "body_values_idx"}},
+		"the name is taken":    {readers.Lance(15, 0), "body", indextype.BTree, []string{"body_learned_fts"}},
 		"it has its own since": {readers.Lance(15, 0), "body", indextype.Inverted, []string{"body_values_idx"}},
 		"another column has":   {readers.Lance(15, 0), "title", indextype.Inverted, []string{"body_values_idx"}},
 		"an old prefilter":     {readers.Lance(14, 0), "", "", []string{"body_values_idx"}},

@@ -94,7 +94,7 @@ func TestAnIndexThatLosesRowsNeedsAttentionAndFailsNoRun(t *testing.T) {
 
 			tb.answers(0, "status -o json "+folder, `"condition": "attention"`, "INDEX_UNSAFE")
 			tb.answers(0, "status "+folder, "id_idx is unsafe", "index drop")
-			run("", "dropped id_idx, as it is unsafe: upserts", "with a NULL key may be missing")
+			run("", "dropped id_idx: upserts", "with a NULL key may be missing")
 			tb.answers(0, "status "+folder, "Nothing needs attention")
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -94,6 +95,9 @@ func TestLearningGoesOnBesideUp(t *testing.T) {
 	running := s.start()
 	s.awaitIndexes("tenant_a", 1, report.Attention)
 	s.awaitStatus("restart your application")
+	running.ExpectLine("local/tenant_a had no rule, .* deletes versions older than 7 days")
+	up.ExpectLine("deletes its old versions")
+	s.awaitStatus("VERSIONS_EXPIRE")
 
 	up.Kill()
 	s.order("tenant_a:kind = 'secret3'\ntenant_b")
@@ -102,6 +106,9 @@ func TestLearningGoesOnBesideUp(t *testing.T) {
 	s.awaitIndexes("tenant_b", 1, report.Attention)
 
 	running.Terminate()
+	if _, report, _ := strings.Cut(running.Out(), "local/tenant_a:\n"); report == "" || strings.Count(report, "\n") > 20 || strings.Contains(report, "restart") {
+		t.Errorf("the report of a service that has ended is:\n%s", report)
+	}
 	s.start()
 	s.awaitIndexes("tenant_a", 2, report.Healthy)
 	s.awaitIndexes("tenant_b", 1, report.Healthy)
@@ -155,4 +162,18 @@ func TestLearningGoesOnBetweenRuns(t *testing.T) {
 	s.start()
 	s.awaitStatus("Nothing needs attention")
 	s.awaitStatus(" 26,000 rows indexed")
+}
+
+func TestTheWrongFolderIsToldWhileTheServiceRuns(t *testing.T) {
+	t.Parallel()
+	script, _ := filepath.Abs("service.py")
+	for _, flags := range [][]string{{"--yes"}, nil} {
+		s := newService(t, "items")
+		args := slices.Concat([]string{"learn", t.TempDir()}, flags, []string{"--", python, "-B", script, s.folder, s.orders})
+
+		running := programs.Launch(t, "service", nil, programs.Path(t, "lancemaster"), args...)
+
+		running.ExpectLine("give learn the folder " + regexp.QuoteMeta(s.folder))
+		running.Kill()
+	}
 }

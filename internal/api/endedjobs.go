@@ -1,0 +1,199 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/joblist"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+// What the jobs that have ended say of their tables: failures, losses and unfinished erasures.
+
+// recentJobs returns the newest ones that a query selects. A rule's routine successes would crowd out the rest, so only the last
+// one of each task is among them.
+func (s *Server) recentJobs(q joblist.Query) ([]*job.Record, error) {
+	seen := map[task]bool{}
+	q.Limit = joblist.MaxPageLimit
+	q.Also = func(r *job.Record) bool {
+		if !r.IsRoutineSuccess() {
+			return true
+		}
+		isLast := !seen[taskOf(r)]
+		seen[taskOf(r)] = true
+		return isLast
+	}
+	page, err := s.cfg.State.List(q)
+	return page.Jobs, err
+}
+
+// recentFailures returns those of the last day that no later job has made up for.
+func (s *Server) recentFailures(jobs []*job.Record) []*FailedJob {
+	since := times.MillisOf(s.cfg.Now().Add(-FailedWithin))
+	return slices.DeleteFunc(unresolvedFailures(jobs, s.plannerStatus), func(f *FailedJob) bool {
+		return f.Result.At < since || f.Spec.OfRule() && f.Result.Why == reason.TableBusy // that is among the delays
+	})
+}
+
+// jobFindings returns what people's jobs have left undone in a table. Its tasks tell of those of its rule.
+func (s *Server) jobFindings(table job.Target) (list report.Findings, _ error) {
+	jobs, err := s.recentJobs(joblist.Query{Locator: table.Locator})
+	for _, f := range s.recentFailures(jobs) {
+		if !f.Spec.OfRule() {
+			j := s.view(&f.Record)
+			list = append(list, report.Finding{Severity: report.SeverityWarning, Reason: j.Why.Or(j.Record.Why()), SeenAt: j.Result.At, Job: j.ID})
+		}
+	}
+	for _, f := range unfinishedErasures(jobs) {
+		list = append(list, f.Finding)
+	}
+	return list, err
+}
+
+// erasure follows the jobs of one table, the oldest first, to see whether a person's erasure has ended.
+type erasure struct {
+	began    times.Millis // 0: nobody has asked for one
+	last     *job.Record  // its newest job
+	finished bool
+	// goesOn says that the command has compacted the table after the erasure. Its next cleanup then begins no new one.
+	goesOn bool
+}
+
+func (e *erasure) follow(r *job.Record) {
+	if !r.Spec.Erase {
+		e.goesOn = e.goesOn || e.finished && !r.Spec.OfRule() && r.Spec.Mutation == mutation.Compact
+		return
+	}
+	continues := e.began != 0 && (!e.finished || e.goesOn && r.Spec.Mutation == mutation.Cleanup)
+	if !continues && !r.Spec.OfRule() {
+		*e = erasure{began: r.CreatedAt}
+	}
+	e.goesOn = e.goesOn && r.LeftFiles()
+	if e.began != 0 && !e.finished {
+		e.finished = hasErased(r, e.began)
+		if !r.Spec.OfRule() {
+			e.last = r
+		}
+	}
+}
+
+// hasErased reports whether a job proves that no file has a value which was removed before a time.
+func hasErased(r *job.Record, before times.Millis) bool {
+	if r.Spec.Mutation != mutation.Cleanup || r.Result == nil || !r.WentWell() || r.LeftFiles() {
+		return false
+	}
+	oldest := times.Millis(r.Result.Figures.Get(job.FigureUnerasedSince))
+	return r.Result.Figures.Get(job.FigureErasureChecked) > 0 && (oldest == 0 || oldest > before)
+}
+
+// unfinishedErasures returns the tables in which reclaim --erase has stopped short. The jobs are given the newest first.
+func unfinishedErasures(jobs []*job.Record) (list []report.TableFinding) {
+	erasures := map[job.TableKey]*erasure{}
+	for _, r := range slices.Backward(jobs) {
+		key := r.Target.TableKey()
+		if erasures[key] == nil {
+			erasures[key] = &erasure{}
+		}
+		erasures[key].follow(r)
+	}
+	for _, r := range jobs {
+		if e := erasures[r.Target.TableKey()]; e.last == r && !e.finished && r.Result != nil {
+			name := r.Target.DisplayName()
+			found := report.Finding{Severity: report.SeverityWarning, Reason: whyNotErased(r).For(name), SeenAt: r.Result.At, Job: r.ID}
+			list = append(list, report.TableFinding{Table: name, Locator: r.Target.Locator, Finding: found})
+		}
+	}
+	return list
+}
+
+func whyNotErased(last *job.Record) reason.Reason {
+	const unfinished = "an erasure is not finished, so removed values may still be in its files"
+	for _, notice := range last.Result.Notices() {
+		if notice.Code == reason.NotErased {
+			notice.Detail = fmt.Sprintf("%s: %s", unfinished, notice.Text())
+			return notice.Reason
+		}
+	}
+	again := remedy.Lancemaster("reclaim", remedy.Table, "--erase")
+	return reason.NotErased.With(unfinished).Then(remedy.Run("unless the command still runs, repeat it with", again))
+}
+
+// lossyRepairs returns those among jobs, the newest first, that no later one has undone.
+func lossyRepairs(ended []*job.Record) (repairs []*job.Record) {
+	undone := map[job.ID]bool{}
+	for _, r := range ended {
+		switch {
+		case undone[r.ID], r.Result == nil:
+		case r.Spec.Mutation == mutation.Undo && r.WentWell():
+			undone[r.Spec.Undoes.Job] = true
+		case r.Report().HasLost() && len(repairs) < statusRows:
+			repairs = append(repairs, r)
+		}
+	}
+	return repairs
+}
+
+// plannerStatus is empty for a table without one. If it cannot be read, the jobs alone decide.
+func (s *Server) plannerStatus(table job.TableKey) *job.PlannerStatus {
+	record, _ := s.cfg.State.TableRecord(table)
+	return record.PlannerStatus().Clone()
+}
+
+// task is what a job was for.
+type task struct {
+	table    job.TableKey
+	index    string
+	mutation mutation.Kind
+	erasure  bool // the compaction that erases
+	keyOnly  bool
+}
+
+func taskOf(r *job.Record) task {
+	t := task{table: r.Target.TableKey(), index: r.Target.IndexName, mutation: r.Spec.Mutation, keyOnly: r.Spec.Integrity.KeyOnly}
+	t.erasure = t.mutation == mutation.Compact && r.Spec.Erase
+	if t.mutation.Builds() {
+		t.mutation = mutation.Create
+	}
+	return t
+}
+
+// unresolvedFailures returns the failures among jobs, the newest first, after which the same task has not gone well.
+// Only the newest of a rule's successes are kept, so the table's status has a say.
+func unresolvedFailures(ended []*job.Record, statusOf func(job.TableKey) *job.PlannerStatus) (failed []*FailedJob) {
+	mended, newest := map[task]bool{}, map[task]*FailedJob{}
+	for _, r := range ended {
+		t := taskOf(r)
+		if r.Result == nil { // it is open
+			continue
+		}
+		if r.WentWell() {
+			mended[t] = true
+			t.erasure = false // it takes the place of the last ordinary compaction
+			mended[t] = true
+			continue
+		}
+		if r.Result.Reason == job.ReasonCancelled || r.Cancelled != nil {
+			continue
+		}
+		status := statusOf(t.table)
+		backsOff := slices.ContainsFunc(status.Backoffs, func(b job.Backoff) bool {
+			return b.TriedAt == r.CreatedAt && b.Mutation == r.Spec.Mutation && b.Index == t.index
+		})
+		onAll := t
+		onAll.index = ""
+		switch {
+		case t.erasure && status.Erasure.RewrittenAt > r.Result.At, (mended[t] || mended[onAll]) && !backsOff:
+		case newest[t] != nil:
+			newest[t].Times++
+		default:
+			newest[t] = &FailedJob{JobOf(r), 1}
+			failed = append(failed, newest[t])
+		}
+	}
+	return failed
+}

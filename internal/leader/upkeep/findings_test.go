@@ -1,0 +1,106 @@
+package upkeep
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+func (w *world) warned() (codes []reason.Code) {
+	for _, f := range w.service.Summary().Warnings {
+		codes = append(codes, f.Code)
+	}
+	return codes
+}
+
+func (w *world) adopt() {
+	seen := usage.Seen{Learned: []rule.Use{searches("cosine")}}
+	w.must(job.Observe{Header: w.head("learn"), Reports: []usage.Report{{Seen: seen, Table: "lake/t", ID: "first"}}, Adopt: []string{"lake/t"}})
+	w.wait(10 * time.Minute)
+}
+
+func TestARuleOfLearnWarnsUntilItsFirstCleanup(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(3)
+		w.withColumns()
+		w.adopt()
+		found := w.show("t").Findings.Actionable()
+		if !slices.Equal(w.warned(), []reason.Code{reason.VersionsExpire}) || len(found) != 1 || !strings.Contains(found[0].Line(), "keep lake/t --never cleanup") {
+			t.Fatalf("the status warns of %v, and the table has %+v", w.warned(), found)
+		}
+
+		w.wait(9 * day)
+
+		if jobs := w.jobs(); jobs["cleanup t"] == 0 || len(w.warned()) > 0 {
+			t.Errorf("after %v, the status warns of %v", jobs, w.warned())
+		}
+	})
+}
+
+func TestAChosenRetentionIsNoFinding(t *testing.T) {
+	for _, own := range []rule.Rule{{Tables: "lake/t", KeepVersions: times.Duration(7 * day)}, {Tables: "lake/t", Never: []string{"CLEANUP"}}, {Tables: "lake/**"}} {
+		play(t, func(w *world) {
+			measuring(w)
+			w.fill(3)
+			w.withColumns()
+			w.adopt()
+
+			w.keep(own)
+			w.wait(10 * time.Minute)
+
+			if len(w.warned()) > 0 {
+				t.Errorf("under %+v, the status warns of %v", own, w.warned())
+			}
+		})
+	}
+}
+
+func TestASmallTableRaisesNoAlarm(t *testing.T) {
+	for rows, indexes := range map[int64]int{550: 0, 5000: 1} {
+		play(t, func(w *world) {
+			measuring(w)
+			w.write("t", rows)
+			w.withColumns()
+			w.keep(rule.Rule{Tables: "lake/**"})
+			w.scanned("t", "cosine")
+			w.wait(time.Hour)
+
+			w.scanned("t", "cosine")
+
+			if v := w.show("t"); len(v.Health.Indexes) != indexes || v.Condition != report.Healthy || len(v.Findings) > 0 {
+				t.Errorf("%d rows have %d indexes, and are %s with %+v", rows, len(v.Health.Indexes), v.Condition, v.Findings)
+			}
+		})
+	}
+}
+
+func TestTheAlarmOfScansHasTheLastOneAndEndsWithItsInstance(t *testing.T) {
+	play(t, func(w *world) {
+		w.withLearnedIndex("cosine")
+		w.scanned("t", "cosine")
+		w.wait(15 * time.Minute)
+		now := times.MillisOf(time.Now())
+		scans := usage.Searches{Column: "vector", Metric: "cosine", FirstAt: now, LastAt: now, ScannedAt: now}
+		last := usage.Report{Seen: usage.Seen{Searches: []usage.Searches{scans}}, Table: "lake/t", ID: "last"}
+
+		w.service.Reported("s3://lake/t.lance", last, false)
+
+		if f := w.worst().Findings[0]; f.Code != reason.SearchesScan || f.SeenAt != now || !strings.Contains(f.Detail, time.Now().UTC().Format("15:04")) {
+			t.Errorf("at %v, the finding is %+v", time.Now(), f)
+		}
+
+		last.Searches[0].EndedAt = now
+		w.must(job.Observe{Header: w.head("learn"), Reports: []usage.Report{last}})
+		w.wait(time.Minute)
+		w.expectHealthy()
+	})
+}
