@@ -2,8 +2,9 @@ package flow
 
 import (
 	"context"
-	"path"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
@@ -39,9 +40,35 @@ func (l *Learner) judgeFolder(of *Learner) {
 	for _, t := range of.owners {
 		l.folderJudged = l.folderJudged || t != nil
 	}
-	if others := of.result.Elsewhere; len(others) > 0 && !l.folderJudged {
+	if l.folderJudged {
+		return
+	}
+	others := of.result.Elsewhere
+	if len(of.tables) == 0 { // nothing was matched, since the folder has no table or could not be listed
+		others = l.tablesOutside()
+	}
+	if len(others) > 0 {
 		l.folderJudged = true
 		l.unused.Warn("lancemaster: the application queries %s, which is no table in %s, so nothing is learned of it; give learn the folder %s",
-			others[0], l.Folder, path.Dir(others[0]))
+			others[0], l.Folder, filepath.Dir(others[0]))
 	}
+}
+
+// tablesOutside returns the queried tables that are on this machine, unless one is in the folder.
+func (l *Learner) tablesOutside() (others []string) {
+	folder, err := l.unused.ParseFolder(l.Folder)
+	if err != nil {
+		return nil
+	}
+	for _, q := range l.Log.Queries() {
+		table, err := filepath.EvalSymlinks("/" + q.Table)
+		if err != nil || q.Table == "" {
+			continue
+		}
+		if strings.HasPrefix(table+"/", "/"+loggedPath(folder.Resolved())+"/") {
+			return nil
+		}
+		others = append(others, table)
+	}
+	return others
 }

@@ -167,9 +167,11 @@ func TestLearningGoesOnBetweenRuns(t *testing.T) {
 func TestTheWrongFolderIsToldWhileTheServiceRuns(t *testing.T) {
 	t.Parallel()
 	script, _ := filepath.Abs("service.py")
-	for _, flags := range [][]string{{"--yes"}, nil} {
+	empty, other := t.TempDir(), t.TempDir()
+	must(t, os.CopyFS(filepath.Join(other, "items.lance"), os.DirFS("../../../testdata/lance/typed.lance")))
+	for _, wrong := range [][]string{{empty, "--yes"}, {empty}, {other}, {other, "--yes"}} {
 		s := newService(t, "items")
-		args := slices.Concat([]string{"learn", t.TempDir()}, flags, []string{"--", python, "-B", script, s.folder, s.orders})
+		args := slices.Concat([]string{"learn"}, wrong, []string{"--", python, "-B", script, s.folder, s.orders})
 
 		running := programs.Launch(t, "service", nil, programs.Path(t, "lancemaster"), args...)
 
