@@ -96,7 +96,7 @@ func (m *raftMaster) learn() instance {
 func (l instance) lookUp(table string, after time.Duration) {
 	const plan = "[%s DEBUG lance_datafusion_exec::exec] Executing plan:\n    LanceRead: uri=%s/%s.lance/data, projection=[id], num_fragments=9, " +
 		"range_before=None, range_after=None, row_id=false, row_addr=false, full_filter=id = Int64(5), refine_filter=id = Int64(5)\n    \n"
-	fmt.Fprintf(l.Log, plan, apitest.Start.Add(after).Format(time.RFC3339), l.LearnOptions.Folder[1:], table)
+	fmt.Fprintf(l.Log, plan, apitest.Start.Add(after).Format(time.RFC3339), l.Folder[1:], table)
 	l.Log.Pause()
 }
 

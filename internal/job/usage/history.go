@@ -108,24 +108,24 @@ func (h History) Plus(more History) History {
 	}
 	sum := History{From: first - first%millis(step), Step: times.Duration(step)}
 	for _, c := range cells {
-		sum.add(c, periodsApart(first, c.at, step))
+		i := sum.find(c.kind, c.indexed)
+		if i < 0 {
+			i = len(sum.Series)
+			sum.Series = append(sum.Series, Series{Kind: c.kind, Indexed: c.indexed})
+		}
+		sum.Series[i].Counts = addAt(sum.Series[i].Counts, periodsApart(first, c.at, step), c.count)
 	}
 	slices.SortFunc(sum.Series, func(a, b Series) int { return cmp.Compare(a.rank(), b.rank()) })
 	return sum
 }
 
-// add changes the history in place, so it is only for one that is being made.
-func (h *History) add(c cell, period int) {
-	i := h.find(c.kind, c.indexed)
-	if i < 0 {
-		i = len(h.Series)
-		h.Series = append(h.Series, Series{Kind: c.kind, Indexed: c.indexed})
+// addAt adds to the count of a period in place, and extends the counts up to it.
+func addAt(counts []int64, period int, count int64) []int64 {
+	for len(counts) <= period {
+		counts = append(counts, 0)
 	}
-	s := &h.Series[i]
-	for len(s.Counts) <= period {
-		s.Counts = append(s.Counts, 0)
-	}
-	s.Counts[period] = min(s.Counts[period]+c.count, maxCount)
+	counts[period] = min(counts[period]+count, maxCount)
+	return counts
 }
 
 func (s Series) rank() int {
