@@ -55,8 +55,7 @@ func (h *Host) ownJournal(f Folder) (data string, _ *outsideJournal, err error) 
 	if data, err = h.journalOf(f); err != nil || !f.OnDisk() {
 		return data, nil, err
 	}
-	isRoot := os.Geteuid() == 0
-	found, err := os.Lstat(data)
+	_, err = os.Lstat(data)
 	j := &outsideJournal{data: h.outsideJournalOf(f), note: data, heading: rootHeading}
 	switch {
 	case exposedToOthers(f.String()):
@@ -64,9 +63,16 @@ func (h *Host) ownJournal(f Folder) (data string, _ *outsideJournal, err error) 
 		j.heading = syncHeading
 	case !isFile(data):
 		return data, nil, nil
-	case !isRoot:
+	case os.Geteuid() != 0:
 		return "", nil, maintainedByRoot(f, data, "run this command as root")
 	}
+	return h.heedPlace(f, j)
+}
+
+// heedPlace is ownJournal for a journal that belongs outside of its folder. It goes by what is in the journal's usual place.
+func (h *Host) heedPlace(f Folder, j *outsideJournal) (data string, _ *outsideJournal, _ error) {
+	isRoot := os.Geteuid() == 0
+	found, err := os.Lstat(j.note)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return j.data, j, nil
@@ -90,7 +96,7 @@ func (h *Host) ownJournal(f Folder) (data string, _ *outsideJournal, err error) 
 	case ownerOf(found) == 0: // an administrator's link
 		return linkedJournal(j.note)
 	default:
-		return data, nil, h.becomeOwner(f, found)
+		return j.note, nil, h.becomeOwner(f, found)
 	}
 	return j.data, j, err
 }

@@ -134,7 +134,8 @@ func (s *search) work(ctx context.Context) {
 		s.busy++
 		s.mu.Unlock()
 		var more []place
-		if s.skip == nil || !s.skip(next) {
+		next = s.freeIfNamed(next)
+		if !s.isSettled(next) && (s.skip == nil || !s.skip(next)) {
 			more = s.visit(ctx, next)
 		}
 		s.mu.Lock()
@@ -146,12 +147,6 @@ func (s *search) work(ctx context.Context) {
 
 // visit reports a table, and returns where to look next.
 func (s *search) visit(ctx context.Context, p place) (more []place) {
-	if p.tool != nil && s.isNamed(p) {
-		p.tool = nil
-	}
-	if p.tool != nil && p.tool.reported.Load() && !s.leadsToNamed(p) {
-		return nil
-	}
 	t := p.around.describe(p.locator)
 	t.Link = p.link
 	likely := strings.HasSuffix(p.locator, lance.Suffix) || t.Alias != ""
@@ -185,9 +180,7 @@ func (s *search) visit(ctx context.Context, p place) (more []place) {
 		s.report(ctx, p, t)
 		return nil
 	case p.link && !s.follows(p):
-		if t.Aside = linkedFolder; s.named && p.tool == nil {
-			s.read(ctx, p, t)
-		}
+		s.reportLink(ctx, p, t)
 		return nil
 	}
 	return s.descend(ctx, p, listed)
@@ -203,6 +196,14 @@ func (s *search) list(ctx context.Context, p place) (tablefs.Page, error) {
 func (s *search) follows(p place) bool {
 	path, _ := uri.LocalPath(p.locator)
 	return s.follow != nil && s.follow(path)
+}
+
+// reportLink tells a search for names of a link that it does not follow.
+func (s *search) reportLink(ctx context.Context, p place, t Table) {
+	t.Aside = linkedFolder
+	if s.named && p.tool == nil {
+		s.read(ctx, p, t)
+	}
 }
 
 // fail passes a failure on. Many tool folders are closed to all but root, and a search for names wants nothing from them.

@@ -60,14 +60,19 @@ type toolFolder struct {
 	reported atomic.Bool
 }
 
-// isNamed reports whether a place in a tool folder is, or lies in, one that somebody has asked for by name.
-func (s *search) isNamed(p place) bool {
-	return slices.ContainsFunc(s.Named, func(named string) bool {
+// freeIfNamed takes a place out of its tool folder if it is, or lies in, one that somebody has asked for by name.
+func (s *search) freeIfNamed(p place) place {
+	names := func(named string) bool {
 		return uri.Within(named, p.tool.locator) && (uri.Within(p.locator, named) || p.locator == named+lance.Suffix)
-	})
+	}
+	if p.tool != nil && slices.ContainsFunc(s.Named, names) {
+		p.tool = nil
+	}
+	return p
 }
 
-// leadsToNamed reports whether a place has one in it that somebody has asked for by name.
-func (s *search) leadsToNamed(p place) bool {
-	return slices.ContainsFunc(s.Named, func(named string) bool { return uri.Within(named, p.locator) })
+// isSettled reports whether a place is in a tool folder that was reported, and has nothing in it that was asked for by name.
+func (s *search) isSettled(p place) bool {
+	leadsTo := func(named string) bool { return uri.Within(named, p.locator) }
+	return p.tool != nil && p.tool.reported.Load() && !slices.ContainsFunc(s.Named, leadsTo)
 }
