@@ -97,7 +97,10 @@ func (v *visit) supplement() (err error) {
 	if v.version <= 1 || !v.FirstWritten.IsZero() || v.OnlyVersion || !v.rule.Allows(mutation.Cleanup) {
 		return nil
 	}
-	if v.FirstWritten, err = v.written(1); err != nil || !v.FirstWritten.IsZero() {
+	v.FirstWritten, err = paid(v, func(ctx context.Context) (time.Time, error) { // a copy changes the time of its file
+		return v.cfg.Tables.Committed(ctx, v.target, 1, v.scheme)
+	})
+	if err != nil || !v.FirstWritten.IsZero() {
 		return err
 	}
 	before, err := v.written(v.version - 1)

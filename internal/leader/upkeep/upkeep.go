@@ -39,6 +39,7 @@ type Tables interface {
 	Find(ctx context.Context, table, in string) (tables.Found, error)
 	Examine(ctx context.Context, table job.Target) (*lance.Dataset, error)
 	Written(ctx context.Context, table job.Target, version int64, scheme lance.NamingScheme) (time.Time, error)
+	Committed(ctx context.Context, table job.Target, version int64, scheme lance.NamingScheme) (time.Time, error)
 	SegmentBytes(ctx context.Context, table job.Target, uuid string) (int64, error)
 	VectorDefinition(ctx context.Context, table job.Target, uuid string) (lance.Definition, error)
 	List(ctx context.Context, below job.Target, effort discover.Effort) ([]tables.Found, error)

@@ -369,6 +369,11 @@ func (w *world) Written(ctx context.Context, t job.Target, version int64, _ lanc
 	return at, nil
 }
 
+// Committed is the same as Written, since no table here is a copy.
+func (w *world) Committed(ctx context.Context, t job.Target, version int64, scheme lance.NamingScheme) (time.Time, error) {
+	return w.Written(ctx, t, version, scheme)
+}
+
 // SegmentBytes is the same for all segments whose size is in no manifest.
 func (w *world) SegmentBytes(context.Context, job.Target, string) (int64, error) {
 	return segmentBytes, nil
