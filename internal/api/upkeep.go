@@ -68,7 +68,7 @@ func (s *Server) listRules(ctx context.Context, _ *struct{}) (Rules, error) {
 type RulesBody struct {
 	Rules  []rule.Rule `json:"rules,omitzero" doc:"to add, or to put in the place of those for the same tables"`
 	Remove []string    `json:"remove,omitzero" doc:"the patterns of rules to remove"`
-	Forget []string    `json:"forget,omitzero" doc:"the tables, as CATALOG/NAME, of which all observations are removed"`
+	Forget []string    `json:"forget,omitzero" doc:"the tables, as CATALOG/NAME or as patterns, of which all observations are removed"`
 	// Expected keeps two people who change one rule from losing a change.
 	Expected *times.Millis `json:"if_updated_at,omitzero" doc:"refuse if a given rule was last changed at another time; empty: if there is one"`
 

@@ -138,6 +138,8 @@ func BackupHint(r *integrity.Report, o integrity.Options) string {
 	switch {
 	case !r.Plan.Lossy():
 		return ""
+	case len(r.Findings) > 0 && !slices.ContainsFunc(r.Findings, func(f integrity.Finding) bool { return f.Problem != integrity.Stray }):
+		return "none helps; if the copy has another machine's write, repeat that here"
 	case r.Repaired:
 		return "if you have one, undo this repair, and repair again with --from COPY"
 	case o.Copy != "":

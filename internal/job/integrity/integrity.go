@@ -45,6 +45,9 @@ const (
 	DeleteRows = "delete_rows"
 )
 
+// Stray is the problem of a finding about a file of another program, such as a conflict copy.
+const Stray = "stray"
+
 // Options are those of a VERIFY or a REPAIR. A VERIFY plans the repair that has the same options.
 type Options struct {
 	ReadShare float64  `cbor:"1,keyasint,omitzero" json:"read_share,omitzero" doc:"the share of the data and indexes to decode, up to 1; 0: check only the structure"`
