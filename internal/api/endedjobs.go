@@ -1,7 +1,7 @@
 package api
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -15,21 +15,21 @@ import (
 
 // What the jobs that have ended say of their tables: failures, losses and unfinished erasures.
 
-// recentJobs returns the newest ones that a query selects. A rule's routine successes would crowd out the rest, so only the last
-// one of each task is among them.
-func (s *Server) recentJobs(q joblist.Query) ([]*job.Record, error) {
+// recentJobs returns the newest ones that a query selects. A rule's routine successes would crowd out the rest, so they do not count
+// toward the limit, and only the last one of each task is among them.
+func (s *Server) recentJobs(q joblist.Query) (jobs []*job.Record, err error) {
 	seen := map[task]bool{}
 	q.Limit = joblist.MaxPageLimit
 	q.Also = func(r *job.Record) bool {
-		if !r.IsRoutineSuccess() {
-			return true
+		isRoutine := r.IsRoutineSuccess()
+		if !isRoutine || !seen[taskOf(r)] {
+			jobs = append(jobs, r)
 		}
-		isLast := !seen[taskOf(r)]
-		seen[taskOf(r)] = true
-		return isLast
+		seen[taskOf(r)] = seen[taskOf(r)] || isRoutine
+		return !isRoutine
 	}
-	page, err := s.cfg.State.List(q)
-	return page.Jobs, err
+	_, err = s.cfg.State.List(q)
+	return jobs, err
 }
 
 // recentFailures returns those of the last day that no later job has made up for.
@@ -57,38 +57,51 @@ func (s *Server) jobFindings(table job.Target) (list report.Findings, _ error) {
 
 // erasure follows the jobs of one table, the oldest first, to see whether a person's erasure has ended.
 type erasure struct {
-	began    times.Millis // 0: nobody has asked for one
-	last     *job.Record  // its newest job
+	last     *job.Record // its newest job; nil: nobody has asked for one
 	finished bool
+	// rewrittenAt is when the compaction began that the next cleanup completes, or 0. What was removed later is for the next erasure.
+	rewrittenAt times.Millis
 	// goesOn says that the command has compacted the table after the erasure. Its next cleanup then begins no new one.
 	goesOn bool
 }
 
 func (e *erasure) follow(r *job.Record) {
-	if !r.Spec.Erase {
-		e.goesOn = e.goesOn || e.finished && !r.Spec.OfRule() && r.Spec.Mutation == mutation.Compact
-		return
-	}
-	continues := e.began != 0 && (!e.finished || e.goesOn && r.Spec.Mutation == mutation.Cleanup)
-	if !continues && !r.Spec.OfRule() {
-		*e = erasure{began: r.CreatedAt}
-	}
-	e.goesOn = e.goesOn && r.LeftFiles()
-	if e.began != 0 && !e.finished {
-		e.finished = hasErased(r, e.began)
-		if !r.Spec.OfRule() {
-			e.last = r
+	switch {
+	case r.Spec.OfRule():
+		e.finished = e.finished || e.last != nil && hasErased(r, e.last.CreatedAt)
+	case !r.Spec.Erase:
+		e.goesOn = e.goesOn || e.finished && r.Spec.Mutation == mutation.Compact
+	case r.Spec.Mutation == mutation.Compact:
+		*e = erasure{last: r}
+		if r.WentWell() {
+			e.rewrittenAt = r.CreatedAt
 		}
+	case e.goesOn:
+		e.goesOn = r.LeftFiles()
+	case r.LeftFiles():
+		*e = erasure{last: r, rewrittenAt: e.rewrittenAt}
+	default:
+		*e = erasure{last: r, finished: hasErased(r, cmp.Or(e.rewrittenAt, r.CreatedAt)) && holderIn(r).Code == ""}
 	}
 }
 
 // hasErased reports whether a job proves that no file has a value which was removed before a time.
 func hasErased(r *job.Record, before times.Millis) bool {
-	if r.Spec.Mutation != mutation.Cleanup || r.Result == nil || !r.WentWell() || r.LeftFiles() {
+	if r.Spec.Mutation != mutation.Cleanup || !r.Spec.Erase || r.Result == nil || !r.WentWell() || r.LeftFiles() {
 		return false
 	}
 	oldest := times.Millis(r.Result.Figures.Get(job.FigureUnerasedSince))
 	return r.Result.Figures.Get(job.FigureErasureChecked) > 0 && (oldest == 0 || oldest > before)
+}
+
+// holderIn returns what a job that has ended says may still have removed values, or nothing.
+func holderIn(r *job.Record) reason.Reason {
+	for _, notice := range r.Result.Notices() {
+		if notice.Code == reason.NotErased {
+			return notice.Reason
+		}
+	}
+	return reason.Reason{}
 }
 
 // unfinishedErasures returns the tables in which reclaim --erase has stopped short. The jobs are given the newest first.
@@ -113,11 +126,9 @@ func unfinishedErasures(jobs []*job.Record) (list []report.TableFinding) {
 
 func whyNotErased(last *job.Record) reason.Reason {
 	const unfinished = "an erasure is not finished, so removed values may still be in its files"
-	for _, notice := range last.Result.Notices() {
-		if notice.Code == reason.NotErased {
-			notice.Detail = fmt.Sprintf("%s: %s", unfinished, notice.Text())
-			return notice.Reason
-		}
+	if holder := holderIn(last); holder.Code != "" {
+		holder.Detail = unfinished + ": " + holder.Text()
+		return holder
 	}
 	again := remedy.Lancemaster("reclaim", remedy.Table, "--erase")
 	return reason.NotErased.With(unfinished).Then(remedy.Run("unless the command still runs, repeat it with", again))

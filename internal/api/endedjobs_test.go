@@ -36,6 +36,7 @@ func TestAnErasureIsUnfinishedUntilACleanupProvesOtherwise(t *testing.T) {
 		"it was repeated":                    {[]job.Record{rewrite, cleanup(before), rewrite, cleanup(0)}, false},
 		"a rule has finished it":             {[]job.Record{rewrite, ofRule(cleanup(0))}, false},
 		"a second one could not rewrite":     {[]job.Record{rewrite, cleanup(0), cleanup(11)}, true},
+		"a second one is held up as well":    {[]job.Record{rewrite, cleanup(before), rewrite, cleanup(11)}, true},
 		"a rule has its own deadline":        {[]job.Record{ofRule(cleanup(before)), ofRule(rewrite)}, false},
 	} {
 		var newestFirst []*job.Record

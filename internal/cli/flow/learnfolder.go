@@ -54,18 +54,18 @@ func (l *Learner) judgeFolder(of *Learner) {
 	}
 }
 
-// tablesOutside returns the queried tables that are on this machine, unless one is in the folder.
+// tablesOutside returns the queried tables that are on this machine, unless one is in the folder. That may not exist.
 func (l *Learner) tablesOutside() (others []string) {
 	folder, err := l.unused.ParseFolder(l.Folder)
-	if err != nil {
+	if err != nil && strings.Contains(l.Folder, "://") {
 		return nil
 	}
 	for _, q := range l.Log.Queries() {
-		table, err := filepath.EvalSymlinks("/" + q.Table)
-		if err != nil || q.Table == "" {
+		table, missing := filepath.EvalSymlinks("/" + q.Table)
+		if missing != nil || q.Table == "" {
 			continue
 		}
-		if strings.HasPrefix(table+"/", "/"+loggedPath(folder.Resolved())+"/") {
+		if err == nil && strings.HasPrefix(table+"/", "/"+loggedPath(folder.Resolved())+"/") {
 			return nil
 		}
 		others = append(others, table)

@@ -141,6 +141,9 @@ func (r *reclaimer) plan(ctx context.Context) error {
 		tables[i] = t
 		switch found[i].Outcome {
 		case outcomeSkipped:
+			if r.Erase { // a table that is left alone, or a snapshot, may have the values that were to go
+				t.Erasure = &Erasure{forbidden: true}
+			}
 		case outcomeRefused:
 			t.fail(exit.With(exit.Failed, "%s", t.Message))
 		default:

@@ -6,7 +6,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
-	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 // Forgotten says which rules run --forget has removed, which it has kept, and what follows from that.
@@ -16,7 +15,7 @@ func Forgotten(out *output.Page, r flow.RemovedRules) {
 	}
 	RemovedRules(out, r.Before, r.After)
 	for _, kept := range r.After.Rules {
-		if heir, lost := rule.Heir(r.After.Rules, &kept); slices.Contains(r.Kept, kept.Tables) && len(lost) > 0 {
+		if heir, lost := kept.Exposure(r.After.Rules); slices.Contains(r.Kept, kept.Tables) && len(lost) > 0 {
 			out.Printf("kept the rule for %s, since that for %s lacks a protection: %s; name it to remove it\n", kept.Tables, heir, lost[0])
 		}
 	}

@@ -56,7 +56,13 @@ func statusCard(out *output.Page, s *local.Session, status api.Status) {
 	c.Add("last 30 days", cmp.Or(strings.Join(work, ", "), "no rows indexed, and no space freed"))
 	c.Add("recall", text.RecallRange(status.Gains))
 	if sum := status.Summary; sum.Tables > 0 {
-		callLines(out, c, sum.Calls.Uses())
+		totals := sum.Calls.Uses()
+		for i := range totals {
+			if sum.Calls.Tables > 1 && totals[i].Indexed > 0 { // the latest call may be that of a table which needs no index
+				totals[i].IndexedAt = totals[i].LastAt
+			}
+		}
+		callLines(out, c, totals)
 		if others := sum.Tables - sum.Calls.Tables; others > 0 && sum.Calls.Tables > 0 {
 			c.Add("calls", "none observed of "+text.Counted(others, "other table"))
 		}

@@ -1,18 +1,15 @@
 package watch
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 )
@@ -62,7 +59,7 @@ func newGuard(stream *os.File, env []string) *guard {
 
 func identity(file os.FileInfo) string {
 	status, _ := file.Sys().(*syscall.Stat_t)
-	return fmt.Sprintf("%d:%d", uint64(status.Dev), status.Ino) //nolint:unconvert // Dev is signed on macOS.
+	return fmt.Sprintf("%d:%d", uint64(status.Dev), status.Ino) //nolint:unconvert,gosec // Dev is signed on macOS.
 }
 
 // createReport makes a file that any user may write, since a service may drop its privileges. Only its size is ever read.
@@ -90,8 +87,8 @@ func (g *guard) orders() string {
 	return guardVariable + "=" + string(text)
 }
 
-// environment adds the orders and the hooks. Both runtimes start as usual if their hook is gone.
-func (g *guard) environment(ctx context.Context, env []string, program string) []string {
+// environment adds the orders and the hooks.
+func (g *guard) environment(env, argv []string) []string {
 	env = append(slices.Clip(env), g.orders())
 	if g.hooks == "" {
 		return env
@@ -101,32 +98,18 @@ func (g *guard) environment(ctx context.Context, env []string, program string) [
 		path += ":" + own
 	}
 	env = append(env, "PYTHONPATH="+path)
-	if nodeTakesImport(ctx, program) {
-		hook := url.URL{Scheme: "file", Path: filepath.Join(g.hooks, "guard.mjs")}
-		script := url.PathEscape(fmt.Sprintf("await import(%q).catch(() => {})", hook.String()))
-		env = append(env, "NODE_OPTIONS="+strings.TrimSpace(lookup(env, "NODE_OPTIONS")+" --import=data:text/javascript,"+script))
+	if g.suitsNode(env, argv) {
+		hook := strconv.Quote(filepath.Join(g.hooks, "guard.cjs"))
+		env = append(env, "NODE_OPTIONS="+strings.TrimSpace(lookup(env, "NODE_OPTIONS")+" --require "+hook))
 	}
 	return env
 }
 
-// nodeTakesImport reports whether the application's Node.js can load the hook. An old one refuses --import, or with it some scripts.
-func nodeTakesImport(ctx context.Context, program string) bool {
-	const limit = 10 * time.Second
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	if filepath.Base(program) != "node" {
-		program = "node"
-	}
-	cmd := exec.CommandContext(ctx, program, "--version") //nolint:gosec // It is the user's own command.
-	cmd.WaitDelay = time.Second
-	out, _ := cmd.Output() // without a version, the answer is no
-	return takesImport(string(out))
-}
-
-func takesImport(version string) bool {
-	var major, minor int
-	_, _ = fmt.Sscanf(version, "v%d.%d", &major, &minor)
-	return major > 20 || major == 20 && minor >= 10 || major == 18 && minor >= 19
+// suitsNode reports whether Node.js is sure to find its hook, since it does not start otherwise. The temporary folder is cleaned
+// while services run, and the permission model hides all files that it is not told of.
+func (g *guard) suitsNode(env, argv []string) bool {
+	isRestricted := strings.Contains(strings.Join(argv, " ")+lookup(env, "NODE_OPTIONS"), "-permission")
+	return g.hooks != temporaryHooks() && !isRestricted && strconv.CanBackquote(g.hooks)
 }
 
 // lookup returns the value that a child gets for a variable, which is the last one.

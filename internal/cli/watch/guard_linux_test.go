@@ -34,6 +34,8 @@ for step in sys.argv[1:]:
     if step == "worker" and os.fork(): os._exit(os.wait()[1])
     if step == "wait": sys.stdin.read()
 `,
+	"register.js": `require.extensions[".ts"] = () => console.log("its own loader runs");`,
+	"app.ts":      "",
 	"app": `try { process.dlopen({}, "/nowhere/lancedb.linux-x64-gnu.node"); } catch {}
 if (require.main === module) process.stderr.write(process.env.LANCEDB_LOG?.includes("debug") ? process.env.PLAN : "setting: unset\n");
 `,
@@ -175,19 +177,20 @@ func TestNodeLogsNoPlansBehindARedirection(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it needs Node.js")
 	}
-	s := startService(t, `node app; node app 2>log; rm "$TEST_HOOKS/guard.mjs"; node -p '"starts without its hook"'`)
+	s := startService(t, `node app; node app 2>log; node -r ./register.js app.ts`)
 
 	stdout, stderr, _ := s.end(t)
 
-	equal(t, stdout, "starts without its hook\nplans: 1\n")
+	equal(t, stdout, "its own loader runs\nplans: 1\n")
 	equal(t, stderr, unseenWarning+"\n")
 	equal(t, s.log(), "setting: unset\n")
 }
 
-func TestOldNodeGetsNoHook(t *testing.T) {
-	for version, want := range map[string]bool{"": false, "v12.22.9": false, "v18.18.2": false, "v18.19.0": true, "v20.9.0": false, "v22.0.0\n": true} {
-		equal(t, takesImport(version), want)
-	}
+func TestNodeGetsNoHookThatItMightNotFind(t *testing.T) {
+	lasting := &guard{hooks: "/run/hooks"}
+	equal(t, lasting.suitsNode(nil, []string{"node", "app"}), true)
+	equal(t, lasting.suitsNode(nil, []string{"node", "--permission", "app"}), false)
+	equal(t, (&guard{hooks: temporaryHooks()}).suitsNode(nil, []string{"node", "app"}), false)
 }
 
 func TestHooksNeedAFolderThatOthersCannotWrite(t *testing.T) {

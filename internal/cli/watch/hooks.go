@@ -11,13 +11,13 @@ import (
 	"syscall"
 )
 
-//go:embed guard/sitecustomize.py guard/guard.mjs
+//go:embed guard/sitecustomize.py guard/guard.cjs
 var hooks embed.FS
 
 // hookFolders returns the places for the hooks, the best one first. Those of root are readable for the users that its services
 // become. The temporary folder comes last, since it is cleaned while services run.
 var hookFolders = func() []string {
-	temporary := filepath.Join(os.TempDir(), fmt.Sprintf("lancemaster-hooks-%d", os.Geteuid()))
+	temporary := temporaryHooks()
 	if os.Geteuid() == 0 {
 		return []string{"/run/lancemaster-hooks", temporary}
 	}
@@ -25,6 +25,10 @@ var hookFolders = func() []string {
 		return []string{filepath.Join(cache, "lancemaster", "hooks"), temporary}
 	}
 	return []string{temporary}
+}
+
+func temporaryHooks() string {
+	return filepath.Join(os.TempDir(), fmt.Sprintf("lancemaster-hooks-%d", os.Geteuid()))
 }
 
 // installHooks writes the hooks into a folder, unless they are there. The application runs what it finds there, so no other

@@ -39,7 +39,7 @@ func Run(ctx context.Context, argv []string, stdin io.Reader, stdout, stderr io.
 	}
 	guard := newGuard(log.writer, env)
 	defer guard.close()
-	env = guard.environment(ctx, env, argv[0])
+	env = guard.environment(env, argv)
 
 	showsPlans := planlog.AsksForPlans(os.Environ())
 	standby := startStandby(log.reader, stderr, showsPlans, guard.Report)

@@ -48,7 +48,7 @@ func KeepCommand(table string) remedy.Command {
 
 // VersionsExpire says that a rule which learn has made deletes the versions of its table after a retention, and how to keep them.
 func VersionsExpire(r *rule.Rule, retention times.Duration) reason.Reason {
-	why := reason.VersionsExpire.Withf("the rule from learn compacts the table, and deletes versions older than %s for good; its first cleanup waits for a day",
+	why := reason.VersionsExpire.Withf("the rule from learn compacts the table, and deletes versions older than %s for good; its first cleanup waits for at least a day",
 		retention.InDays())
 	never := strings.ToLower(strings.Join(append(slices.Clip(r.Never), mutation.Cleanup.String()), ","))
 	return why.Then(remedy.Run("if you need those versions, choose a --keep-versions, or keep all with", remedy.Lancemaster("keep", r.Tables, "--never", never)))

@@ -26,7 +26,7 @@ func Forgetting(rules []Rule, patterns []string) (removed, kept []string) {
 	}
 	slices.SortFunc(inside, widerFirst) // one that is kept may take over from the next
 	for _, r := range inside {
-		if _, lost := Heir(staying, &r); len(lost) > 0 && !r.IsImplied() {
+		if _, lost := r.Exposure(staying); len(lost) > 0 && !r.IsImplied() {
 			staying = append(staying, r)
 			kept = append(kept, r.Tables)
 		} else {
@@ -34,6 +34,21 @@ func Forgetting(rules []Rule, patterns []string) (removed, kept []string) {
 		}
 	}
 	return removed, kept
+}
+
+// Exposure is [Heir] for any of the rule's tables: it also returns a rule that may take over only some of them.
+func (r *Rule) Exposure(rules []Rule) (tables string, lost []string) {
+	heir, lost := Heir(rules, r)
+	if len(lost) > 0 || r.Table() != "" {
+		return heir, lost
+	}
+	for _, other := range Written(rules) {
+		isBetween := MoreSpecific(r.Tables, other.Tables) && (heir == "" || MoreSpecific(other.Tables, heir))
+		if lost := other.Lacks(r); isBetween && MayShareTables(r.Tables, other.Tables) && len(lost) > 0 {
+			return other.Tables, lost
+		}
+	}
+	return heir, nil
 }
 
 // liesWithin reports whether a wider pattern fits all tables of the rule.

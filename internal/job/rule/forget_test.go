@@ -27,3 +27,13 @@ func TestForgetting(t *testing.T) {
 		}
 	}
 }
+
+func TestForgettingKeepsAProtectionAgainstARuleThatOverlaps(t *testing.T) {
+	rules := []Rule{{Tables: "local/*/events"}, {Tables: "local/logs/*", Never: []string{"CLEANUP"}}}
+
+	removed, kept := Forgetting(rules, []string{"local/logs/**"})
+
+	if len(removed) > 0 || !slices.Equal(kept, []string{"local/logs/*"}) {
+		t.Errorf("it removes %q and keeps %q", removed, kept)
+	}
+}

@@ -86,7 +86,7 @@ func (f *Finder) ClonesAgain(ctx context.Context, locator string, options map[st
 		if p.trusted && lance.CodeOf(err) == lance.DatasetMissing {
 			return false
 		}
-		s.fail(p, err)
+		s.failed(p.locator, err)
 		var plain proof
 		var proven bool
 		if err == nil && strings.HasSuffix(p.locator, lance.Suffix) { // the search looks into any other folder, too

@@ -207,8 +207,9 @@ func (s *search) reportLink(ctx context.Context, p place, t Table) {
 }
 
 // fail passes a failure on. Many tool folders are closed to all but root, and a search for names wants nothing from them.
+// A search for clones passes over a closed one only if no person has made it.
 func (s *search) fail(p place, err error) {
-	if p.tool == nil || !s.named && !lance.AccessDenied(err) {
+	if p.tool == nil || !s.named && (!lance.AccessDenied(err) || p.tool.mayHaveClones()) {
 		s.failed(p.locator, err)
 	}
 }

@@ -19,6 +19,8 @@ import (
 var (
 	// keepsCopies matches a name that is marked as special, and has a word for what such a folder keeps.
 	keepsCopies = regexp.MustCompile(`(?i)^[.#@$~](.*[^a-z])?(snap|snapshots?|recycle|recycler|recyclebin|trash|trashes|backups?)([^a-z].*)?$`)
+	// ofSystem matches those of these names that file systems, file servers and desktops give, and that no person chooses.
+	ofSystem = regexp.MustCompile(`(?i)^[.#@$~](snap|snapshots?|recently-snapshot|recycle|recycle\.bin|trash|trash-\d+|trashes)$`)
 	// ofTool matches the other names that tools give their folders.
 	ofTool = regexp.MustCompile(`(?i)^(` + strings.Join([]string{
 		`\.(git|hg|svn|bzr|jj|dvc)`,
@@ -37,11 +39,21 @@ var copiesOfTool = reason.TableSkipped.With("it holds a tool's copies of tables,
 
 // IsToolFolder reports whether the folder at a locator or a path is one.
 func IsToolFolder(folder string) bool {
-	name := uri.UnescapePath(folder[strings.LastIndexByte(folder, '/')+1:])
+	name := baseName(folder)
 	if strings.HasSuffix(name, lance.Suffix) {
 		return false
 	}
 	return keepsCopies.MatchString(name) || ofTool.MatchString(name) || strings.HasSuffix(folder, desktopTrash)
+}
+
+// mayHaveClones reports whether a person may have made the folder, and put a clone into it.
+func (f *toolFolder) mayHaveClones() bool {
+	name := baseName(f.locator)
+	return keepsCopies.MatchString(name) && !ofSystem.MatchString(name)
+}
+
+func baseName(folder string) string {
+	return uri.UnescapePath(folder[strings.LastIndexByte(folder, '/')+1:])
 }
 
 // ToolFolderAround returns the innermost tool folder below a root that a locator is in or at, or nothing.

@@ -87,3 +87,22 @@ func TestAClosedToolFolderFailsNoSearch(t *testing.T) {
 		}
 	}
 }
+
+func TestAClosedFolderThatAPersonMayHaveMadeLeavesADoubtOfClones(t *testing.T) {
+	for name, want := range map[string]bool{".backups": true, "@my-snapshots": true, ".snapshot": false, "#recycle": false, "lost+found": false} {
+		var doubts bool
+		s := &search{failed: func(string, error) { doubts = true }}
+
+		s.fail(place{locator: "file:///lake"}.inTool(name), fs.ErrPermission)
+
+		if doubts != want {
+			t.Errorf("%s leaves a doubt: %t", name, doubts)
+		}
+	}
+}
+
+func (p place) inTool(name string) place {
+	p.locator = uri.Below(p.locator, name)
+	p.tool = &toolFolder{locator: p.locator}
+	return p
+}

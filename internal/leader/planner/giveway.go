@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
 // A learned index gives way to the application's own. LanceDB's create_index and create_scalar_index replace an index with the
@@ -47,7 +48,11 @@ func successor(x lance.Index, d *lance.Dataset) string {
 func (p *planner) dropSuperseded() []Chore {
 	for _, x := range p.Manifest.Indexes {
 		isNamed := slices.ContainsFunc(p.Rule.Indexes, func(named rule.Index) bool { return named.Name == x.Name })
-		if other := successor(x, p.Manifest); other != "" && !isNamed {
+		other := successor(x, p.Manifest)
+		if other == "" || isNamed {
+			continue
+		}
+		if empty, _ := health.CoversNothing(p.Manifest, other); !empty { // else searches would scan until it has its rows
 			return p.dropIndex(x.Name, other+" takes its place", "searches would use it instead of "+other)
 		}
 	}

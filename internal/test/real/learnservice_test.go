@@ -169,7 +169,7 @@ func TestTheWrongFolderIsToldWhileTheServiceRuns(t *testing.T) {
 	script, _ := filepath.Abs("service.py")
 	empty, other := t.TempDir(), t.TempDir()
 	must(t, os.CopyFS(filepath.Join(other, "items.lance"), os.DirFS("../../../testdata/lance/typed.lance")))
-	for _, wrong := range [][]string{{empty, "--yes"}, {empty}, {other}, {other, "--yes"}} {
+	for _, wrong := range [][]string{{empty, "--yes"}, {filepath.Join(empty, "misspelled")}, {other}, {other, "--yes"}} {
 		s := newService(t, "items")
 		args := slices.Concat([]string{"learn"}, wrong, []string{"--", python, "-B", script, s.folder, s.orders})
 

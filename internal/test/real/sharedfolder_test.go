@@ -61,6 +61,30 @@ func TestAConflictCopyNeedsAttentionUntilItIsSetAside(t *testing.T) {
 	f.script("look")
 }
 
+func TestAnErasureIsUnfinishedWhileATagOrASnapshotRemains(t *testing.T) {
+	t.Parallel()
+	f := newSharedFolder(t, "kept")
+	edit := func(statements string) {
+		if r := programs.Run(t, nil, python, "-c", "import lance, sys; ds = lance.dataset(sys.argv[1]); "+statements, f.table); r.Code != 0 {
+			t.Fatal(r)
+		}
+	}
+	status := func() string { return programs.Run(t, nil, programs.Path(t, "lancemaster"), "status", f.dir).Stdout }
+	edit("ds.tags.create('kept', ds.version); ds.delete('id = 1')")
+
+	f.says(3, "the tag", "reclaim", "--erase", "--yes")
+	if said := status(); !strings.Contains(said, "an erasure is not finished") || strings.Contains(said, "Nothing needs attention") {
+		t.Errorf("the status is:\n%s", said)
+	}
+
+	must(t, os.CopyFS(f.dir+"/.snapshot/items.lance", os.DirFS(f.table)))
+	edit("ds.tags.delete('kept')")
+	f.says(3, "Erased 1 of 2", "reclaim", "--erase", "--yes")
+	if said := status(); strings.Contains(said, "NOT_ERASED") {
+		t.Errorf("the status is:\n%s", said)
+	}
+}
+
 // The steps are those of the manual.
 func TestLeaving(t *testing.T) {
 	t.Parallel()

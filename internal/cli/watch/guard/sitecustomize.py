@@ -1,7 +1,7 @@
 """Keeps Lance's plans, which contain filter values, out of any stderr that `lancemaster learn` does not read.
 
 Python loads this file at its start, through PYTHONPATH. Lance reads its log settings once, when its library is
-loaded, so they are put back just before that if stderr has been redirected. guard.mjs does the same for Node.js.
+loaded, so they are put back just before that if stderr has been redirected. guard.cjs does the same for Node.js.
 """
 
 import os

@@ -120,7 +120,7 @@ class Holders:
         tags = {name: tag["version"] for name, tag in ds.tags.list().items() if not tag.get("branch")}
         if names := [name for name, version in tags.items() if version in holding]:
             yield holder(
-                f"{listed('the tag', names)} may keep removed values", "delete it, or move it to a new version"
+                f"{listed('the tag', names)} may keep removed values", "delete the tag, or move it to a new version"
             )
         if names := [name for name, (path, first) in self.bases() if self.inherits(removal, path, first)]:
             yield holder(f"{listed('the branch', names)} may keep removed values", "delete it")

@@ -2,10 +2,12 @@
 //
 // Node.js loads this file at its start, through NODE_OPTIONS. It cannot redirect its own stderr later, so the log settings are
 // put back at once. sitecustomize.py does the same for Python.
-import { constants, fstatSync, openSync, writeSync } from "node:fs";
-import { basename } from "node:path";
+//
+// It is CommonJS, since --import would send the application's own entry file through the loader of ES modules.
+const { constants, fstatSync, openSync, writeSync } = require("node:fs");
+const { basename } = require("node:path");
 
-const orders = JSON.parse(process.env.PLAN_LOG_GUARD ?? "null");
+const orders = JSON.parse(process.env.PLAN_LOG_GUARD || "null");
 
 function stderrIdentity() {
   const status = fstatSync(2, { bigint: true });
