@@ -70,7 +70,8 @@ func TestAnErasureIsUnfinishedWhileATagOrASnapshotRemains(t *testing.T) {
 		}
 	}
 	status := func() string { return programs.Run(t, nil, programs.Path(t, "lancemaster"), "status", f.dir).Stdout }
-	edit("ds.tags.create('kept', ds.version); ds.delete('id = 1')")
+	must(t, os.Remove(f.table+"/data/orphan.lance")) // it would pass for a write in flight
+	edit("ds.tags.create('kept', ds.version); ds.delete('id % 2 = 0')")
 
 	f.says(3, "the tag", "reclaim", "--erase", "--yes")
 	if said := status(); !strings.Contains(said, "an erasure is not finished") || strings.Contains(said, "Nothing needs attention") {
