@@ -59,8 +59,11 @@ func newGuard(stream *os.File, env []string) *guard {
 
 func identity(file os.FileInfo) string {
 	status, _ := file.Sys().(*syscall.Stat_t)
-	return fmt.Sprintf("%d:%d", uint64(status.Dev), status.Ino) //nolint:unconvert,gosec // Dev is signed on macOS.
+	return fmt.Sprintf("%d:%d", unsigned(status.Dev), status.Ino)
 }
+
+// unsigned converts the number of a device, which is signed on macOS.
+func unsigned[T int32 | uint64](device T) uint64 { return uint64(device) }
 
 // createReport makes a file that any user may write, since a service may drop its privileges. Only its size is ever read.
 func (g *guard) createReport(folder string) error {
