@@ -39,7 +39,7 @@ func browseForTheGain(t *testing.T) {
 	b.open("/tables/local/products")
 	b.holds(fmt.Sprintf(`%s("scanned", %d)`, hasBars, bars)) // the page refreshes itself
 	c.resume()
-	for _, index := range []string{"vector_idx", "title_idx", "id_idx"} {
+	for _, index := range []string{"vector_idx", "title_learned_fts", "id_idx"} {
 		b.holds(fmt.Sprintf(`document.getElementById("drop-%s") !== null`, index))
 	}
 	b.holds(fmt.Sprintf(`%s("used an index", %d)`, hasBars, bars))
@@ -53,7 +53,7 @@ func browseForTheGain(t *testing.T) {
 	b.holds(hasBars + `("scanned", 2) && ` + hasBars + `("used an index", 2)`) // its periods may have merged since
 	b.holds(painted + `("scanned") && ` + painted + `("indexed")`)
 	b.holds(`[...document.querySelectorAll("#calls .plot")].map((plot) => JSON.parse(plot.dataset.chart).marks.flatMap((m) => m.label ?? [])[0]).join() ===
-		"vector_idx built,title_idx built,id_idx built"`)
+		"vector_idx built,title_learned_fts built,id_idx built"`)
 	b.lookAt("gain")
 	b.keepPicture("calls", chromedp.Screenshot("#calls"))
 	b.point("#calls .u-over")
