@@ -68,7 +68,7 @@ func (m *raftMaster) journaled() (seen usage.Table) {
 	return seen
 }
 
-// lead starts maintenance anew, as after a failover.
+// lead restarts maintenance, as after a failover.
 func (m *raftMaster) lead(term uint64) {
 	m.Config.Upkeep.Stop()
 	if err := m.Config.Upkeep.Start(m.t.Context(), term); err != nil {

@@ -24,6 +24,8 @@ func TestLearnedIndexesGiveWayToTheApplicationsOwn(t *testing.T) {
 	}
 	ours, theirs := on("text_learned_fts", indextype.Inverted), on("text_idx", indextype.Inverted)
 	ngram := on("text_learned_ngram", indextype.NGram)
+	untrained := theirs
+	untrained.Covers = roaring.New()
 	undone := &job.PlannerStatus{Holds: []job.Hold{{Mutation: mutation.Create, Index: "text_idx", Column: "text"}}}
 	for name, c := range map[string]struct {
 		use    rule.Use
@@ -45,6 +47,9 @@ func TestLearnedIndexesGiveWayToTheApplicationsOwn(t *testing.T) {
 		"another type is no successor":      {use: contains, has: []lance.Index{ngram, theirs}},
 		"an NGRAM goes, too": {
 			use: contains, has: []lance.Index{ngram, on("text_idx", indextype.NGram)}, want: []string{"DROP text_learned_ngram"},
+		},
+		"ours stays until theirs has rows": {
+			use: searched, has: []lance.Index{ours, untrained},
 		},
 		"one that the rule names stays": {
 			use: searched, has: []lance.Index{ours, theirs}, rule: rule.Rule{Indexes: []rule.Index{{Column: "text", Name: ours.Name}}},
