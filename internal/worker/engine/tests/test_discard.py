@@ -219,7 +219,7 @@ def test_a_compaction_leaves_no_rows_in_the_folder_of_a_dropped_table(uri, monke
         new = {file.path for fragment in result.new_fragments for file in fragment.files}
         shutil.rmtree(Path(uri, "_versions"))
         for path in [path for path in Path(uri).glob("*/**/*") if path.is_file() and path.name not in new]:
-            path.unlink()
+            path.unlink(missing_ok=True)  # a thread of the job may just be renaming its list of drafts
         return result
 
     monkeypatch.setattr(CompactionTask, "execute", write_after_the_drop)
