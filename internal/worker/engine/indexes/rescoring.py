@@ -41,7 +41,7 @@ def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[Message]:
     halved = not scores.doubling_tolerated(job.request, recipe.type)  # by the application's LanceDB
     by_lancedb = job.request.get("metric_is_sent") and not job.request.get("exact_distances")  # as it was seen
     if scores.doubled(recipe.type, replace(space, metric=metric)) and halved and not was_doubled and not by_lancedb:
-        what = "LanceDB gets cosine distances from this index, but a search through pylance gets twice those"
+        what = "this index returns correct cosine distances through LanceDB, but doubled ones through pylance"
         yield note(Reason.SCORES_CHANGE, what, "if you search through pylance, halve _distance")
 
 
@@ -61,7 +61,7 @@ def other_metric(job: Job, before: Space, metric: str, replaces: bool) -> Iterat
         yield note(Reason.SCORES_CHANGE, what, "check thresholds on _distance")
     elif before.metric == unindexed(replace(before, metric="l2")).metric:
         yield Message(
-            Reason.SCORES_CHANGE, what, f"if your application sends none, rebuild with --metric {before.metric}"
+            Reason.SCORES_CHANGE, what, f"if your searches set no metric, rebuild with --metric {before.metric}"
         )
     else:
         yield Message(Reason.SCORES_CHANGE, what, "check thresholds on _distance")

@@ -69,7 +69,7 @@ def allows_bloom_filter(job: Job, ds: LanceDataset) -> bool:
 
 def stands_in(harm: str) -> Message:
     """Say why a column has got a BLOOMFILTER."""
-    what = f"it is a BLOOMFILTER, which serves = and IN, and which upserts ignore; with a BTREE, {harm}"
+    what = f"the index is a BLOOMFILTER, which speeds up = and IN but not upserts; with a BTREE, {harm}"
     return note(Reason.WRITES_SCAN, what)
 
 

@@ -46,7 +46,7 @@ class Trainer:
             return wanted
         rate = min(wanted, max(LEAST_RATE, fitting // centroids))
         if rate < min(wanted, LOW_RATE):
-            what = f"it was trained on only {rate} rows for each centroid, which can make searches slower or less exact"
+            what = f"the index was trained on only {rate} rows per centroid, so searches can be slower or less exact"
             cure = "to train on more, raise --job-memory and rebuild it"
             self.job.warnings.append(Message(Reason.BUILD_LIMITED, what, cure))
         return rate

@@ -210,7 +210,7 @@ class Run:
         carried = f", and carried over {counted(tally.carried, 'deleted row')}" if tally.carried else ""
         done = f"rewrote {counted(len(tally.removed), 'fragment')} into {tally.added:,}{carried}"
         if (paused := writers.of(self.job).paused) >= NOTICED:
-            done += f", after {paused:.0f} s of waiting for a writer's pause, which lancemaster hold would spare"
+            done += f", after {paused:.0f} s of waiting for a writer's pause, which lancemaster hold would avoid"
         return [done] if tally.removed else []
 
     def cause(self) -> str:

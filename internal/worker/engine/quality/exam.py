@@ -96,7 +96,7 @@ class Exam:
             if fieldpaths.spelled(space.ds, name).lower() not in tested:
                 yield Message(Reason.NOT_CHECKED, f"no filter on {name} could be tested, so only other filters were")
         if not budget.current().caches(found.get("cold_bytes", 0)):
-            what = "the query times are too long, since the job had no room to cache the index"
+            what = "the query times are overstated, since the job had no room to cache the index"
             yield Message(Reason.NOT_CHECKED, what)
         if space.segments:
             what = "the column has several vector indexes, and a search uses only one"
@@ -106,7 +106,7 @@ class Exam:
                 "the table is used with a Lance before 11 (lancedb 0.38), which gets a lower recall from HNSW than "
                 "was measured here"
             )
-            yield Message(Reason.READER_TOO_OLD, what, "upgrade it, or rebuild the index with --recall")
+            yield Message(Reason.READER_TOO_OLD, what, "upgrade the application, or rebuild the index with --recall")
 
     def options(self, ds: LanceDataset, index: IndexDescription, enough: float, least: int = 1) -> list[QueryOptions]:
         """Try at least so many query options on a vector index, and more until their recall is enough."""
@@ -138,11 +138,12 @@ class Exam:
         found["filter_options"] = options.best(tried)
         faults = [f"recall is {share(worst['recall'])} under a filter that keeps {worst['filter']}"] if low else []
         if infinite:
-            faults.append("hits have an infinite _distance where fewer rows pass a filter than the limit")
+            faults.append("hits have an infinite _distance if fewer rows match the filter than the limit asks for")
         what = f"{', and '.join(faults)}; {options.advice(tried, 0)}"
         cure = "with --filter COLUMN, the worker chooses an index that needs no query options"
         warning = Message(Reason.INDEX_UNSUITED, what, "" if self.job.request.get("filter_columns") else cure)
         if self.job.is_unfiltered:  # so this is what was asked for
-            gain = f"a search with an empty cache reads about {size(found['cold_bytes'])}, since none has a filter"
-            warning = note(Reason.INDEX_UNSUITED, f"{gain}; with one, {what}")
+            cold = size(found["cold_bytes"])
+            gain = f"the index was built for searches without a filter, which read about {cold} with an empty cache"
+            warning = note(Reason.INDEX_UNSUITED, f"{gain}. Filtered searches do worse: {what}")
         found.setdefault("notices", []).append(warning)

@@ -34,11 +34,15 @@ class Bug(NamedTuple):
     since: Version = ()
 
 
-DOUBLE_HITS = "its merge_insert of only some columns can make searches return rows twice"
+DOUBLE_HITS = "the application's merge_insert of only some columns can make searches return rows twice"
 STALE_TEXT = Bug(DOUBLE_HITS, partial_upserts.evidence, fixed_in=(6, 0))
 STALE_VECTORS = Bug(DOUBLE_HITS, partial_upserts.evidence, partial_upserts.FIXED_IN)
-FAILED_SEARCHES = Bug("its optimize() can make searches fail", own_optimize.evidence, fixed_in=(4, 0), since=(3, 0))
-HIDDEN_ROWS = Bug("its optimize() can hide rows from searches", own_optimize.evidence, own_optimize.FIXED_IN)
+FAILED_SEARCHES = Bug(
+    "the application's optimize() can make searches fail", own_optimize.evidence, fixed_in=(4, 0), since=(3, 0)
+)
+HIDDEN_ROWS = Bug(
+    "the application's optimize() can hide rows from searches", own_optimize.evidence, own_optimize.FIXED_IN
+)
 
 
 def bugs_of(reader: Version, ds: LanceDataset, index_type: str) -> list[Bug]:

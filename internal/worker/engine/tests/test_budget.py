@@ -97,5 +97,5 @@ def test_a_smaller_training_sample_is_reported_and_not_inherited(uri, monkeypatc
     with mock.patch.object(IndicesBuilder, "train_ivf", autospec=True, side_effect=IndicesBuilder.train_ivf) as train:
         (found,) = run(asked)["measurements"]
     assert train.call_args.kwargs["sample_rate"] == 20
-    assert any("only 20 rows for each centroid" in warning for warning in warnings_of(found))
+    assert any("only 20 rows per centroid" in warning for warning in warnings_of(found))
     assert lance.dataset(uri).describe_indices()[0].details["runtime_hints"]["lance.ivf.sample_rate"] == "256"

@@ -67,7 +67,7 @@ def test_cosine_distances_are_those_of_the_applications_lancedb(uri, kind):
     seen, exact = errors(uri, "cosine")
     assert seen.sum() == pytest.approx(exact.sum(), rel=0.1), "pylance is fixed, and the correction can go"
     assert found["distance_relative_error"] < 0.2
-    assert any("through pylance gets twice" in warning for warning in warnings_of(found))
+    assert any("doubled ones through pylance" in warning for warning in warnings_of(found))
     old = measured(checked(uri, oldest_reader="8.0.0"))
     assert (old["distance_scale"], "times the exact" in old["wrong"]) == (pytest.approx(2, abs=0.1), True)
     rebuilt = measured(named(uri, "IVF_FLAT", "REPLACE", oldest_reader="8.0.0"))
