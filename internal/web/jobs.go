@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // jobList is what a list of jobs shows.
@@ -60,7 +61,8 @@ func (jobs) refresh() int { return often }
 func (d jobs) Filters() (list []choice) {
 	for _, state := range []string{"", "failed", "RUNNING", "PENDING", "COMMITTED", "NOT_COMMITTED", "UNKNOWN"} {
 		list = append(list, choice{
-			Label: capital(cmp.Or(lower(state), "all")), Link: link("/jobs", "state", state, "search", d.Search, "table", d.Table), Current: strings.EqualFold(state, d.State),
+			Label: safetext.Capital(cmp.Or(lower(state), "all")), Link: link("/jobs", "state", state, "search", d.Search, "table", d.Table),
+			Current: strings.EqualFold(state, d.State),
 		})
 	}
 	return list

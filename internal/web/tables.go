@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -84,7 +85,7 @@ func (l tableList) Filters() (list []choice) {
 	for _, c := range append([]report.Condition{""}, report.Conditions...) {
 		q, n := l.Query, l.Summary.Conditions[c]
 		q.Condition, q.Offset = c, 0
-		f := choice{Label: capital(c.Words()), Link: tablesLink(q), Current: c == l.Condition}
+		f := choice{Label: safetext.Capital(c.Words()), Link: tablesLink(q), Current: c == l.Condition}
 		if c == "" {
 			f.Label, n = "Under a rule", l.Summary.Tables
 		}

@@ -35,7 +35,7 @@ func (s *site) words() template.FuncMap {
 		"wrap":     wrap,
 		"lower":    lower,
 		"upper":    strings.ToUpper,
-		"capital":  capital,
+		"capital":  safetext.Capital,
 		"quoted":   safetext.Quoted,
 		"join":     strings.Join,
 		"has":      slices.Contains[[]string],
@@ -115,12 +115,6 @@ func size(n int64) string {
 }
 
 func lower(v any) string { return strings.ToLower(strings.ReplaceAll(fmt.Sprint(v), "_", " ")) }
-
-// capital begins one of our own texts with a capital letter.
-func capital(s string) string {
-	n := min(len(s), 1)
-	return strings.ToUpper(s[:n]) + s[n:]
-}
 
 var (
 	longWord = regexp.MustCompile(`\S{21,}`)

@@ -28,6 +28,12 @@ func Upper(s string) string {
 	}, s)
 }
 
+// Capital begins one of our own texts with a capital letter.
+func Capital(s string) string {
+	n := min(len(s), 1)
+	return Upper(s[:n]) + s[n:]
+}
+
 // IsAlnum reports whether b is an ASCII letter or digit.
 func IsAlnum(b byte) bool {
 	return 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || '0' <= b && b <= '9'
