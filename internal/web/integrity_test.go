@@ -40,7 +40,7 @@ func TestButtonsVerifyRepairAndUndoATableThatDoesNotOpen(t *testing.T) {
 	b.see("/jobs", 200, `class="state bad">damaged`)
 	b.see("/tables/lake/items", 200, `class="red">a manifest is empty`, `href="/jobs/1">see the repair`)
 
-	b.see("/jobs/1", 200, "<dd>DAMAGED", "I accept this plan: the changes of 1 unreadable commit are lost", "--from COPY")
+	b.see("/jobs/1", 200, "<dd>DAMAGED", "I accept this plan: the changes of 1 commit are lost", "--from COPY")
 	b.lacks("/do/undo", "no row is lost")
 	repair := b.form("/do/repair", "job")
 	b.send("/do/repair", repair, 400, "tick the box")

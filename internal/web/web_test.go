@@ -196,10 +196,10 @@ func TestPages(t *testing.T) {
 	b.send("/do/optimize", url.Values{"table": {"file://" + b.root + "/behind.lance"}}, 200, "<h1>Job 2", "pending")
 	b.send("/do/drop", url.Values{"table": {"file://" + b.root + "/indexed.lance"}, "index": {"id_btree"}}, 200, "<h1>Job 3", "id_btree", "pending")
 	b.send("/do/create", url.Values{"table": {locator}, "column": {"nope"}}, 400, "has no column", "What to do")
-	b.send("/do/create", url.Values{"table": {locator}, "column": {"vec"}, "metric": {"cosine"}}, 200, "<h1>Job 4", "get l2 now, and will get cosine", `href="/jobs/4">Continue`)
+	b.send("/do/create", url.Values{"table": {locator}, "column": {"vec"}, "metric": {"cosine"}}, 200, "<h1>Job 4", "will return cosine distances instead of l2", `href="/jobs/4">Continue`)
 	b.see("/jobs/4", 200, "metric=cosine")
 	b.send("/do/anything", nil, 404)
-	b.send("/do/keep", url.Values{"tables": {"lake/typed"}, "indexes": {"id:btree, title:fts"}, "lag": {"5m"}, "back": {"/tables/lake/typed"}}, 200, "lag 5m", "index on id BTREE, index on title INVERTED")
+	b.send("/do/keep", url.Values{"tables": {"lake/typed"}, "indexes": {"id:btree, title:fts"}, "lag": {"5m"}, "back": {"/tables/lake/typed"}}, 200, "index new rows within 5m", "index on id BTREE, index on title INVERTED")
 	b.send("/do/forget", url.Values{"tables": {"lake/typed"}, "back": {"//elsewhere.example/"}}, 200, "<h1>Overview</h1>")
 }
 
@@ -213,7 +213,7 @@ func TestGoalsInForms(t *testing.T) {
 	form.Set("filters", "id, di")
 	b.send("/do/create", form, 400, "no column", "choose one of")
 	form.Set("filters", "id")
-	b.send("/do/create", form, 200, "will get dot")
+	b.send("/do/create", form, 200, "will return dot")
 	b.see("/jobs/1", 200, "the worker chooses the type for vec, metric=dot, recall at least 0.9, also under filters on id")
 	b.send("/do/check", url.Values{"table": {"lake/indexed"}}, 200, "CHECK lake/indexed")
 	b.attempt(job.Complete{

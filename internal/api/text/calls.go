@@ -35,7 +35,7 @@ func CallCount(kind usage.Kind, n int64, fromHistory bool) string {
 		name = callNames[kind][0]
 	}
 	if fromHistory {
-		name += " in the history"
+		name += " in the table's history"
 	}
 	return Grouped(n) + " " + name
 }

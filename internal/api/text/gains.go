@@ -63,7 +63,7 @@ func indexGain(x report.IndexGain) string {
 		text += ", for the metric " + x.Metric
 	}
 	if x.Bytes > 0 {
-		text += "; it adds " + Bytes(x.Bytes)
+		text += "; the index takes " + Bytes(x.Bytes)
 	}
 	if x.ColdBytes > 0 {
 		text += ", and a cold query reads " + Bytes(x.ColdBytes)

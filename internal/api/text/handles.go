@@ -9,9 +9,9 @@ import (
 
 // OpenHandles says what only an application can do to gain from maintenance.
 const OpenHandles = `An application that has a table open gains nothing yet: a LanceDB handle stays at the version that it last opened or wrote.
-Restart it, connect with read_consistency_interval, or call table.checkout_latest(); docs/applications.md has recipes.
-After a compaction it must do so before it adds a column or builds an index.
-Cleanup keeps the last version that it wrote. Once its handles refresh, add --fresh-handles to release that space.`
+Restart the application, connect with read_consistency_interval, or call table.checkout_latest(); docs/applications.md has recipes.
+After a compaction, a handle must be refreshed before it can add a column or build an index.
+Cleanup keeps the last version that the application wrote. Once all handles refresh, add --fresh-handles to free that space.`
 
 // Held says what cleanup keeps for a table's open handles, and how to release it.
 func Held(t report.TableHealth) reason.Reason {
@@ -19,11 +19,11 @@ func Held(t report.TableHealth) reason.Reason {
 	if t.Rule != "" {
 		command = remedy.Lancemaster("keep", t.Rule)
 	}
-	action := "past the retention, its next write releases them, or, if it refreshes its handles"
+	action := "the application's next write lets those versions expire. If the application refreshes its handles, run"
 	if t.FreshHandles {
-		action = t.Application + " keeps no handle at an old version, so release them with"
+		action = t.Application + " keeps no handle at an old version, so let those versions expire with"
 	}
-	why := reason.OpenHandles.Withf("%s are kept for a handle at version %d, the last in which an application changed rows, or at a later one",
-		Bytes(t.Handles.Bytes), t.Handles.Version)
+	why := reason.OpenHandles.Withf("cleanup keeps version %d and later ones (%s): an application last changed rows in that version, and may still have it open",
+		t.Handles.Version, Bytes(t.Handles.Bytes))
 	return why.Then(remedy.Run(action, command.With("--fresh-handles")))
 }

@@ -139,7 +139,7 @@ func BackupHint(r *integrity.Report, o integrity.Options) string {
 	case !r.Plan.Lossy():
 		return ""
 	case len(r.Findings) > 0 && !slices.ContainsFunc(r.Findings, func(f integrity.Finding) bool { return f.Problem != integrity.Stray }):
-		return "none helps; if the copy has another machine's write, repeat that here"
+		return "none would help; if the conflict copy holds another machine's write, repeat that write here"
 	case r.Repaired:
 		return "if you have one, undo this repair, and repair again with --from COPY"
 	case o.Copy != "":
@@ -169,7 +169,7 @@ func Loss(loss integrity.Loss) string {
 		parts = append(parts, rows(loss.RowsReturned, "deleted or replaced row")+" brought back")
 	}
 	if loss.UnknownCommits > 0 {
-		parts = append(parts, "the changes of "+Counted(loss.UnknownCommits, "unreadable commit")+
+		parts = append(parts, "the changes of "+Counted(loss.UnknownCommits, "commit")+
 			" are lost and cannot be counted: rows added there are gone, and rows deleted there come back")
 	}
 	return strings.Join(parts, "; ")

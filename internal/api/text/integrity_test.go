@@ -15,9 +15,9 @@ func TestALossWithUnknownCommitsIsALowerBound(t *testing.T) {
 	for loss, want := range map[integrity.Loss]string{
 		{}:      "no row is known to be lost",
 		known:   "5 rows lost, up to 2 of them still readable now; 1 deleted or replaced row brought back",
-		unknown: "the changes of 1 unreadable commit" + uncounted,
+		unknown: "the changes of 1 commit" + uncounted,
 		unknown.Plus(known).Plus(unknown): "at least 5 rows lost, up to 2 of them still readable now; at least 1 deleted or replaced row brought back; " +
-			"the changes of 2 unreadable commits" + uncounted,
+			"the changes of 2 commits" + uncounted,
 	} {
 		if got := text.Loss(loss); got != want {
 			t.Errorf("%+v: %s", loss, got)

@@ -87,7 +87,7 @@ func QueryTime(s *job.Sample) string {
 	if s == nil || s.QueryMillis == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("%s a query, %s without the index", Millis(s.QueryMillis), Millis(s.ScanMillis))
+	text := fmt.Sprintf("%s per query, %s without the index", Millis(s.QueryMillis), Millis(s.ScanMillis))
 	if s.ColdBytes > 0 {
 		text += "; a cold query reads " + Bytes(s.ColdBytes)
 	}

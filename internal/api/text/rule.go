@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -25,7 +26,14 @@ func Retention(r rule.Rule) string {
 
 // Rule says all that a rule has.
 func Rule(r rule.Rule) string {
-	text := fmt.Sprintf("lag %s, versions kept for %s", times.Duration(r.MaxLag()), Retention(r))
+	indexing, cleanup := "index new rows within", "delete versions older than"
+	if !r.Allows(mutation.Optimize) {
+		indexing = "allow an index lag of"
+	}
+	if !r.Allows(mutation.Cleanup) {
+		cleanup = "keep versions for at least"
+	}
+	text := fmt.Sprintf("%s %s, %s %s", indexing, times.Duration(r.MaxLag()), cleanup, Retention(r))
 	if more := RuleExtras(r); more != "" {
 		text += ", " + more
 	}
@@ -66,7 +74,7 @@ func learned(uses []rule.Use) string {
 	for _, u := range uses {
 		columns = append(columns, strings.TrimSpace(u.Column+" "+strings.Join(u.Metrics, " and ")))
 	}
-	return "learned (" + strings.Join(columns, ", ") + ")"
+	return "columns seen by learn (" + strings.Join(columns, ", ") + ")"
 }
 
 // ForVectors says what a rule asks of an index only if its column holds vectors, or nothing. A rule does not know the

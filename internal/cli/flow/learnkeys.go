@@ -56,6 +56,6 @@ func (l *Learner) addKey(t *watchedTable, key integrity.Key) {
 	l.add(t, t.seen.SetHistory(t.writes(), key, t.content.At))
 	if len(key.Columns) == 0 && len(key.Candidates) > 0 {
 		l.warn(t.seen.Name, reason.WritesScan.With(fmt.Sprint("its upserts may match rows by any of ", key.Candidates)).
-			Then(remedy.Do("give the right one key: true in the rule")))
+			Then(remedy.Do("in the rule, mark the right column with key: true")))
 	}
 }

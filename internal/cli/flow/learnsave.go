@@ -122,7 +122,7 @@ func (l *Learner) noteRound(ctx context.Context, err error) {
 	case err != nil && !l.failing:
 		l.Warn("lancemaster: what is learned cannot be saved now, and is kept for later: %v", err)
 	case err == nil && l.failing:
-		l.Warn("lancemaster: what is learned is saved again")
+		l.Warn("lancemaster: saving works again")
 	}
 	l.failing = err != nil
 }

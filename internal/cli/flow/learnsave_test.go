@@ -86,7 +86,7 @@ type instance struct {
 func (m *raftMaster) learn() instance {
 	remote := local.Remote{Address: "memory", NamedBy: "--addr", Connect: m.connect}
 	warn := func(format string, args ...any) {
-		if !strings.Contains(format, "had no rule") {
+		if !strings.Contains(format, "is now maintained") {
 			m.t.Errorf(format, args...)
 		}
 	}

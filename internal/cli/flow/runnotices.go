@@ -88,7 +88,7 @@ func (r *runner) advice() (list reason.Notices) {
 		case application.UnknownMetric:
 			detail = "has the columns of " + app.Name
 			if !slices.ContainsFunc(cmp.Or(ruleFor(res.Rules, app.Tables[0]), &rule.Rule{}).Learned, rule.Use.IsSearched) {
-				detail += ", which do not tell its metric"
+				detail += ", but they do not show which metric its searches use"
 			}
 		}
 		list = append(list, reason.ApplicationFound.With(detail).As(reason.Note).About(andOthers(app.Tables[0], app.Count)))
@@ -144,13 +144,13 @@ func (r *runner) indexEffects(j api.Job) (effects []reason.Reason) {
 	switch metric, source := text.Metric(j), j.Spec.MetricSource; {
 	case metric == "", source.IsSent(metric):
 	case metric != "l2":
-		effects = append(effects, reason.MetricChosen.With("built for "+metric+", which queries without a metric adopt").Then(remedy.Step{}))
+		effects = append(effects, reason.MetricChosen.With("searches without distance_type() now return "+metric+" distances").Then(remedy.Step{}))
 	case source == indextype.MetricUnknown, source == "": // an older master keeps no source
 		learn := remedy.Run("", r.Command("learn").With("--", "COMMAND"))
-		effects = append(effects, reason.MetricUnknown.With("built for l2, which is a guess, so it may go unused").Then(learn))
+		effects = append(effects, reason.MetricUnknown.With("the index may go unused, since its metric l2 is only a guess").Then(learn))
 	}
 	if slices.ContainsFunc(text.Measurements(j), func(m job.Measurement) bool { return m.DistanceError != nil && *m.DistanceError > 0 }) {
-		effects = append(effects, reason.ScoresChange.With("distances are estimates, and exact with .refine_factor(1)").Then(remedy.Step{}))
+		effects = append(effects, reason.ScoresChange.With("distances are now approximate; for exact ones, search with .refine_factor(1)").Then(remedy.Step{}))
 	}
 	return effects
 }

@@ -59,16 +59,17 @@ func (t *Table) noteMetrics(r *rule.Rule, tasks []planner.Chore) {
 		case c.Kind != planlog.Search:
 			continue
 		case len(metrics) > 1:
-			note = fmt.Sprintf("the searches of %s send %s, now or in an earlier log, and no index serves two metrics. None is built that changes"+
-				" a score, unless the rule has --metric", c.Column, strings.Join(metrics, " and "))
+			note = fmt.Sprintf("searches of %s use %s (in this log or an earlier one), but an index serves only one metric."+
+				" No index that would change their distances is built until you choose a metric with --metric", c.Column, strings.Join(metrics, " and "))
 		case len(metrics) == 0 && t.reader.IgnoresMetric():
-			note = fmt.Sprintf("with an index on %s, %s logs its metric for every search. Only a log from before its build shows theirs", c.Column, t.reader)
+			note = fmt.Sprintf("the metric of the searches of %s is unknown, since %s logs the index's metric for every search."+
+				" Only a log from before the index was built shows their own", c.Column, t.reader)
 		case len(metrics) == 0:
-			note = fmt.Sprintf("the searches of %s send the metric of its index, or adopt it; the log does not tell which", c.Column)
+			note = fmt.Sprintf("searches of %s use the index's metric; the log does not show whether they set it, or get it by default", c.Column)
 		case slices.ContainsFunc(tasks, func(task planner.Chore) bool {
 			return t.path(task.Column) == c.Column && !task.Stuck && task.MetricSource.IsSent(task.Metric)
 		}):
-			note = fmt.Sprintf("a search of %s that was not seen, and names no metric, will get %s from the index", c.Column, metrics[0])
+			note = fmt.Sprintf("with the new index on %s, searches without distance_type() will return %s distances", c.Column, metrics[0])
 		}
 		if note != "" && !slices.Contains(t.Notes, note) {
 			t.Notes = append(t.Notes, note)
@@ -81,13 +82,13 @@ func (t *Table) explainCondition(c *Call, condition predicate.Condition, tasks [
 	scan := Scan{Column: condition.Column}
 	switch {
 	case condition.Operator == predicate.Other:
-		scan.Why = "no index answers such a comparison"
+		scan.Why = "no index can speed up this kind of condition"
 	case !indexed:
 		scan.Why = cmp.Or(t.planned(condition.Column, tasks), noIndex)
 	case !answers(x, condition.Operator):
-		scan.Why = fmt.Sprintf("%s is of the type %s, which does not answer this", x.Name, x.Type)
+		scan.Why = fmt.Sprintf("%s has the type %s, which cannot serve this kind of condition", x.Name, x.Type)
 	case c.Kind == usage.Upsert && x.Type == string(indextype.BloomFilter):
-		scan.Why = x.Name + " is a BLOOMFILTER, which serves only lookups"
+		scan.Why = x.Name + " is a BLOOMFILTER, which speeds up lookups but not upserts"
 	case c.FromHistory:
 		c.Indexes = with(c.Indexes, x.Name)
 		return
@@ -112,11 +113,11 @@ func (t *Table) planned(column string, tasks []planner.Chore) string {
 		case task.Waits != "":
 			return task.Waits
 		case task.Metric != "":
-			return fmt.Sprintf("the rule builds %s, for %s", task.Index, task.Metric)
+			return fmt.Sprintf("%s will be built, for the metric %s", task.Index, task.Metric)
 		case task.Optional:
-			return fmt.Sprintf("the rule builds %s, if a trial shows that it is used and harms no call", task.Index)
+			return fmt.Sprintf("%s will be built if a trial shows that calls use it and none gets worse", task.Index)
 		default:
-			return "the rule builds " + task.Index
+			return task.Index + " will be built"
 		}
 	}
 	return ""
@@ -128,7 +129,7 @@ func (t *Table) unusedBySearch(c *Call, tasks []planner.Chore) Scan {
 	case why != "" || !indexed:
 		return Scan{Column: c.Column, Why: cmp.Or(why, noIndex)}
 	case x.Metric != "" && x.Metric != c.Metric:
-		return Scan{Column: c.Column, Why: fmt.Sprintf("%s is for %s, and stays so until the rule has --metric %s", x.Name, x.Metric, c.Metric)}
+		return Scan{Column: c.Column, Why: fmt.Sprintf("%s was built for %s; to switch it, give the table's rule --metric %s", x.Name, x.Metric, c.Metric)}
 	}
 	return t.bypassed(c, c.Column, x)
 }
@@ -148,18 +149,18 @@ func (t *Table) bypassed(c *Call, column string, x api.Index) Scan {
 	}
 	switch {
 	case c.lastAt != 0 && slices.ContainsFunc(t.Calls, usesItLater):
-		return Scan{Column: column, Why: "later ones use " + x.Name, Past: true}
+		return Scan{Column: column, Why: "later calls use " + x.Name, Past: true}
 	case c.lastAt != 0 && c.lastAt < x.CreatedAt:
-		return Scan{Column: column, Why: x.Name + " was built after the last of them", Past: true}
+		return Scan{Column: column, Why: "these calls came before " + x.Name + " was built", Past: true}
 	}
 	note := "if the application opened the table before its indexes were built, restart it, or have it call checkout_latest()"
 	if t.Ended {
-		note = "if the application opened the table before its indexes were built, it uses them from its next start on"
+		note = "if the application opened the table before the indexes were built, it will use them after its next start"
 	}
 	if !slices.Contains(t.Notes, note) {
 		t.Notes = append(t.Notes, note)
 	}
-	return Scan{Column: column, Why: "the application does not use " + x.Name + " here"}
+	return Scan{Column: column, Why: x.Name + " exists, but these calls do not use it"}
 }
 
 // answers reports whether an index's type can answer an operator. Of a type that is not known, it is assumed.
@@ -203,7 +204,7 @@ func (c Call) Shape() string {
 		parts = append(parts, where)
 	}
 	if c.Kind == usage.Upsert && len(c.Conditions) == 0 {
-		parts = append(parts, "by a key that maintenance will look for")
+		parts = append(parts, "by a key that is not known yet; maintenance will look for it")
 	}
 	return strings.Join(parts, ", ")
 }

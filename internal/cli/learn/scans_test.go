@@ -57,7 +57,7 @@ func TestAPlannedIndexIsAnnouncedWithItsMetric(t *testing.T) {
 
 	table.Explain(&r, []planner.Chore{{Index: "vector_idx", Column: "vector", Metric: "cosine", MetricSource: indextype.MetricOfQueries}})
 
-	if why := table.Calls[0].Scans[0].Why; why != "the rule builds vector_idx, for cosine" || len(table.Notes) != 1 || !strings.Contains(table.Notes[0], "will get cosine") {
+	if why := table.Calls[0].Scans[0].Why; why != "vector_idx will be built, for the metric cosine" || len(table.Notes) != 1 || !strings.Contains(table.Notes[0], "will return cosine") {
 		t.Errorf("it scans since %q, with the notes %q", why, table.Notes)
 	}
 }

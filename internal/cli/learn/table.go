@@ -169,7 +169,8 @@ func (t *Table) noteUnread(q planlog.Query, c Call) {
 		}
 		return t.path(condition.Column) == "" && !slices.ContainsFunc(c.Conditions, isPart)
 	}
-	const note = "some filters name no column that the table has, or one whose name the log garbles; to index such a column, give --index, and --filter for searches"
+	const note = "some filters could not be matched to a column: the table lacks it, or the log garbles its name." +
+		" To index such a column, name it with --index, and also with --filter if searches filter by it"
 	if (slices.ContainsFunc(q.Conditions, unknown) || len(q.Verbatim) > 0 && len(q.Conditions)+len(c.Conditions) == 0) && !slices.Contains(t.Notes, note) {
 		t.Notes = append(t.Notes, note)
 	}

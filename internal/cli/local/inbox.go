@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -63,7 +64,8 @@ func (s *Session) TakeInbox(ctx context.Context) {
 // AnnounceRules says once what the rules will delete that learn has made.
 func (s *Session) AnnounceRules(r *inbox.Receipt) {
 	for _, n := range ExpiryWarnings(r.NewRules) {
-		s.Warn("lancemaster: %s had no rule, so now %s", n.Subject, s.Locate(n.Reason, "", "").Line())
+		why := s.Locate(n.Reason, "", "")
+		s.Warn("lancemaster: %s is now maintained. %s. %s", n.Subject, safetext.Capital(why.Detail), safetext.Capital(why.Next))
 	}
 	r.NewRules = nil
 }
@@ -80,7 +82,7 @@ func ExpiryWarnings(rules []rule.Rule) reason.Notices {
 		others = append(others, r.Table())
 	}
 	if len(others) > 0 {
-		why.Detail += "; the same holds for " + report.FirstNames(others)
+		why.Detail += ". The same applies to " + report.FirstNames(others)
 	}
 	return reason.Notices{why.As(reason.Warning).About(rules[0].Table())}
 }

@@ -54,7 +54,7 @@ func (h *Host) findPython(ctx context.Context, named, folder string, check worke
 	}
 	why := "pylance, which builds the indexes, is not installed"
 	if differs {
-		why = "your pylance " + other.Version + " stays as it is, and the indexes are built with the one that was measured against applications"
+		why = "your pylance " + other.Version + " stays as it is, but lancemaster builds indexes with the version that it was tested with"
 	}
 	h.Warn("%s; installing a private pylance %s into %s (about 100 MB, once)", why, readers.Pylance, folder)
 	return worker.Install(ctx, folder, named)

@@ -26,11 +26,11 @@ func Seen(out *output.Page, res *flow.LearnResult) {
 		callsText(out, t, res.OfService && !out.Wide)
 	}
 	if len(res.Tables) > 0 && res.Log.Plans == 0 {
-		out.Printf("note: no query plans were seen, so this is only what the history shows\n")
+		out.Printf("note: no query plans were seen, so this report is based only on the tables' version history\n")
 		out.Step(res.HowToLog)
 	}
 	if lost := res.Log.Unreadable + res.Log.Dropped; lost > 0 {
-		out.Printf("note: %s of %s plans were cut, unreadable or too many, and do not count\n", text.Grouped(lost), text.Grouped(res.Log.Plans))
+		out.Printf("note: %s of %s query plans were ignored, since they were truncated, unreadable or too many\n", text.Grouped(lost), text.Grouped(res.Log.Plans))
 	}
 	for _, path := range output.First(out, output.Few, res.Elsewhere) {
 		out.Printf("note: the log also has queries of %s, which matches no table in this folder\n", path)
@@ -39,11 +39,11 @@ func Seen(out *output.Page, res *flow.LearnResult) {
 	if !res.Changed || len(res.Rules) == 0 {
 		return
 	}
-	out.Printf("note: before the application casts an indexed column, or indexes it without replace=True, it must drop that index with drop_index()\n")
+	out.Printf("note: once a column is indexed, call drop_index() before you change the column's type, or index it again without replace=True\n")
 	if res.OfService && !out.Wide {
 		return
 	}
-	out.Printf("\nThis follows, in the form of a file for --rules:\n\n")
+	out.Printf("\nThis is the result, as a rules file for --rules:\n\n")
 	for line := range strings.Lines(rulesYAML(res.Rules)) {
 		out.Line(output.Unbroken(strings.TrimSuffix(line, "\n")))
 	}
@@ -51,7 +51,7 @@ func Seen(out *output.Page, res *flow.LearnResult) {
 	lostText(out, res.Plan.Lost)
 	workWarningsText(out, res.Plan)
 	for _, warning := range local.ExpiryWarnings(res.NewRules) {
-		warning.Step = remedy.Do("if you need those versions, give learn --keep-versions, or --never cleanup")
+		warning.Step = remedy.Do("to keep versions longer, add --keep-versions; to keep all of them, add --never cleanup")
 		out.Notices(output.Labelled(reason.Notices{warning}))
 	}
 	cleanupText(out, res.Plan)
@@ -111,9 +111,9 @@ func Learned(out *output.Page, res *flow.LearnResult, s *local.Session) {
 	case res.Saved:
 		out.Printf("Saved. To build the indexes, run:\n  %v\n", s.Command("run"))
 	case res.Changed:
-		out.Printf("Not saved. To save it, give --yes, or put it into a file and run:\n  %v\n", s.Command("run").With("--rules", "FILE"))
+		out.Printf("Not saved. To save these rules, add --yes, or put them into a file and run:\n  %v\n", s.Command("run").With("--rules", "FILE"))
 	case len(res.Rules) > 0:
-		out.Printf("The rules have all of this already.\n")
+		out.Printf("The rules are unchanged: they already have all that was learned.\n")
 	}
 }
 
@@ -136,6 +136,7 @@ func rulesYAML(rules []rule.Rule) string {
 	var document yaml.Node
 	_ = yaml.Unmarshal(data, &document)
 	restyle(&document, 0)
+	explainImplied(&document)
 	var file strings.Builder
 	encoder := yaml.NewEncoder(&file)
 	encoder.SetIndent(2)
@@ -152,5 +153,15 @@ func restyle(n *yaml.Node, depth int) {
 	}
 	for _, child := range n.Content {
 		restyle(child, depth+1)
+	}
+}
+
+// explainImplied puts a comment beside each key "implied", whose value means nothing to a reader.
+func explainImplied(n *yaml.Node) {
+	for i, child := range n.Content {
+		if n.Kind == yaml.MappingNode && i%2 == 0 && child.Value == "implied" {
+			n.Content[i+1].LineComment = "the other settings follow a wider rule, or else the defaults"
+		}
+		explainImplied(child)
 	}
 }

@@ -73,7 +73,7 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 	}
 	out.More("", len(p.Work)+p.More-len(shown))
 	if slices.ContainsFunc(p.Work, func(w report.PlannedJob) bool { return !w.Stuck && w.MetricSource == indextype.MetricUnknown }) {
-		out.Printf("note: an index for another metric than your queries send goes unused; lancemaster learn finds out which that is\n")
+		out.Printf("note: an index goes unused if your queries use another metric; lancemaster learn finds out which one they use\n")
 	}
 	workWarningsText(out, p.Plan)
 	workNotesText(out, p.Work)
@@ -87,7 +87,7 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 	// A preview stores no rule, so a whole command would lack the protections in its flags.
 	advice := flow.AdvisedColumns(p.IndexAdvice, nil, func(tables string) remedy.Step {
 		flags := flow.AdvisedFlags(rule.Rule{Tables: tables}, p.IndexAdvice, nil)
-		return remedy.Do(fmt.Sprintf("give the rule for %s, beside any other --index that it has: %s", tables, flags))
+		return remedy.Do(fmt.Sprintf("give the rule for %s these flags, and repeat any --index that it already has: %s", tables, flags))
 	})
 	out.Notices(output.Labelled(advice))
 	if dryRun {
@@ -190,9 +190,9 @@ func plannedWork(w report.PlannedJob) string {
 		text += ", for " + w.Metric + " " + w.MetricSource.Words()
 	}
 	if w.Refused && w.Why.Code != "" {
-		text += "; it waits: " + inOneLine(w.Why)
+		text += "; this waits because " + inOneLine(w.Why)
 	} else if w.Waits != "" {
-		text += "; it waits: " + w.Waits
+		text += "; this waits because " + w.Waits
 	}
 	return text
 }

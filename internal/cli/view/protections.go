@@ -123,9 +123,9 @@ func cleanupText(out *output.Page, p report.Plan) {
 	}
 	out.More("  ", len(list)-len(shown))
 	if slices.ContainsFunc(p.Notices, func(n reason.Notice) bool { return n.Code == reason.DeletionsHeld }) {
-		out.Line("Before the rules are confirmed, only that goes which the flags or the rules file of a run ask for.")
+		out.Line("Until the rules are confirmed, a run deletes only what its own flags or rules file ask for.")
 	} else if slices.ContainsFunc(list, func(c report.PlannedCleanup) bool { return !c.At.Time().After(out.Now) }) {
-		out.Line("What is due now goes as soon as the rule applies.")
+		out.Line("What is due now is deleted as soon as the rule applies.")
 	}
 	var rules []string
 	for _, c := range list {

@@ -134,7 +134,7 @@ func (r *Run) result(out *output.Page, res *flow.RunResult) {
 	if !quiet {
 		out.Printf("%s, in %s.\n", runSummary(res), seconds(res.Seconds))
 		if out.Wide {
-			gainsText(out, "Measured with our own queries", text.Measures(res.Gains))
+			gainsText(out, "Measured with lancemaster's test queries", text.Measures(res.Gains))
 			gainsText(out, "Gained", text.Work(res.Gains))
 		}
 	}

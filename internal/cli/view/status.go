@@ -24,11 +24,11 @@ func Status(out *output.Page, s *local.Session, status api.Status) {
 	case sum.Rules == 0:
 		out.Line("There is no rule, so nothing is maintained.")
 	default:
-		out.Line("No table under a rule is known.")
+		out.Line("No table that matches a rule has been found.")
 	}
 	statusCard(out, s, status)
 	if out.Wide {
-		gainsText(out, "Measured with our own queries", text.Measures(status.Gains))
+		gainsText(out, "Measured with lancemaster's test queries", text.Measures(status.Gains))
 	}
 	out.Blank()
 	attentionText(out, s, status)
@@ -64,7 +64,7 @@ func statusCard(out *output.Page, s *local.Session, status api.Status) {
 		}
 		callLines(out, c, totals)
 		if others := sum.Tables - sum.Calls.Tables; others > 0 && sum.Calls.Tables > 0 {
-			c.Add("calls", "none observed of "+text.Counted(others, "other table"))
+			c.Add("calls", "none observed on "+text.Counted(others, "other table"))
 		}
 	}
 	if sum := status.Summary; sum.Reclaimable > 0 {

@@ -212,7 +212,7 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 	for _, x := range v.Health.Indexes {
 		switch {
 		case x.Coverage == nil:
-			c.Addf("index "+x.Name, "what it covers is not known")
+			c.Addf("index "+x.Name, "it is not known which rows are indexed")
 		case x.Coverage.UncoveredFragments == 0:
 			c.Addf("index "+x.Name, "has all rows")
 		default:
@@ -280,9 +280,9 @@ func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 			text += ", in " + out.Age(n.At)
 		}
 		if n.Waits != "" && i > 0 && n.Waits == v.Next[i-1].Waits {
-			text += "; it waits likewise"
+			text += "; this waits for the same reason"
 		} else if n.Waits != "" {
-			text += "; it waits: " + inOneLine(report.OnOwnPage(n.Why).Or(reason.Reason{Detail: n.Waits}))
+			text += "; this waits because " + inOneLine(report.OnOwnPage(n.Why).Or(reason.Reason{Detail: n.Waits}))
 		}
 		c.Add("next", text)
 		if out.Wide {
@@ -291,13 +291,13 @@ func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 	}
 	switch {
 	case v.Rule == "":
-		c.Add("next", remedy.Run("nothing, as no rule matches it; make one with", hint.KeepCommand(v.Name)))
+		c.Add("next", remedy.Run("nothing, since no rule matches this table; create one with", hint.KeepCommand(v.Name)))
 	case v.Blocked != "" && len(v.Next) > 0:
 		c.Add("next", "nothing else: the table needs attention")
 	case v.Blocked != "":
 		c.Add("next", "nothing: the table needs attention")
 	case len(v.Next) == 0 && len(v.Found().AtLeast(report.SeverityDegraded)) > 0:
-		c.Add("next", "nothing: its rule does not cover that")
+		c.Add("next", "nothing: the table's rule has no task that fixes this problem")
 	case len(v.Next) == 0:
 		c.Add("next", "nothing: the table is healthy")
 	case v.Halted != "":

@@ -48,10 +48,14 @@ func KeepCommand(table string) remedy.Command {
 
 // VersionsExpire says that a rule which learn has made deletes the versions of its table after a retention, and how to keep them.
 func VersionsExpire(r *rule.Rule, retention times.Duration) reason.Reason {
-	why := reason.VersionsExpire.Withf("the rule from learn compacts the table, and deletes versions older than %s for good; its first cleanup waits for at least a day",
-		retention.InDays())
+	work := "builds indexes"
+	if r.Allows(mutation.Compact) {
+		work += ", compacts the table"
+	}
+	why := reason.VersionsExpire.Withf("the rule from learn %s, and permanently deletes versions older than %s. The first cleanup waits at least a day",
+		work, retention.InDays())
 	never := strings.ToLower(strings.Join(append(slices.Clip(r.Never), mutation.Cleanup.String()), ","))
-	return why.Then(remedy.Run("if you need those versions, choose a --keep-versions, or keep all with", remedy.Lancemaster("keep", r.Tables, "--never", never)))
+	return why.Then(remedy.Run("to keep versions longer, set --keep-versions; to keep all of them, run", remedy.Lancemaster("keep", r.Tables, "--never", never)))
 }
 
 // MetricCommand is the command that has the rule for some tables index a column for a metric. has are the indexes that it keeps.

@@ -21,9 +21,9 @@ func (s MetricSource) Words() string {
 	return map[MetricSource]string{
 		MetricOfRequest:     "as it was asked for",
 		MetricOfRule:        "as the rule says",
-		MetricOfQueries:     "as the observed queries send",
-		MetricOfIndex:       "as the table's own index has it",
-		MetricOfApplication: "as the recognized application sends",
+		MetricOfQueries:     "as used by the observed queries",
+		MetricOfIndex:       "like the table's own index",
+		MetricOfApplication: "as used by the recognized application",
 		MetricUnknown:       "since the metric of the queries is not known",
 	}[s]
 }

@@ -3,7 +3,7 @@ package reason
 // What run and scan advise.
 var (
 	ApplicationFound = define("APPLICATION_FOUND", "the table's columns show a known application", "")
-	StaleHandles     = define("STALE_HANDLES", "to use this, restart your application, or call checkout_latest()", "")
+	StaleHandles     = define("STALE_HANDLES", "to see these changes, a running application must restart or call checkout_latest()", "")
 	NoRule           = define("NO_RULE", "no rule matches the table", "to maintain all, add --tables '**'")
 	WritesScan       = define("WRITES_SCAN", "deletes or upserts scan the table", "", "learn", "FOLDER")
 	SimilarTables    = define("SIMILAR_TABLES", "tables with the columns of an observed one have no index", "give all of them one rule")

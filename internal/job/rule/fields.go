@@ -158,7 +158,7 @@ var fields = []Field{
 		stored:   single(func(r *Rule) *bool { return &r.Unfiltered }),
 		parse:    func(r *Rule, text string) error { return parseBool(&r.Unfiltered, text) },
 		format:   func(*Rule) string { return "true" },
-		describe: func(*Rule) []string { return []string{"searches without filters"} },
+		describe: func(*Rule) []string { return []string{"assumes that searches have no filter"} },
 	},
 	{
 		Name:     "erase_within",

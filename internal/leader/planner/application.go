@@ -62,17 +62,18 @@ func (p *planner) changesScores(x rule.Index) reason.Reason {
 		why := reason.MetricUnknown.With(p.observedMetrics(x.Column) + ", and an index of multivectors would give them cosine")
 		return why.Then(remedy.Run("to accept that, run", p.metricCommand(x.Column, string(lance.Cosine))))
 	case choice.Source == indextype.MetricOfQueries && choice.Metric == "":
-		return reason.MetricUnknown.With(p.observedMetrics(x.Column) + ", and any index would change the scores of some").Then(p.sameMetric(x.Column))
+		why := reason.MetricUnknown.With(p.observedMetrics(x.Column) + ", so any index would change the distances that some of them return")
+		return why.Then(p.sameMetric(x.Column))
 	case choice.Source == indextype.MetricUnknown && p.reader.IgnoresMetric() && !sets(x.Set, indextype.Metric):
 		return reason.MetricUnknown.With(p.ignoresMetric()).Then(remedy.Do(findMetric))
 	}
 	return reason.Reason{}
 }
 
-const findMetric = "find it out with lancemaster learn, or give the rule --metric cosine if your queries send that, or --metric l2 if they name none"
+const findMetric = "find the metric with lancemaster learn, or give the rule --metric cosine if your queries use cosine, or --metric l2 if they set no metric"
 
 func (p *planner) ignoresMetric() string {
-	return p.reader.String() + " answers a query from the index whatever metric it names, and returns the index's distances"
+	return p.reader.String() + " ignores the metric of a query once the column has an index, and returns distances in the index's metric"
 }
 
 // metricWarnings names the indexes that are, or may be, for another metric than the application sends, and that stay.
@@ -135,9 +136,9 @@ func (p *planner) guessedMetrics() (list reason.Notices) {
 		settled := source == indextype.MetricOfRule || source == indextype.MetricOfQueries
 		ours := st.Quality.Built() && cmp.Or(st.Quality.MetricSource, indextype.MetricUnknown) == indextype.MetricUnknown
 		if ours && !settled && p.app.Searches(st.Column) && p.app.MaySend != "" && metricIn(st.Set) == p.app.MaySend {
-			why := reason.MetricGuessed.Withf("index %s may be for %s only because the table has the columns of %s, of which some releases name no"+
-				" metric, and then get other scores", x.Name, p.app.MaySend, p.app.Name)
-			step := remedy.Do("give the rule --metric l2 if yours names none, or --metric " + p.app.MaySend + " if it sends that" + p.indexFlag(st))
+			why := reason.MetricGuessed.Withf("index %s may be for %s only because the table has the columns of %s. Some releases of that"+
+				" application set no metric, so the index changes their distances", x.Name, p.app.MaySend, p.app.Name)
+			step := remedy.Do("give the rule --metric l2 if your release sets no metric, or --metric " + p.app.MaySend + " if it uses that one" + p.indexFlag(st))
 			list = append(list, why.Then(step).As(reason.Warning))
 		}
 	}

@@ -104,7 +104,7 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
 		}
 		if rows > manyRows && want.Recall == 0 && st.Quality.Goal.Recall == 0 {
 			step := remedy.Run("set a target with --recall, or choose a good time and run", hint.RebuildCommand(p.Table, want.Column, x.Name, q.Target))
-			c.Escalate(reason.RebuildNeeded.With("new rows would wait for long").Then(step))
+			c.Escalate(reason.RebuildNeeded.With("the table is large, so new rows would stay unindexed for long during the rebuild").Then(step))
 		}
 	}
 	if short == "" && q.WrongScale() {

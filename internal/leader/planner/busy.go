@@ -50,7 +50,8 @@ func (p *planner) waitAfterLosses(c *Chore) {
 		c.notBefore(times.Earlier(quiet, lost.Add(min(lossPauses*pause, liveness.OrphanAge))), why.Then(free))
 	}
 	if p.report.LiveBytes > 0 && float64(wasted) > wastedShare*max(float64(p.report.LiveBytes), leastBudget) {
-		c.notBefore(p.Now.Add(times.Day), reason.SpaceBudget.With("compactions that lost have left many files, which go after 7 days").Then(free))
+		why := reason.SpaceBudget.With("compactions that lost against other writers have left many files, which are deleted after 7 days")
+		c.notBefore(p.Now.Add(times.Day), why.Then(free))
 	}
 }
 

@@ -112,14 +112,15 @@ func (p *planner) stopFutile(c *Chore) {
 	switch last := p.status.Compaction; {
 	case p.report.Rows == indextype.RowsUnknown:
 		c.Text = "compact " + counted(p.report.Fragments, "fragment")
-		c.refuse(reason.NotCompactable.With("a very old Lance did not note their rows").Then(next))
+		c.refuse(reason.NotCompactable.With("a very old Lance wrote the fragments without row counts").Then(next))
 	case p.worseThan(last.Settled):
 	case p.keepsPartitionsApart():
 		c.Suspend(reason.NotWorthwhile.With("the last compaction found nothing to merge within a partition"))
 	case last.Settled.Small >= health.SmallFragments || last.Settled.ManyDeleted > 0:
 		c.refuse(reason.NotCompactable.With(cmp.Or(last.Idle().Detail, "the last compaction could rewrite none of them")).Then(next))
 	default:
-		why := fmt.Sprintf("the last compaction could not merge %d of them, so the next is due at %d", last.Settled.Small, last.Settled.Small+health.SmallFragments)
+		why := fmt.Sprintf("the last compaction could not merge %d small fragments, so the next one waits until there are %d",
+			last.Settled.Small, last.Settled.Small+health.SmallFragments)
 		c.Suspend(reason.NotWorthwhile.With(why))
 	}
 }

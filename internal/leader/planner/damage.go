@@ -16,13 +16,13 @@ func KnownDamage(status *job.PlannerStatus, table string) reason.Reason {
 	switch {
 	case found != nil && mayBeWhole(st):
 		why := reason.TableDamaged.Withf("job %d found that %s, but %s", st.Last.Job, found.Text, st.Doubt.Reason)
-		return why.Then(remedy.Run("see whether it is whole with", remedy.Lancemaster("verify", table)))
+		return why.Then(remedy.Run("check whether the table is intact with", remedy.Lancemaster("verify", table)))
 	case found != nil && !found.Missing && !found.Unapplied && st.Symptom == "": // the master would not notice a restore
-		return reason.TableDamaged.With(found.Text).Then(repairStep(table).Preceded("verify it if you have restored files; else "))
+		return reason.TableDamaged.With(found.Text).Then(repairStep(table).Preceded("if you have restored files, verify the table; otherwise "))
 	case found != nil:
 		return reason.TableDamaged.With(found.Text).Then(repairStep(table))
 	case st.Doubt.ReadAll:
-		return reason.TableDamaged.With(st.Doubt.Reason).Then(remedy.Run("find it with", remedy.Lancemaster("verify", table, "--read-data")))
+		return reason.TableDamaged.With(st.Doubt.Reason).Then(remedy.Run("find the damage with", remedy.Lancemaster("verify", table, "--read-data")))
 	case status.HoldOn("") != nil && st.Doubt.Reason != "": // a repair was undone
 		return reason.TableDamaged.With(st.Doubt.Reason).Then(repairStep(table))
 	}
@@ -54,7 +54,7 @@ func (p *planner) damage() reason.Reason {
 	case hold != nil:
 		why.Detail += "; " + HoldText(*hold)
 	case !found.Automatic && !found.Unapplied:
-		why.Detail += "; the rule gives up only what a crash has destroyed, and does not repair this without your decision"
+		why.Detail += "; an automatic repair may lose only what a crash has destroyed, so this repair needs your decision"
 		return why.Then(remedy.Run("see what can be done with", hint.RepairCommand(p.Table))) // it may need a backup
 	}
 	return why

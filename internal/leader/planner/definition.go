@@ -63,12 +63,13 @@ func (p *planner) restore(m *missing, was job.IndexStatus, choose func(rule.Inde
 		if _, refusal := choose(with); refusal == nil {
 			*x = with
 		} else if !optional {
-			m.escalate(reason.IndexIrreproducible.With("it had " + pair + ", which only Lance itself can build").Then(remedy.Do("do that, or set another value in the rule")))
+			why := reason.IndexIrreproducible.With("the former index had " + pair + ", which only Lance itself can build")
+			m.escalate(why.Then(remedy.Do("build it with Lance, or set another value in the rule")))
 		}
 	}
 	if kind.Takes("metric") && !sets(x.Set, "metric") && was.Set == nil && (was.Type == "" || indextype.Type(was.Type).Takes("metric")) {
 		step := remedy.Run("set one in the rule, or run", hint.CreateCommand(p.Table, x.Column, x.Name).With("--metric", "METRIC"))
-		m.escalate(reason.MetricUnknown.With("the metric that it had is not known").Then(step))
+		m.escalate(reason.MetricUnknown.With("the metric of the former index is not known").Then(step))
 	}
 }
 

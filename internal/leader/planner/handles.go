@@ -61,13 +61,14 @@ func (p *planner) leaveAlone(c *Chore) {
 	owner := cmp.Or(p.app.Name, "the application")
 	switch managed := slices.Contains(p.managed, c.Index); {
 	case managed && c.Mutation != mutation.Optimize:
-		why := reason.IndexOfApplication.With(owner + " keeps replacing this index, and would lose that commit against ours")
-		c.refuse(why.Then(remedy.Do("leave it to the application, or have that build it only once")))
+		why := reason.IndexOfApplication.With(owner + " keeps replacing this index, and that commit would fail if lancemaster changed the index too")
+		c.refuse(why.Then(remedy.Do("leave the index to the application, or have the application build it only once")))
 	case p.freshHandles():
 	case managed:
-		c.refuse(reason.OpenHandles.With(owner + " keeps replacing this index, which fails on an open handle after an optimize"))
+		c.refuse(reason.OpenHandles.With(owner + " keeps replacing this index; after an optimize, that would fail on a handle that is already open"))
 	case c.Mutation == mutation.Compact:
-		c.refuse(reason.OpenHandles.With(owner + " keeps replacing index " + p.managed[0] + ", which fails on an open handle after a compaction"))
+		c.refuse(reason.OpenHandles.With(owner + " keeps replacing index " + p.managed[0] +
+			"; after a compaction, that would fail on a handle that is already open"))
 	}
 }
 

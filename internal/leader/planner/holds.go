@@ -23,7 +23,7 @@ func (c *Chore) HoldBack(status *job.PlannerStatus) {
 // HoldText says what a rule does not do because of an undo, and how that ends.
 func HoldText(h job.Hold) string {
 	if h.Mutation == mutation.Repair {
-		return fmt.Sprintf("the repair of job %d was undone, so the rule makes none until you repair the table yourself or change the rule's --repair", h.Job)
+		return fmt.Sprintf("the repair of job %d was undone, so the rule repairs nothing until you repair the table yourself or change the rule's --repair", h.Job)
 	}
 	return fmt.Sprintf("job %d was undone, so the rule neither builds nor drops index %s until you do that yourself or change what the rule says of it", h.Job, h.Index)
 }

@@ -127,7 +127,7 @@ func (p *planner) optional(x rule.Index) bool {
 
 // decline stops the build of an index that has not earned its place.
 func (c *Chore) decline(b job.Backoff) {
-	c.Suspend(b.Why().Then(remedy.Do("nothing, unless you know better; then name " + c.build.Word() + " in this table's own rule")))
+	c.Suspend(b.Why().Then(remedy.Do("no action is needed; to build the index anyway, name " + c.build.Word() + " in this table's own rule")))
 }
 
 // changesTextSearches says why a full-text index would change the application's hits in a way that no trial shows, or nothing.
@@ -140,14 +140,14 @@ func (p *planner) changesTextSearches(use rule.Use) reason.Reason {
 	}
 	for _, x := range p.Manifest.Indexes {
 		if x.Type == indextype.Inverted && !p.useOf(x).Text {
-			return reason.ScoresChange.Withf("a search that names no column uses %s, and would then search this column, too", x.Name)
+			return reason.ScoresChange.Withf("text searches that name no column use %s now, and would search this column too if it had an index", x.Name)
 		}
 	}
 	return reason.Reason{}
 }
 
 func paysFrom(rows int64) reason.Reason {
-	return reason.TooFewRows.Withf("an index pays for its maintenance only from %s on", counted(rows, "row")).Then(remedy.Step{})
+	return reason.TooFewRows.Withf("an index is not worth maintaining until the table has %s", counted(rows, "row")).Then(remedy.Step{})
 }
 
 // notYet says why a learned index has to wait, or nothing.
@@ -211,7 +211,7 @@ func UnknownColumns(d *lance.Dataset, uses []rule.Use) (list reason.Notices) {
 		}
 	}
 	for _, path := range unknown {
-		why := reason.Column.Withf("its rule has learned the column %q, which it lacks", path)
+		why := reason.Column.Withf("the table has no column %q, which its rule lists as learned", path)
 		list = append(list, why.Then(remedy.Do("correct that in the rule, or take it out")).As(reason.Warning))
 	}
 	return list

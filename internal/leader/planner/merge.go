@@ -95,7 +95,7 @@ func (p *planner) mergeSegments(x health.IndexHealth) (c Chore, pays bool) {
 	idle := p.appWrote().Add(idleAfter)
 	if (count == 0 || !idle.After(p.Now)) && p.index(x.Name).OptimizedAt.Time().Before(idle) && p.paysAsOne(x) {
 		count = x.Segments
-		c.notBefore(idle, reason.TableBusy.With("it pays only after a day without writes"))
+		c.notBefore(idle, reason.TableBusy.With("merging pays off only after a day without writes"))
 		c.Options.Routine.MergeRoom = int64(p.roomToMerge())
 	}
 	c.Text = fmt.Sprintf("merge %d segments of %s", count, x.Name)

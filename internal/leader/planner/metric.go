@@ -74,8 +74,8 @@ func metricChange(d *lance.Dataset, column lance.Column, after []string, severit
 	if slices.Contains(before, "") || adopted(before) == adopted(after) { // an old manifest does not tell; then the worker warns
 		return nil
 	}
-	change := reason.ScoresChange.Withf("queries on %s that name no metric get %s now, and will get %s: their scores change, and their rows can",
-		column.Path, adopted(before), adopted(after))
+	change := reason.ScoresChange.Withf("searches of %s without distance_type() will return %s distances instead of %s, and may return other rows",
+		column.Path, adopted(after), adopted(before))
 	return reason.Notices{change.Then(remedy.Do("check any threshold on _distance")).As(severity)}
 }
 

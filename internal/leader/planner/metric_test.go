@@ -18,16 +18,16 @@ func TestWhatChangesTheMetricOfQueries(t *testing.T) {
 	}{
 		{nil, "vec", "", ""},
 		{nil, "vec", "l2", ""},
-		{nil, "vec", "Cosine", "get l2 now, and will get cosine"},
+		{nil, "vec", "Cosine", "will return cosine distances instead of l2"},
 		{nil, "bits", "", ""},
 		{nil, "id", "cosine", ""},
 		{map[string]lance.Metric{"A": "cosine"}, "vec", "", ""},
 		{map[string]lance.Metric{"A": "cosine"}, "vec", "cosine", ""},
-		{map[string]lance.Metric{"A": "cosine"}, "vec", "dot", "get cosine now, and will get dot"},
-		{map[string]lance.Metric{"A": "cosine"}, "vec", drop, "get cosine now, and will get l2"},
+		{map[string]lance.Metric{"A": "cosine"}, "vec", "dot", "will return dot distances instead of cosine"},
+		{map[string]lance.Metric{"A": "cosine"}, "vec", drop, "will return l2 distances instead of cosine"},
 		{map[string]lance.Metric{"A": "l2"}, "vec", drop, ""},
 		{map[string]lance.Metric{"A": ""}, "vec", "dot", ""},
-		{map[string]lance.Metric{"b": "cosine"}, "vec", "", "get cosine now, and will get cosine or l2"},
+		{map[string]lance.Metric{"b": "cosine"}, "vec", "", "will return cosine or l2 distances instead of cosine"},
 		{map[string]lance.Metric{"A": "cosine", "b": "cosine"}, "vec", drop, ""},
 	} {
 		d := &lance.Dataset{Fields: []lance.Field{

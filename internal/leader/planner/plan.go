@@ -298,7 +298,7 @@ func (p *planner) schedule(c *Chore) {
 		}
 	}
 	if !c.AnyHour {
-		c.notBefore(p.Rule.Opens(c.At.Time()), reason.OutsideHours.With("work may begin in the hours "+p.Rule.HoursText()))
+		c.notBefore(p.Rule.Opens(c.At.Time()), reason.OutsideHours.With("work may begin only in the hours "+p.Rule.HoursText()))
 	}
 	if c.Due(p.Now) && !c.Wrong && !c.Refused {
 		c.WaitFor(reason.Reason{})

@@ -210,7 +210,7 @@ func fallen(s, baseline *job.Sample) bool {
 func (p *planner) scaleWarnings() (list reason.Notices) {
 	for _, q := range p.qualities {
 		if q.OwnScale != "" {
-			why := reason.OwnScale.Withf("the application's own index %s gives right rows, but %s, as without maintenance", q.Index, q.OwnScale)
+			why := reason.OwnScale.Withf("the application's own index %s gives right rows, but %s; maintenance did not cause this", q.Index, q.OwnScale)
 			list = append(list, why.As(reason.Warning))
 		}
 	}

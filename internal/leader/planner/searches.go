@@ -55,7 +55,7 @@ func (p *planner) whyBypassed(st job.IndexStatus, scans usage.Searches) reason.R
 		st.Name, has, LastSeen(p.searches(st.Column, has).LastAt), st.Column, scans.Metric)
 	action := "switch this table with"
 	if scans.Metric == l2 {
-		action = "if they name no metric, restart your application, which then gets " + has + "; else " + action
+		action = "if those searches set no metric, restart your application, and they will use " + has + "; otherwise " + action
 	}
 	return why.Then(remedy.Run(action, p.metricCommand(st.Column, scans.Metric)))
 }
@@ -78,7 +78,7 @@ func (p *planner) observedMetrics(column string) string {
 	for i, metric := range metrics {
 		metrics[i] += LastSeen(p.searches(column, metric).LastAt)
 	}
-	return fmt.Sprintf("the queries on %s send %s", column, strings.Join(metrics, " and "))
+	return fmt.Sprintf("the queries on %s use %s", column, strings.Join(metrics, " and "))
 }
 
 // metricCommand changes the metric of this table alone, since others under its rule may be searched with another.
@@ -95,7 +95,7 @@ func (p *planner) sameMetric(column string) remedy.Step {
 		return p.searches(column, metric).LastAt
 	}
 	last := slices.MaxFunc(p.Rule.UseOf(column).Metrics, func(a, b string) int { return cmp.Compare(seenAt(a), seenAt(b)) })
-	return remedy.Run("once all send "+last+", switch this table with", p.metricCommand(column, last))
+	return remedy.Run("once all searches use "+last+", switch this table with", p.metricCommand(column, last))
 }
 
 // contradicted says that a rule's metric is not what the queries were seen to send, or nothing.
@@ -107,7 +107,8 @@ func (p *planner) contradicted(column string, choice MetricChoice) reason.Reason
 	if choice.Source != indextype.MetricOfRule || !slices.ContainsFunc(p.Rule.UseOf(column).Metrics, goesOn) {
 		return reason.Reason{}
 	}
-	why := reason.MetricMismatch.Withf("its index will be for %s, but %s; they will scan, or get other scores", choice.Metric, p.observedMetrics(column))
+	why := reason.MetricMismatch.Withf("the index will be built for %s, but %s; searches with another metric will scan the table, or get other distances",
+		choice.Metric, p.observedMetrics(column))
 	return why.Then(remedy.Do("give --metric only to the tables that need it"))
 }
 

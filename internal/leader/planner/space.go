@@ -32,7 +32,7 @@ const (
 	// cleanupGrace is how long after retention replaced files count, if no cleanup succeeds.
 	cleanupGrace = 48 * time.Hour
 
-	waitsForSpace = "it could take the table past twice its unmaintained size before old versions expire"
+	waitsForSpace = "until old versions expire, this work could make the table over twice as large as it would be without maintenance"
 )
 
 // account is the space budget of a table, in bytes.

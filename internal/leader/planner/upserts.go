@@ -35,7 +35,7 @@ func (p *planner) findKey() []Chore {
 		return nil
 	}
 	return []Chore{{
-		Mutation: mutation.Verify, Text: "find the key of its upserts", Reason: "the application upserts rows", Optional: true,
+		Mutation: mutation.Verify, Text: "find the key by which upserts match rows", Reason: "the application upserts rows", Optional: true,
 		Options: job.Options{Integrity: integrity.Options{KeyOnly: true}}, exclusive: true,
 	}}
 }

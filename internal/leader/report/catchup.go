@@ -93,7 +93,7 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 			undone = slices.IndexFunc(t.Outlook.Tasks, func(c planner.Chore) bool { return c.Wrong })
 		}
 	case p.NotSubmitted:
-		why := reason.Refused.With("its jobs could not be submitted").Then(remedy.Do("the master's log says why, which a run shows with -o wide"))
+		why := reason.Refused.With("its jobs could not be submitted").Then(remedy.Do("see the cause in the master's log, which run shows with -o wide"))
 		m.Attention = append(m.Attention, Unread(t.Name, "", why))
 		return
 	case poor != "": // nobody has asked for more, so the run does not fail

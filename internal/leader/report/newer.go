@@ -41,6 +41,6 @@ func (w *NewerWriters) Notices() reason.Notices {
 }
 
 func newerWriter(writer readers.LanceVersion) reason.Reason {
-	return reason.NewerWriter.Withf("written by Lance %s, and maintained with Lance %s, which was not tested with it",
+	return reason.NewerWriter.Withf("written by Lance %s, but maintained with Lance %s; this combination was not tested",
 		writer.Number(), readers.CurrentLance.Number())
 }

@@ -134,16 +134,16 @@ func patternOf(names []string) string {
 
 // Notice names the tables, and offers the rule.
 func (s Similar) Notice() reason.Notice {
-	why := reason.SimilarTables.Withf("these have the same columns, and their searches of %s send %s", s.use.Column, s.use.Metrics[0])
+	why := reason.SimilarTables.Withf("these tables have the same schema, and their column %s is searched with %s", s.use.Column, s.use.Metrics[0])
 	subject := s.Searched
 	if len(s.Unindexed) > 0 {
-		why = reason.SimilarTables.Withf("no index on %s, and the same columns as %s, whose searches send %s",
-			s.use.Column, FirstNames(s.Searched), strings.Join(s.use.Metrics, " and "))
+		why = reason.SimilarTables.Withf("column %s has no index here, but is searched with %s in tables of the same schema: %s",
+			s.use.Column, strings.Join(s.use.Metrics, " and "), FirstNames(s.Searched))
 		subject = s.Unindexed
 	}
-	step := remedy.Run("if all such tables are searched alike, give them and later ones one rule", s.Command)
+	step := remedy.Run("if all these tables are searched the same way, one rule can index them, and future ones too", s.Command)
 	if s.Command == nil {
-		step = remedy.Do("no rule fits all of these and no others, so keep lancemaster learn --yes around the application")
+		step = remedy.Do("keep running the application under lancemaster learn --yes; each table is indexed once learn sees it searched")
 	}
 	return why.Then(step).As(reason.Note).About(FirstNames(subject))
 }

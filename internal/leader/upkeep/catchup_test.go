@@ -75,9 +75,9 @@ func TestACatchUpDoesWhatIsPendingAndNoMore(t *testing.T) {
 
 func TestACatchUpKeepsToTheRule(t *testing.T) {
 	for says, change := range map[string]func(*rule.Rule){
-		"the rule allows a lag of":  func(r *rule.Rule) { r.Lag = times.Duration(day) },
-		"never optimize":            func(r *rule.Rule) { r.Never = append(r.Never, "OPTIMIZE") },
-		"work may begin in the hou": func(r *rule.Rule) { r.Hours = "12:00-13:00" },
+		"the rule allows a lag of":         func(r *rule.Rule) { r.Lag = times.Duration(day) },
+		"never optimize":                   func(r *rule.Rule) { r.Never = append(r.Never, "OPTIMIZE") },
+		"work may begin only in the hours": func(r *rule.Rule) { r.Hours = "12:00-13:00" },
 	} {
 		play(t, func(w *world) {
 			rule := indexing("lake/**", "id")

@@ -122,7 +122,7 @@ func TestDamageStopsMaintenanceUntilItsFilesAreWhole(t *testing.T) {
 		w.fill(60)
 		w.keep(rule.Rule{Tables: "lake/t", Repair: true, Never: []string{"CLEANUP"}})
 		w.expectOrder(12*hour, "compact verify")
-		w.expectTrouble(corruptData.File, "without your decision", "lancemaster repair lake/t")
+		w.expectTrouble(corruptData.File, "needs your decision", "lancemaster repair lake/t")
 		w.ask(intake.Submission{Mutation: mutation.Verify})
 		w.restart()
 		w.expectOrder(25*hour, "verify verify")

@@ -185,9 +185,9 @@ func TestAnIndexComesBackAsItWas(t *testing.T) {
 	}{
 		{has: tuned, want: []string{"mine IVF_HNSW_PQ", `"metric":"cosine"`, `"m":"11"`, `"num_sub_vectors":"8"`, "lake/t: index mine is gone"}},
 		{has: vector, inFile: lance.Definition{Type: indextype.IVFSQ, Set: []string{"metric=dot"}}, want: []string{"IVF_SQ", `"metric":"dot"`}},
-		{has: vector, want: []string{"the metric that it had is not known"}},
+		{has: vector, want: []string{"the metric of the former index is not known"}},
 		{has: vector, set: []string{"metric=dot"}, want: []string{`"metric":"dot"`}},
-		{has: hamming, want: []string{"it had metric=hamming"}},
+		{has: hamming, want: []string{"the former index had metric=hamming"}},
 	} {
 		for how, lose := range map[string]func(*world){
 			"overwritten":               func(w *world) { w.edit(func(d *lance.Dataset) { d.Indexes = nil }) },

@@ -46,12 +46,12 @@ func TestLearn(t *testing.T) {
 				return r.Stdout
 			}
 
-			before := watch("metrics: [cosine], filters: [tenant], limits: [5]", "a key that maintenance will look for", "{column: file, operators: [equals]}")
-			d.says(0, "for cosine as the observed queries send", "run", folder, "--dry-run")
+			before := watch("metrics: [cosine], filters: [tenant], limits: [5]", "a key that is not known yet", "{column: file, operators: [equals]}")
+			d.says(0, "for cosine as used by the observed queries", "run", folder, "--dry-run")
 			if said := d.says(0, "built id_idx", "run", folder, "--index", "vec"); strings.Contains(said, "warning") {
 				t.Errorf("the run says:\n%s", said)
 			}
-			after := watch("uses vec_idx and tenant_idx", "uses id_idx", "uses file_idx", "have all of this already")
+			after := watch("uses vec_idx and tenant_idx", "uses id_idx", "uses file_idx", "already have all that was learned")
 
 			if after != before {
 				t.Errorf("the hits were %s, and are %s", before, after)

@@ -95,7 +95,7 @@ func TestLearningGoesOnBesideUp(t *testing.T) {
 	running := s.start()
 	s.awaitIndexes("tenant_a", 1, report.Attention)
 	s.awaitStatus("restart your application")
-	running.ExpectLine("local/tenant_a had no rule, .* deletes versions older than 7 days")
+	running.ExpectLine("local/tenant_a is now maintained.* deletes versions older than 7 days")
 	up.ExpectLine("deletes its old versions")
 	s.awaitStatus("VERSIONS_EXPIRE")
 
@@ -151,7 +151,7 @@ func TestLearningGoesOnBetweenRuns(t *testing.T) {
 	must(t, os.Rename(s.folder, moved))
 	s.folder = moved
 	d := disk{t, nil}
-	d.says(0, "for cosine as the observed queries send", "run", s.folder, "--dry-run")
+	d.says(0, "for cosine as used by the observed queries", "run", s.folder, "--dry-run")
 
 	stale := s.start()
 	stale.ExpectLine("round 1")

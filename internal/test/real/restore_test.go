@@ -181,7 +181,7 @@ func TestNothingIsDeletedUnderAJournalThatIsBehind(t *testing.T) {
 	b.answers(3, "reclaim --yes "+b.folder, confirm)
 	b.putBack()
 	b.answers(3, b.run+" --quiet", confirm)
-	b.answers(0, b.run+" --dry-run", confirm, "Before the rules are confirmed")
+	b.answers(0, b.run+" --dry-run", confirm, "Until the rules are confirmed")
 	b.answers(0, "status "+b.folder, confirm)
 	b.answers(3, b.run+" --tables kept --never cleanup")
 	b.expectHistories(true, true)
@@ -198,7 +198,7 @@ func TestAPreviewFindsThatAJournalIsBehind(t *testing.T) {
 
 	b.answers(2, "rule confirm "+b.folder, "does not know job", " of 20", "local/spare now", "no terminal")
 	b.putBack()
-	b.answers(0, b.run+" --dry-run", "lancemaster rule confirm", "Before the rules are confirmed")
+	b.answers(0, b.run+" --dry-run", "lancemaster rule confirm", "Until the rules are confirmed")
 	b.putBack()
 	b.answers(0, "rule confirm "+b.folder+" --preview "+b.preview(b.folder), "deletions resume")
 	b.expectHistories(true, true)

@@ -56,7 +56,7 @@ def pending(table: Table, space_excuses: bool = True) -> object:
         # Some refusals for an old application come from the worker, and back off instead of being stuck.
         is_final = task.get("wrong") or task.get("why", {}).get("code") == "EXPOSES_BUG"
         refused = is_final and "upgrade the application" in waits
-        lacks_space = "unmaintained size" in waits
+        lacks_space = "twice as large as" in waits
         table.untouched.budget_bound |= lacks_space
         held = task.get("stuck") or refused or (space_excuses and lacks_space)
         later = task["mutation"] == "CHECK" and datetime.fromisoformat(task["at"]).timestamp() > time.time() + 60
