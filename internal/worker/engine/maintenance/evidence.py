@@ -83,7 +83,7 @@ class Evidence:
                 self._job.table.files.write(delete.mark(PENDING if found.rows or found.doubts else APPLIED), b"")
         if self._awaited:
             what = f"kept all versions, since a compaction has overtaken {self._awaited[0]}, which may yet be committed"
-            cure = "they are removed a day later; if that writer is dead, remove them now with"
+            cure = "wait a day for their removal, or if that writer is dead, remove them now with"
             self.notices.append(
                 note(Reason.TABLE_BUSY, what, cure, lancemaster("reclaim", TABLE, "--orphan-age", "1s"))
             )
