@@ -9,14 +9,19 @@
 // # Mutation state
 //
 //	           MarkRunning            Complete
-//	PENDING ----------------> RUNNING ---------> COMMITTED      the dataset has changed
-//	   |                         |-------------> NOT_COMMITTED  it has not; maintenance keeps its finished steps
-//	   |                         '-------------> UNKNOWN        nobody can say
+//	PENDING ----------------> RUNNING ---------> COMMITTED      the table has changed
+//	   |                       |   ^ |---------> NOT_COMMITTED  it has not; maintenance keeps its finished steps
+//	   |                       |   | '---------> UNKNOWN        nobody can say
+//	   |              Complete |   | MarkRunning
+//	   |                       v   |
+//	   |                 RUNNING, waiting
+//	   |                       '--- Cancel ----> NOT_COMMITTED  unless an attempt may have committed
 //	   |--- Cancel, RejectBeforeDispatch ------> NOT_COMMITTED
-//	   '--- Quarantine (also from RUNNING) ----> UNKNOWN
+//	   '--- Quarantine (also from RUNNING) ----> UNKNOWN        only in a cluster with other backends
 //
-// There is no other edge, no state moves back, and RUNNING is entered at most
-// once in a job's life.
+// A job on one of our workers may wait for another attempt, or for a worker that settles it. It stays RUNNING meanwhile, but
+// holds no slot; see [Record.Waiting]. A late report of the attempt before can still end it. A job on another backend is sent
+// only once. No job returns to PENDING, and the three states on the right are final.
 //
 // # Refresh state
 //

@@ -26,6 +26,8 @@ var (
 		{regexp.MustCompile("(?m)(?:`|^)make ([a-z][a-z0-9-]+)(?:`|$| +[A-Z]+=| +#)"), regexp.MustCompile(`(?m)^([a-z][a-z0-9-]+):`)},
 	}
 	sourcePath = regexp.MustCompile("`((?:internal|deploy|idl|cmd|testdata|\\.ci|\\.make|\\.github)/[\\w./-]+)`")
+	// A link to a file of source code, whose text is a call such as `run()`.
+	functionLink = regexp.MustCompile("\\[`(\\w+)\\(\\)`\\]\\(([^)]+\\.(?:go|py))\\)")
 )
 
 // folders are those of the repository. Others may be anything, such as a virtual environment.
@@ -124,6 +126,14 @@ func broken(t *testing.T, tree fs.FS) (faults []string) {
 			}
 		}
 	}
+	for _, page := range pages {
+		for _, m := range functionLink.FindAllStringSubmatch(files[page], -1) {
+			file := path.Join(path.Dir(page), m[2])
+			if !regexp.MustCompile(`(?m)^(?:func|def) (?:\(.*?\) )?` + m[1] + `\(`).MatchString(files[file]) {
+				faults = append(faults, page+": there is no "+m[1]+"() in "+file)
+			}
+		}
+	}
 	for _, page := range pages[1:] {
 		if !linked[page] {
 			faults = append(faults, page+": nothing links to it")
@@ -145,7 +155,7 @@ func TestBrokenLinksAreFound(t *testing.T) {
 		"README.md": "[ok](docs/a.md#set-up-the-worker) [ok](docs/a.md#twice-1) [ok](https://example.org/x) `[code](no.md)`\n" +
 			"[bad](docs/a.md#comment) [bad](docs/b.md) `internal/gone.go` `make test` `make gone` `TestHere` `TestGone`",
 		"docs/a.md":      "# Set up the `worker`!\n## Twice\n## Twice\n```sh\n# comment\n```\n[ok](#twice) [ok](../Makefile) [bad](#thrice)",
-		"docs/orphan.md": "# Self\n[ok](#self)",
+		"docs/orphan.md": "# Self\n[ok](#self) [`TestHere()`](../a_test.go) [`gone()`](../a_test.go)",
 		"venv/METADATA":  "[other](docs/Other.md)",
 		"Makefile":       "test: build\n",
 		"a_test.go":      "// See docs/a.md#twice and docs/a.md#once.\nfunc TestHere(t *testing.T) {}",
@@ -155,7 +165,7 @@ func TestBrokenLinksAreFound(t *testing.T) {
 	want := []string{
 		"README.md: there is no TestGone", "README.md: there is no docs/a.md#comment", "README.md: there is no docs/b.md",
 		"README.md: there is no internal/gone.go", "README.md: there is no make gone", "a_test.go: there is no docs/a.md#once",
-		"docs/a.md: there is no docs/a.md#thrice", "docs/orphan.md: nothing links to it",
+		"docs/a.md: there is no docs/a.md#thrice", "docs/orphan.md: nothing links to it", "docs/orphan.md: there is no gone() in a_test.go",
 	}
 	if got := broken(t, tree); !slices.Equal(got, want) {
 		t.Errorf("found\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
