@@ -15,7 +15,8 @@
 //	   |              Complete |   | MarkRunning
 //	   |                       v   |
 //	   |                 RUNNING, waiting
-//	   |                       '--- Cancel ----> NOT_COMMITTED  unless an attempt may have committed
+//	   |                       |--- Cancel ----> NOT_COMMITTED  unless an attempt may have committed
+//	   |                       '- ForceRelease > UNKNOWN        after a try to settle it has failed
 //	   |--- Cancel, RejectBeforeDispatch ------> NOT_COMMITTED
 //	   '--- Quarantine (also from RUNNING) ----> UNKNOWN        only in a cluster with other backends
 //
