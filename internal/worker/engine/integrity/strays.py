@@ -83,7 +83,7 @@ def finding(history: History, stray: Stray, is_foreign: bool) -> Finding:
         version = stray.commit.version
         detail += f", with a commit of version {version} that the table lacks"
         if version > max(set(history.whole) - history.staged.keys(), default=0):
-            detail += "; to go on from that commit, give the file its original name back"
+            detail += ", and from which the table would go on if the file had its original name"
     return {
         "file": stray.file.path,
         "kind": stray.file.kind,

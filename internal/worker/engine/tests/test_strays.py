@@ -89,7 +89,7 @@ def test_a_conflict_copy_whose_original_is_gone(uri: str) -> None:
     newest = manifests(uri)[0]
     newest.rename(newest.with_name(SYNCTHING.format(newest.stem)))
 
-    assert "give the file its original name back" in verify(uri)["findings"][0]["detail"]
+    assert "if the file had its original name" in verify(uri)["findings"][0]["detail"]
     repair(uri)
     assert ids(uri) == [*range(300), *range(1000, 1010)]
 
@@ -100,7 +100,7 @@ def test_the_only_manifest_stays_although_it_is_a_conflict_copy(uri: str) -> Non
     shutil.rmtree(Path(uri, "_transactions"))
 
     report = verify(uri)
-    assert "give the file its original name back" in report["findings"][0]["detail"]
+    assert "if the file had its original name" in report["findings"][0]["detail"]
     assert "steps" not in report["plan"]
 
 
