@@ -161,7 +161,7 @@ func (l *lines) addFilters(m job.Measurement) {
 }
 
 func filteredRecall(m job.Measurement) string {
-	return withError(*m.FilteredRecall, m.FilteredRecallError) + " is the recall@10 under the worst filter"
+	return withError(*m.FilteredRecall, m.FilteredRecallError) + " is the recall@10 under the worst filter that was tested"
 }
 
 func (l *lines) addDistances(m job.Measurement) {

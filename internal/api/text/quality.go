@@ -30,7 +30,11 @@ func IndexRecall(q planner.IndexQuality) string {
 		parts = append(parts, fmt.Sprintf("target %g", q.Target))
 	}
 	if len(q.Filters) > 0 {
-		parts = append(parts, "also under "+indextype.FilterWords(q.Filters))
+		under := "also under "
+		if q.Target != 0 {
+			under = "which also applies under "
+		}
+		parts = append(parts, under+indextype.FilterWords(q.Filters))
 	}
 	if len(q.Limits) > 0 && q.Target != 0 {
 		parts = append(parts, "also at "+indextype.LimitWords(q.Limits))

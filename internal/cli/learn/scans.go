@@ -60,7 +60,7 @@ func (t *Table) noteMetrics(r *rule.Rule, tasks []planner.Chore) {
 			continue
 		case len(metrics) > 1:
 			note = fmt.Sprintf("searches of %s use %s (in this log or an earlier one), but an index serves only one metric."+
-				" No index that would change their distances is built until you choose a metric with --metric", c.Column, strings.Join(metrics, " and "))
+				" The column gets an index only if that changes none of their distances, or if you choose a metric with --metric", c.Column, strings.Join(metrics, " and "))
 		case len(metrics) == 0 && t.reader.IgnoresMetric():
 			note = fmt.Sprintf("the metric of the searches of %s is unknown, since %s logs the index's metric for every search."+
 				" Only a log from before the index was built shows their own", c.Column, t.reader)

@@ -39,7 +39,7 @@ func Seen(out *output.Page, res *flow.LearnResult) {
 	if !res.Changed || len(res.Rules) == 0 {
 		return
 	}
-	out.Printf("note: once a column is indexed, call drop_index() before you change the column's type, or index it again without replace=True\n")
+	out.Printf("note: to change the type of an indexed column, first call drop_index(); to build your own index on it, pass replace=True\n")
 	if res.OfService && !out.Wide {
 		return
 	}

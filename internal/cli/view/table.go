@@ -109,7 +109,9 @@ func qualityLines(out *output.Page, c *output.Card, q planner.IndexQuality) {
 	} else {
 		c.Add("  recall", text.IndexRecall(q))
 	}
-	c.Add("  earlier", text.EarlierRecall(q))
+	if earlier := text.EarlierRecall(q); earlier != "" {
+		c.Add("  earlier", earlier+" (recall in earlier measurements)")
+	}
 	c.Add("  our timing", text.QueryTime(q.Current))
 	if q.MetricSource == indextype.MetricUnknown {
 		c.Add("  note", remedy.Run(text.MayGoUnused+"; see", remedy.Lancemaster("learn", "--help")))

@@ -69,7 +69,7 @@ def only_key(job: Job, options: Options) -> Result:
     }
     add_key(found, job, ds, options)
     columns = found.get("key", {}).get("columns")
-    message = f"found the key {some(columns)} for upserts" if columns else "found no key for upserts"
+    message = f"found the key that upserts use: {some(columns)}" if columns else "could not tell which key upserts use"
     return {"outcome": Outcome.DONE, "message": message, "integrity": found}
 
 

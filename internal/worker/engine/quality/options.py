@@ -74,4 +74,4 @@ def advice(found: Sequence[QueryOptions], target: float) -> str:
     if options["recall"] < target:
         return ""
     line = "".join(f".{name}({value})" for name, value in options.items() if name not in ("recall", "query_ms"))
-    return f"queries with {line} reach {share(options['recall'])} in {options['query_ms']:.1f} ms"
+    return f"queries with {line} reach a recall of {share(options['recall'])} in {options['query_ms']:.1f} ms"
