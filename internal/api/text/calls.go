@@ -22,7 +22,7 @@ var callNames = map[usage.Kind][2]string{
 
 var operatorSymbols = map[predicate.Operator]string{
 	predicate.Equals: "= ?", predicate.Range: "in a range", predicate.Prefix: "LIKE ?%", predicate.Contains: "LIKE %?%",
-	predicate.Labels: "has ?", predicate.Other: "(another kind of condition)",
+	predicate.Labels: "has ?", predicate.Other: "is part of a complex condition",
 }
 
 // CallsName is what several calls of a kind are called.

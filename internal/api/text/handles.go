@@ -11,7 +11,7 @@ import (
 const OpenHandles = `An application that has a table open gains nothing yet: a LanceDB handle stays at the version that it last opened or wrote.
 Restart the application, connect with read_consistency_interval, or call table.checkout_latest(); docs/applications.md has recipes.
 After a compaction, a handle must be refreshed before it can add a column or build an index.
-Cleanup keeps the last version that the application wrote. Once all handles refresh, add --fresh-handles to free that space.`
+Cleanup keeps the last version that the application wrote. If your handles refresh by themselves, say so with --fresh-handles, which frees that space.`
 
 // Held says what cleanup keeps for a table's open handles, and how to release it.
 func Held(t report.TableHealth) reason.Reason {

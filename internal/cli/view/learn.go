@@ -160,7 +160,11 @@ func restyle(n *yaml.Node, depth int) {
 func explainImplied(n *yaml.Node) {
 	for i, child := range n.Content {
 		if n.Kind == yaml.MappingNode && i%2 == 0 && child.Value == "implied" {
-			n.Content[i+1].LineComment = "the other settings follow a wider rule, or else the defaults"
+			value := n.Content[i+1]
+			value.LineComment = "learn made this rule; its other settings follow those of the wider rule"
+			if value.Value == rule.ImpliedDefaults {
+				value.LineComment = "learn made this rule; its other settings are the defaults"
+			}
 		}
 		explainImplied(child)
 	}

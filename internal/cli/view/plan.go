@@ -87,7 +87,7 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 	// A preview stores no rule, so a whole command would lack the protections in its flags.
 	advice := flow.AdvisedColumns(p.IndexAdvice, nil, func(tables string) remedy.Step {
 		flags := flow.AdvisedFlags(rule.Rule{Tables: tables}, p.IndexAdvice, nil)
-		return remedy.Do(fmt.Sprintf("change the rule for %s with run or keep, and repeat any --index that it already has; the flags to add are: %s", tables, flags))
+		return remedy.Do(fmt.Sprintf("give these flags to lancemaster run or lancemaster keep, along with any --index that the rule for %s already has: %s", tables, flags))
 	})
 	out.Notices(output.Labelled(advice))
 	if dryRun {

@@ -13,6 +13,9 @@ import (
 // What was learned of a table is kept apart from the rules. Lists and files have it in a rule all the same: in the table's own,
 // or else in an implied copy of the wider one. An implied rule is stored only for a table that no other one fits.
 
+// ImpliedDefaults is the value of Implied in a rule that has only the default settings.
+const ImpliedDefaults = "defaults"
+
 // IsImplied reports whether nobody has written the rule.
 func (r *Rule) IsImplied() bool { return r != nil && r.Implied != "" }
 
@@ -27,7 +30,7 @@ func (r *Rule) checksum() string {
 	settings.UpdatedAt = 0
 	settings.UpdatedBy = ""
 	if Same(&settings, &defaults) { // only this one is stored, so it depends on no encoding
-		return "defaults"
+		return ImpliedDefaults
 	}
 	text, _ := json.Marshal(settings) // a checked rule has no NaN
 	return fmt.Sprintf("copy-%08x", crc32.ChecksumIEEE(text))

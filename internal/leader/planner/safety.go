@@ -144,7 +144,7 @@ func (p *planner) otherCure(c *Chore) remedy.Step {
 	case c.Mutation == mutation.Optimize:
 		return remedy.Do(", or have it optimize or rebuild the index itself, and give this table a rule with --never optimize")
 	case c.leavesChoice() && (c.kind != "" || c.build.Recall != 0):
-		return remedy.Do(", or take the index out of the rule (give run or keep --index '', and leave out --recall), since no other index type is safe either")
+		return remedy.Do(", or take the index out of the rule (set its --index to '', and give no --recall), since no other index type is safe either")
 	case c.kind == "": // no new index
 		return remedy.Step{}
 	case !c.kind.IsVector():
