@@ -30,6 +30,7 @@ type saving struct {
 	unsure  inbox.Entries // a master may have them, so nothing is added to them
 	novel   bool          // the pending ones have a new shape of query
 	savedAt time.Time     // when nothing was left
+	unheard []string      // tables that may have got a rule from a report whose answer this process has not seen
 
 	followed bool // a round has begun before the end
 	changed  bool
@@ -129,6 +130,8 @@ func (l *Learner) noteRound(ctx context.Context, err error) {
 
 // add keeps what was seen of a table. Only its first entry that calls for an index can make it a rule, so one that a person removes
 // stays away. The flags go along with that, and again for each further column that is searched.
+//
+// A master makes the rule only for a table's first report. So an entry that may overtake the one in the inbox asks for it, too.
 func (l *Learner) add(t *watchedTable, seen usage.Seen) {
 	if len(seen.Calls)+len(seen.Searches) == 0 && seen.Upserts.IsZero() {
 		return
@@ -136,7 +139,8 @@ func (l *Learner) add(t *watchedTable, seen usage.Seen) {
 	e := inbox.Entry{Report: usage.Report{Seen: seen, Table: t.content.Locator, ID: client.NewRequestID()}, Root: t.root}
 	searched := len(only(t.uses, rule.Use.IsSearched))
 	t.uses = rule.Union(t.uses, seen.Learned)
-	e.Adopt = !t.announced && (&usage.Table{Seen: seen}).Matters()
+	overtakes := !l.Posts() && !l.Inbox.IsEmpty()
+	e.Adopt = (!t.announced || overtakes) && (&usage.Table{Seen: seen}).Matters()
 	t.announced = t.announced || e.Adopt
 	if l.Flagged && (e.Adopt || len(only(t.uses, rule.Use.IsSearched)) > searched) {
 		e.Flags = []rule.Edit{l.Edit}
@@ -148,6 +152,7 @@ func (l *Learner) add(t *watchedTable, seen usage.Seen) {
 func (l *Learner) save(ctx context.Context, ifNew bool) (err error) {
 	if l.Posts() {
 		if err = l.Inbox.Post(slices.Concat(l.unsure, l.pending)); err == nil {
+			l.noteUnheard(l.pending)
 			l.unsure = nil
 			l.pending = nil
 		}
@@ -159,6 +164,7 @@ func (l *Learner) save(ctx context.Context, ifNew bool) (err error) {
 		return err
 	}
 	if l.pending, err = receipt.Deliver(ctx, l.Master, l.pending, ifNew); err != nil {
+		l.noteUnheard(l.pending)
 		l.unsure = l.pending
 		l.pending = nil
 		return err
@@ -167,6 +173,43 @@ func (l *Learner) save(ctx context.Context, ifNew bool) (err error) {
 	if len(l.pending) == 0 {
 		l.savedAt = time.Now()
 	}
+	return l.findUnheardRules(ctx, &receipt)
+}
+
+func (l *Learner) noteUnheard(entries inbox.Entries) {
+	for _, e := range entries {
+		if e.Adopt {
+			l.unheard = append(l.unheard, e.Table)
+		}
+	}
+}
+
+// findUnheardRules adds to a receipt the rules that were made through the inbox, or by a request whose answer was lost.
+func (l *Learner) findUnheardRules(ctx context.Context, r *inbox.Receipt) error {
+	if len(l.unheard) == 0 {
+		return nil
+	}
+	more := !l.Inbox.IsEmpty() // before the rules are read, since a master empties it afterwards
+	all, err := l.Master.Rules(ctx)
+	if err != nil {
+		return err
+	}
+	var waiting []string
+	for _, t := range l.tables {
+		if !slices.Contains(l.unheard, t.content.Locator) {
+			continue
+		}
+		own := rule.Find(all.Rules, rule.OnlyTable(t.name))
+		isAnnounced := l.Taken.Changed // by the session's own master, which has taken the inbox in
+		switch {
+		case own == nil && more:
+			waiting = append(waiting, t.content.Locator)
+		case own.IsImplied() && own.WiderIn(all.Rules) == nil && rule.Find(r.NewRules, own.Tables) == nil && !isAnnounced:
+			r.NewRules = append(r.NewRules, *own)
+			r.Changed = true
+		}
+	}
+	l.unheard = waiting
 	return nil
 }
 
