@@ -190,6 +190,7 @@ func (l *Learner) saveAndReport(ctx context.Context, deadline time.Time) error {
 	l.result.Changed = l.changed || l.Taken.Changed || l.Posts() && slices.ContainsFunc(l.tables, (*watchedTable).isSeen)
 	l.result.Saved = l.result.Changed
 	if l.Posts() {
+		l.announceComingRules()
 		return l.report()
 	}
 	all, err := l.Master.Rules(ctx)

@@ -9,21 +9,24 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/cli/inbox"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
-// An up that starts beside learn gets the first report through the inbox, and the later ones directly, in either order.
+// An up that starts beside learn gets the first report through the inbox, and any later ones directly, in either order.
 func TestLearnMakesAndAnnouncesItsRuleWhileUpStarts(t *testing.T) {
 	long.Test(t)
-	for name, inboxFirst := range map[string]bool{"the inbox is read first": true, "a later report overtakes it": false} {
-		t.Run(name, func(t *testing.T) {
+	const inboxFirst, overtaken, ended = "the inbox is read first", "a later report overtakes it", "learn ends before up is ready"
+	for _, order := range []string{inboxFirst, overtaken, ended} {
+		t.Run(order, func(t *testing.T) {
 			t.Parallel()
 			must := func(err error) {
 				t.Helper()
@@ -48,8 +51,9 @@ func TestLearnMakesAndAnnouncesItsRuleWhileUpStarts(t *testing.T) {
 			var said strings.Builder
 			host := &local.Host{Warn: func(format string, args ...any) { fmt.Fprintf(&said, format+"\n", args...) }}
 			remote := local.Remote{ConnectLocal: connect, Connect: func() (*client.Client, error) { return nil, errors.ErrUnsupported }}
-			s := &local.Session{Host: host, Remote: remote, Options: local.Options{Data: data}}
-			l := instance{Learner: NewLearner(&Session{Session: s}, LearnOptions{Folder: dir, Log: planlog.NewReader(nil), Yes: true, Wrapped: true})}
+			s := &local.Session{Host: host, Remote: remote, Limit: time.Hour, Options: local.Options{Data: data}}
+			options := LearnOptions{Folder: dir, Log: planlog.NewReader(nil), Yes: true, Wrapped: true, Seen: func(*LearnResult) error { return nil }}
+			l := instance{Learner: NewLearner(&Session{Session: s}, options)}
 			round := func() {
 				l.lookUp("indexed", 0)
 				must(l.backgroundRound(t.Context(), inBackground, l.saveNews))
@@ -60,19 +64,37 @@ func TestLearnMakesAndAnnouncesItsRuleWhileUpStarts(t *testing.T) {
 			if inbox.Of(data).IsEmpty() {
 				t.Fatal("the first report did not go to the inbox")
 			}
-			must(os.WriteFile(filepath.Join(data, datadir.AddressFile), []byte(up.Addrs().HTTP), 0o600))
-			if inboxFirst {
+			if order != ended {
+				must(os.WriteFile(filepath.Join(data, datadir.AddressFile), []byte(up.Addrs().HTTP), 0o600))
+				if order == inboxFirst {
+					takeIn()
+				}
+				round()
 				takeIn()
 			}
-			round()
+			result, err := l.Finish(t.Context())
+			must(err)
 			takeIn()
-			round()
 
 			all, err := master.Rules(t.Context())
 			must(err)
-			if len(all.Rules) != 1 || !l.changed || strings.Count(said.String(), "deletes versions older than 7 days") != 1 {
+			if len(all.Rules) != 1 || !result.Saved || strings.Count(said.String(), "deletes versions older than 7 days") != 1 {
 				t.Errorf("the rules are %+v, and learn has said:\n%s", all.Rules, &said)
 			}
 		})
+	}
+}
+
+func TestNoDeletionIsAnnouncedThatTheFlagsRuleOut(t *testing.T) {
+	for never, want := range map[string]bool{"compact": true, "cleanup": false} {
+		warned := false
+		s := &Session{Session: &local.Session{Host: &local.Host{Warn: func(string, ...any) { warned = true }}}}
+		l := NewLearner(s, LearnOptions{Edit: rule.Edit{Rule: rule.Rule{Never: []string{never}}}})
+		l.Session = s
+		l.unheard = []string{"file:///tables/items.lance"}
+		l.announceComingRules()
+		if warned != want {
+			t.Errorf("with --never %s, warned is %t", never, warned)
+		}
 	}
 }

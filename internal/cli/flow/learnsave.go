@@ -184,6 +184,16 @@ func (l *Learner) noteUnheard(entries inbox.Entries) {
 	}
 }
 
+// announceComingRules says what the reports in the inbox may lead to, since this process ends before a master reads them.
+func (l *Learner) announceComingRules() {
+	coming, refusal := rule.Check(rule.Rule{Tables: "local/**", Never: l.Edit.Never, KeepVersions: l.Edit.KeepVersions, EraseWithin: l.Edit.EraseWithin})
+	if len(l.unheard) > 0 && refusal == nil && coming.DeletesByDefault() {
+		l.Warn("lancemaster: each of these tables that has no rule will get one, which permanently deletes versions older than %s."+
+			" Its first cleanup waits at least a day. To keep more, run lancemaster keep with --keep-versions or --never cleanup",
+			coming.Keeps().InDays())
+	}
+}
+
 // findUnheardRules adds to a receipt the rules that were made through the inbox, or by a request whose answer was lost.
 func (l *Learner) findUnheardRules(ctx context.Context, r *inbox.Receipt) error {
 	if len(l.unheard) == 0 {
