@@ -57,7 +57,7 @@ class Uncommitted:
             file
             for folder in ("data", "_deletions", "_indices")
             for file in activity.under(folder)
-            if file.path not in known and "/".join(file.path.split("/")[:2]) not in known
+            if file.path not in known and folder_of(file) not in known
         ]
         whole = [
             file
@@ -116,10 +116,14 @@ class Uncommitted:
     def _never_committed(self, files: list[Entry], since: float, now: float) -> list[Entry]:
         """Leave out the files that an older version names. That is costly to see, so the newest ones all stay."""
         older = {file.path for file in files if not since < file.modified < now + LEFT_OVER}  # or of a wrong time
-        if older := older - self._unnamed:
-            self._unnamed |= references.unnamed(self.table, self.activity.ds, older)
-            self._own |= older - self._unnamed
+        self._look_up(older)
         return [file for file in files if file.path not in self._own]
+
+    def _look_up(self, paths: set[str]) -> None:
+        """Take the files or index segments that some version names for our own. Each is looked up once."""
+        if paths := paths - self._unnamed:
+            self._unnamed |= references.unnamed(self.table, self.activity.ds, paths)
+            self._own |= paths - self._unnamed
 
     def _was_repeated(self, file: Entry) -> bool:
         """Say whether a later append has committed the same bytes, as after a crash."""
@@ -135,7 +139,10 @@ class Uncommitted:
         since = max(activity.horizon, activity.last(Kind.REWRITE), min(indexed, now - LEFT_OVER))
         named = [write.indexes for write in activity.writes if write.indexes]
         young = [file for file in files if file.path.startswith("_indices/") and file.modified > since]
-        return [file for file in young if (uid := segment_of(file)) and not any(uid in one for one in named)]
+        young = [file for file in young if (uid := segment_of(file)) and not any(uid in one for one in named)]
+        # In a copy, the index of an old version is young too, and a cleanup may have removed its transaction.
+        self._look_up({folder_of(file) for file in young})
+        return [file for file in young if folder_of(file) not in self._own]
 
     def _is_written(self, file: Entry, now: float, patience: float) -> bool:
         """A file that no process of this machine has open may still grow on a network file system."""
@@ -184,6 +191,11 @@ def data_files(ds: LanceDataset) -> set[str]:
 
 def is_data(file: Entry) -> bool:
     return file.path.startswith("data/")
+
+
+def folder_of(file: Entry) -> str:
+    """Return the folder of an index segment's file, as a manifest names it."""
+    return "/".join(file.path.split("/")[:2])
 
 
 def segment_of(file: Entry) -> bytes:

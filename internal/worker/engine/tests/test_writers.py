@@ -352,3 +352,13 @@ def test_the_copied_files_of_old_versions_do_not(uri, tmp_path, monkeypatch, shr
     monkeypatch.setattr(References, "read_versions", lambda self, some: read.extend(some) or read_versions(self, some))
     assert keep(copy, "COMPACT")["outcome"] == Outcome.DONE
     assert (3 in read) != shrinks
+
+
+def test_nor_does_the_copied_index_of_an_old_version_whose_commit_is_cleaned_up(uri):
+    lance.dataset(uri).create_scalar_index("id", "BTREE")
+    append(uri)
+    lance.dataset(uri).cleanup_old_versions(timedelta(0))
+    lance.write_dataset(rows(ROWS), uri, mode="overwrite", max_rows_per_file=ROWS // 2)
+    for file in Path(uri).glob("_indices/*/*"):
+        os.utime(file, (time.time() + 1,) * 2)
+    assert keep(uri, "COMPACT")["outcome"] == Outcome.DONE
