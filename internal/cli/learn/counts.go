@@ -25,6 +25,9 @@ func (t *Table) counted(c Call, q planlog.Query) usage.Seen {
 	if c.Kind != usage.Upsert { // it is the same kind of call before its key is known
 		call.Conditions = c.Conditions[:min(len(c.Conditions), usage.MaxConditions)]
 	}
+	if c.Kind == usage.Lookup {
+		call.Limit = cmp.Or(q.MinLimit, q.MaxLimit)
+	}
 	if x, indexed := t.indexOn(c.Column); indexed && c.Kind == usage.Search {
 		call.Metric = cmp.Or(c.Metric, x.Metric)
 	}

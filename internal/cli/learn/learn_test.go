@@ -217,3 +217,31 @@ func TestAFilterThatCannotBeReadIsOneAllTheSame(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSmallestLimitOfLookupsByASubstringIsKept(t *testing.T) {
+	query := func(kind planlog.Kind, operator predicate.Operator, smallest, largest int64) planlog.Query {
+		conditions := []predicate.Condition{{Column: "Tenant", Operator: operator}}
+		return planlog.Query{Kind: kind, Conditions: conditions, Count: 1, MinLimit: smallest, MaxLimit: largest}
+	}
+	unlimited := query(planlog.Lookup, predicate.Contains, 0, 0)
+	search := query(planlog.Search, predicate.Contains, 5, 5)
+	search.Read = []string{"vector"}
+	for name, c := range map[string]struct {
+		log  []planlog.Query
+		want int64
+	}{
+		"none has one":       {[]planlog.Query{unlimited}, 0},
+		"some have one":      {[]planlog.Query{query(planlog.Lookup, predicate.Contains, 0, 50)}, 50},
+		"later ones lack it": {[]planlog.Query{query(planlog.Lookup, predicate.Contains, 20, 50), unlimited}, 20},
+		"another operator":   {[]planlog.Query{unlimited, query(planlog.Lookup, predicate.Equals, 5, 5)}, 0},
+		"a prefilter":        {[]planlog.Query{search}, 0},
+	} {
+		report := usage.Report{Seen: newTable(0).AddQueries(c.log...)}
+
+		older := report.AtLevel(indextype.TrialLevel)
+
+		if got := report.SubstringLimit("tenant"); got != c.want || older.SubstringLimit("tenant") != 0 || len(report.Calls) == 0 {
+			t.Errorf("%s: got %d, want %d, and the calls of an older level are %+v", name, got, c.want, older.Calls)
+		}
+	}
+}

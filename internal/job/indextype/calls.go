@@ -16,6 +16,8 @@ type Calls struct {
 	Whole WholeUpserts `cbor:"5,keyasint,omitzero" json:"whole_upserts,omitzero" level:"7" doc:"that a log has shown to send all columns"`
 	// Partial may have other keys than Key.
 	Partial []PartialUpserts `cbor:"6,keyasint,omitzero" json:"partial_upserts,omitzero" level:"7" doc:"that it has shown to send only some"`
+
+	SubstringLimit int64 `cbor:"7,keyasint,omitzero" json:"substring_limit,omitzero" level:"7" doc:"the smallest limit of the lookups by a substring; it ends a scan early"`
 }
 
 // PartialUpserts are those with one key.

@@ -51,6 +51,8 @@ type Call struct {
 	Indexed   int64        `cbor:"8,keyasint,omitzero" json:"indexed" doc:"how many used an index; of searches, that of the searched column"`
 	LastAt    times.Millis `cbor:"9,keyasint,omitzero" json:"last_seen_at,omitzero"`
 	IndexedAt times.Millis `cbor:"10,keyasint,omitzero" json:"last_indexed_at,omitzero"`
+
+	Limit int64 `cbor:"11,keyasint,omitzero" json:"limit,omitzero" level:"7" doc:"of lookups: the smallest; missing: none had one"`
 }
 
 func (c Call) sameKind(o Call) bool {
@@ -72,6 +74,7 @@ func addCalls(list, more []Call) []Call {
 		}
 		c.LastAt = max(c.LastAt, list[i].LastAt)
 		c.IndexedAt = max(c.IndexedAt, list[i].IndexedAt)
+		c.Limit = smallerLimit(c.Limit, list[i].Limit)
 		list[i] = c
 	}
 	list = newest(list, maxCalls, func(c Call) times.Millis { return c.LastAt })
@@ -80,6 +83,9 @@ func addCalls(list, more []Call) []Call {
 	})
 	return list
 }
+
+// smallerLimit takes 0 for no limit.
+func smallerLimit(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 func newest[T any](list []T, n int, at func(T) times.Millis) []T {
 	if len(list) <= n {
@@ -124,6 +130,19 @@ func (s Seen) LastSeen(kind Kind) (at times.Millis) {
 		}
 	}
 	return at
+}
+
+// SubstringLimit returns the smallest limit of the lookups that search a column for a substring, or 0.
+func (s Seen) SubstringLimit(column string) (limit int64) {
+	searchesIt := func(c predicate.Condition) bool {
+		return c.Operator == predicate.Contains && rule.Use{Column: column}.IsOf(c.Column)
+	}
+	for _, c := range s.Calls {
+		if slices.ContainsFunc(c.Conditions, searchesIt) {
+			limit = smallerLimit(limit, c.Limit)
+		}
+	}
+	return limit
 }
 
 // filteredPercent returns how many of a column's searches have a prefilter.

@@ -84,7 +84,7 @@ func (c Call) invalid() bool {
 		return !slices.Contains(predicate.Operators(), condition.Operator)
 	}
 	return !slices.Contains(Kinds, c.Kind) || unknownMetric(c.Metric) || len(c.Conditions) > MaxConditions || slices.ContainsFunc(c.Conditions, unknown) ||
-		c.Indexed < 0 || c.Count < c.Indexed || c.Count > maxCount
+		c.Indexed < 0 || c.Count < c.Indexed || c.Count > maxCount || c.Limit < 0
 }
 
 // AtLevel returns the report without what the masters of a feature level do not know.
@@ -96,6 +96,10 @@ func (r Report) AtLevel(level int32) Report {
 		return r
 	}
 	r.Upserts = Upserts{}
+	r.Calls = slices.Clone(r.Calls)
+	for i := range r.Calls {
+		r.Calls[i].Limit = 0
+	}
 	r.Searches = slices.Clone(r.Searches)
 	for i := range r.Searches {
 		r.Searches[i].FilteredAt = 0

@@ -47,11 +47,17 @@ func (p *plan) isTried(d *lance.Dataset) bool {
 func (s *Service) takeCalls(p *plan) {
 	goal := &p.spec.Goal
 	goal.Calls = s.ruleOf(p).CallsFor(p.spec.Column, p.spec.IndexType)
-	if goal.Calls != nil && p.spec.IndexType.MatchesKeys() && p.level >= indextype.UnfilteredLevel {
-		logged := s.usageOf(p).Value().Upserts
-		goal.Calls.Whole = logged.Proof()
-		goal.Calls.Partial = logged.Partial
+	if goal.Calls == nil || p.level < indextype.UnfilteredLevel {
+		return
+	}
+	seen := s.usageOf(p).Value()
+	switch {
+	case p.spec.IndexType.MatchesKeys():
+		goal.Calls.Whole = seen.Upserts.Proof()
+		goal.Calls.Partial = seen.Upserts.Partial
 		goal.Upgradable = true
+	case p.spec.IndexType == indextype.NGram:
+		goal.Calls.SubstringLimit = seen.SubstringLimit(p.spec.Column)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -152,4 +153,19 @@ func TestTextSearchesGetAnIndexOnlyWhereNoneChangesItsHits(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTheTrialOfAnNGramIndexGetsTheLimitOfItsLookups(t *testing.T) {
+	play(t, func(w *world) {
+		w.largeTable(readers.CurrentLance)
+		w.keep(learnedRule())
+		lookup := usage.Call{Kind: usage.Lookup, Conditions: []predicate.Condition{{Column: "body", Operator: predicate.Contains}}, Count: 1, Limit: 10}
+
+		w.observe(usage.Seen{Learned: []rule.Use{{Column: "body", Operators: []predicate.Operator{predicate.Contains}}}, Calls: []usage.Call{lookup}})
+		w.wait(day)
+
+		if !slices.ContainsFunc(w.done, func(r *job.Record) bool { return r.Spec.Goal.Calls != nil && r.Spec.Goal.Calls.SubstringLimit == 10 }) {
+			t.Errorf("no trial among %d jobs has the limit", len(w.done))
+		}
+	})
 }

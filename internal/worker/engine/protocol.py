@@ -140,6 +140,7 @@ class Calls(TypedDict, total=False):
     filters: list[str]
     whole_upserts: WholeUpserts
     partial_upserts: list[PartialUpserts]
+    substring_limit: int
 
 
 class QueryOptions(TypedDict, total=False):

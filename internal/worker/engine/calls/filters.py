@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any
 
 import pyarrow as pa
 from lance import LanceDataset
 
 from engine.calls import miniature
-from engine.calls.verdict import COMPARED_TEXT, RUN_OF_ROWS, SCANNED_ROW, Verdict
+from engine.calls.readings import Reading, Work
+from engine.calls.verdict import Verdict
 from engine.quality import columns, predicates
 
 SAMPLE = 256  # rows from which the filters take their values, since no log keeps the application's
@@ -48,33 +48,22 @@ def drawn(ds: LanceDataset, column: str, operators: Sequence[str]) -> list[str]:
     return list(dict.fromkeys(where for name in fitting for where in FILTERS[name](column, values)))
 
 
-def play(
-    plain: LanceDataset, indexed: LanceDataset, column: str, filters: dict[str, str], rows: int
-) -> Iterator[Verdict]:
-    """`filters` have the name of each call. The table has so many rows."""
-    scale = rows / plain.count_rows()
-    is_number = pa.types.is_primitive(plain.scanner({"value": column}).projected_schema.field(0).type)
-    comparing = 0 if is_number else COMPARED_TEXT * rows
+def play(plain: LanceDataset, indexed: LanceDataset, filters: dict[str, str], work: Work) -> Iterator[Verdict]:
+    """`filters` have the name of each call."""
     for where, call in filters.items():
         try:
-            expected, scan = found(plain, where)
+            scan = Reading.of(plain, where)
         except ValueError:  # as a delete by a column that is gone
             continue
         if f"]@{miniature.INDEX}" in indexed.scanner([], where, with_row_id=True).explain_plan():
-            found(indexed, where)  # an application has the index in its cache
-            ids, lookup = found(indexed, where)
-            if ids != expected:
+            Reading.of(indexed, where)  # an application has the index in its cache
+            lookup = Reading.of(indexed, where)
+            if lookup.ids != scan.ids:
                 yield Verdict(True, f"{call} would find other rows")
-            wide = f"{call} that matches {100 * len(ids) // plain.count_rows()} % of the rows"
-            yield Verdict.of_work(wide, scale * scan + comparing, scale * lookup)
+            wide = f"{call} that matches {share(len(scan.ids), scan.of_rows)} of the rows"
+            yield Verdict.of_work(wide, *work(scan, lookup))
 
 
-def found(ds: LanceDataset, where: str) -> tuple[set[int], int]:
-    """Return the rows that pass a filter, and its work."""
-    counts: list[Any] = []
-    ids = ds.scanner([], where, with_row_id=True, scan_stats_callback=counts.append).to_table()["_rowid"]
-    work = 0
-    for count in counts:
-        work += count.bytes_read + SCANNED_ROW * count.all_counts.get("rows_scanned", 0)
-        work += RUN_OF_ROWS * count.all_counts.get("ranges_scanned", 0)
-    return set(ids.to_pylist()), work
+def share(some: int, total: int) -> str:
+    percent = 100 * some // total
+    return f"{percent} %" if percent else "under 1 %"

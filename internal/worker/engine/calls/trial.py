@@ -10,7 +10,7 @@ from dataclasses import replace
 import pyarrow as pa
 from lance import LanceDataset
 
-from engine.calls import filters, history, miniature, texts, upserts
+from engine.calls import filters, history, miniature, readings, texts, upserts
 from engine.calls.history import Writes
 from engine.calls.verdict import Verdict
 from engine.job import Job
@@ -119,8 +119,13 @@ class Trial:
         others = {name for name in self.ds.schema.names if name.lower() in " ".join(deletes).lower()}
         rows = miniature.rows_of(self.ds, {self.root(self.column), *others})
         indexes = {self.path: self.arguments}
-        total = self.ds.count_rows()
-        return played(lambda: filters.play(*miniature.twins(self.ds, rows, indexes), self.path, named, total))
+        return played(lambda: filters.play(*miniature.twins(self.ds, rows, indexes), named, self.work_of_filters()))
+
+    def work_of_filters(self) -> readings.Work:
+        if self.arguments["index_type"] == "NGRAM":
+            return readings.of_substrings(self.ds.count_rows(), self.calls.get("substring_limit", 0))
+        values = self.ds.scanner({"value": self.path}).projected_schema.field(0)
+        return readings.of_comparisons(self.ds.count_rows(), is_number=pa.types.is_primitive(values.type))
 
     def of_upserts(self, writes: Writes, key: list[str]) -> Verdict:
         """Unless the key was learned, it is a guess, which can only speak against the index."""

@@ -16,6 +16,10 @@ JOINED_ROW = 40
 WRITTEN_ROW = 2400
 LOOKED_UP_KEY = 3000
 FETCHED_BYTE = 3
+# The same for a substring, in pylance 15 on 30,000 to 300,000 texts of 40 to 700 bytes:
+SEARCHED_TEXT = 180
+RUN_OF_TEXTS = 800  # that an index has proposed
+READ = 60_000  # of a range of bytes
 
 
 @dataclass(frozen=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import string
 import time
 from datetime import timedelta
 from pathlib import Path
@@ -332,6 +333,21 @@ def test_a_small_part_of_the_table_gives_the_same_verdicts(uri, monkeypatch):
 def test_filters_must_use_the_index(uri, column, kind, operator, used):
     unused = f"{column}_idx is not built, since Lance would use it for none of the application's calls"
     assert objection(uri, column, kind, operators=[operator]) == ("" if used else unused)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("words", "limit", "is_built"),
+    [(10, 0, False), (1000, 0, True), (1000, 10, False), (1000, 100_000, True), (100_000, 10, True)],
+    ids=["frequent", "rare", "rare, with a limit", "rare, with a huge limit", "nearly unique, with a limit"],
+)
+def test_substrings_get_no_index_if_a_scan_is_cheaper(tmp_path, words, limit, is_built):
+    draw = np.random.default_rng(1)
+    vocabulary = np.array(["".join(draw.choice(list(string.ascii_lowercase), 12)) for _ in range(words)])
+    texts = [" ".join(some) for some in draw.choice(vocabulary, (300_000, 5)).tolist()]
+    lance.write_dataset(pa.table({"text": texts}), tmp_path)
+    said = objection(str(tmp_path), "text", "NGRAM", operators=["contains"], substring_limit=limit)
+    assert (not said, "times the work" in said) == (is_built, not is_built), said
 
 
 def test_a_delete_of_the_history_is_a_use(uri):
