@@ -26,7 +26,7 @@ from engine.lancelib.manifest import HINT, version_of
 from engine.lancelib.transactions import derive
 from engine.message import TABLE, lancemaster
 from engine.report import Undone, some
-from engine.safety import store
+from engine.safety import store, writers
 
 
 def take_back(job: Job, repair: str) -> str:
@@ -199,6 +199,7 @@ def prepare(job: Job, roots: Roots, entry: dict[str, Any], record: Record) -> Ca
     check_sizes(before)
     if isinstance(change, swap.Swap):
         job.own.update(f"data/{file.path}" for fragment in change.written for file in fragment.files)
+    writers.of(job).foresee()  # before the change writes its deletion files
     head = history.newest()
     operation, indexed = (change.operation(head), head) if isinstance(change, swap.Swap) else (change, before)
     # Somebody may have restored the files. Otherwise the damage is back, and no query would work.
