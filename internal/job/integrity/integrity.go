@@ -140,6 +140,9 @@ type Plan struct {
 	LateDeletes LateDeletes `cbor:"10,keyasint,omitzero" level:"7" json:"late_deletes,omitzero" enum:"own,all" doc:"the narrowest value of that option with which a REPAIR would delete rows"`
 }
 
+// Lossless is the ID of each plan that loses nothing: the start of the SHA-256 of an empty list of losses.
+const Lossless = "e3b0c44298fc1c14"
+
 // Lossy reports whether the plan loses rows or brings deleted ones back, or may do so.
 func (p Plan) Lossy() bool { return p.Loss != Loss{} }
 

@@ -140,6 +140,25 @@ ds.update_config({"lance.auto_cleanup.interval": "20", "lance.auto_cleanup.older
 	}
 }
 
+func TestNoCloneHoldsUpTheLosslessRepairOfATableThatDoesNotOpen(t *testing.T) {
+	c, table := newCluster(t), filepath.Join(t.TempDir(), "items.lance")
+	pylance.Run(t, "-c", `import sys, lance, pyarrow
+ds = lance.write_dataset(pyarrow.table({"id": [1]}), sys.argv[1], enable_v2_manifest_paths=False)
+ds.update_config({"lance.auto_cleanup.interval": "20", "lance.auto_cleanup.older_than": "1h"})`, table)
+	c.cloned = errors.New("a clone uses it")
+	repair := repairOf(table)
+	repair.Integrity.Accept = integrity.Lossless
+	if _, err := c.service.Submit(t.Context(), repair); !errors.Is(err, c.cloned) {
+		t.Fatalf("while the table opens: %v", err)
+	}
+
+	emptyManifests(t, table, 3)
+
+	if out, err := c.service.Submit(t.Context(), repair); err != nil || out.Job.Spec.KeepSince != job.KeepAll {
+		t.Errorf("it does not keep all versions: %+v, %v", out.Job, err)
+	}
+}
+
 func TestNoCommitSetsOffAutoCleanupWhileDeletionsAreHeld(t *testing.T) {
 	c, table := newCluster(t), filepath.Join(t.TempDir(), "items.lance")
 	pylance.Run(t, "-c", `import sys, lance, pyarrow

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -40,7 +41,7 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 		}
 		if history.AutoCleanup && p.spec.Mutation != mutation.Cleanup && !reads {
 			p.autoCleanup = true
-			if err := s.guardAutoCleanup(ctx, p, rule, history.LastWrite()); err != nil {
+			if err := s.guardAutoCleanup(ctx, p, d, rule, history.LastWrite()); err != nil {
 				return err
 			}
 		}
@@ -115,7 +116,7 @@ func checkFindings(p *plan, d *lance.Dataset, reader readers.LanceVersion) *refu
 
 // guardAutoCleanup protects clones and history from the table's own cleanup, which any commit can set off. Only the worker
 // knows which versions the job will commit, so it is told what the rule keeps.
-func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, rule *rule.Rule, lastWrite times.Millis) error {
+func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, d *lance.Dataset, rule *rule.Rule, lastWrite times.Millis) error {
 	if rule != nil && p.level >= 2 {
 		stored, err := s.state.TableRecord(p.target.TableKey())
 		if err != nil {
@@ -128,6 +129,11 @@ func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, rule *rule.Rule
 	}
 	if p.hold.Active() && !p.sub.Asked {
 		p.spec.KeepSince = job.KeepAll
+	}
+	// A version whose manifest is damaged takes no tag. A repair that brings it back leaves a clone as safe as it was before.
+	if d == nil && p.level >= 2 && p.spec.Mutation == mutation.Repair && p.spec.Integrity.Accept == integrity.Lossless {
+		p.spec.KeepSince = job.KeepAll
+		return nil
 	}
 	return s.clones.CheckCommit(ctx, p.target, p.spec.Mutation != mutation.Create)
 }

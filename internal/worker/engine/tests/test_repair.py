@@ -67,6 +67,13 @@ def test_a_damaged_older_manifest_no_longer_stops_lance(uri):
     assert [v["version"] for v in lance.dataset(uri).versions()] == [2]
 
 
+def test_a_plan_that_loses_nothing_has_the_id_that_the_master_knows(uri):
+    append(uri, 1000)
+    harm(manifests(uri)[0])
+    report = verify(uri)
+    assert (loss(report), report["plan"]["id"]) == ((0, 0), "e3b0c44298fc1c14")  # integrity.Lossless
+
+
 def test_no_rule_goes_back_over_versions_that_were_cleaned_up(uri):
     lance.dataset(uri).tags.create("old", 1)
     append(uri, 1000)
