@@ -204,6 +204,7 @@ class Model(Root):
     rule: dict[str, Any] = field(default_factory=dict)  # by flag
     protected: set[str] = field(default_factory=set)  # the files that the rule lets no cleanup delete
     recipes: dict[str, dict] = field(default_factory=dict)  # how the application has built the index of each column
+    void_tags: set[str] = field(default_factory=set)  # whose versions the application removed while they were damaged
     doubtful: set[str] = field(default_factory=set)  # columns that have lost a value since their index was built
     indexed: dict[str, str] = field(default_factory=dict)  # the type of each column's index
     covered: set[str] = field(default_factory=set)  # those of them whose index has any rows

@@ -27,12 +27,16 @@ def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
     model = table.model
     had_markers = any(decoding.survivors(table.path, removed(table)))
     before = observe(table)
+    rows, written = set(model.rows), len(model.written)
     results = erase()
+    said = " ".join(result["message"] for result in results)
+    rebuilt = {column for column in model.indexed if f"rebuilt {column}_idx" in said}
     if table.raced:
+        if (rows, written) == (model.rows, len(model.written)):  # the race has removed no value
+            model.doubtful -= rebuilt
         return ""
     after = observe(table)
     require(after == before, "an erasure changes hits or indexes", f"from {before} to {after}")
-    said = " ".join(result["message"] for result in results)
     figures = results[-1]["figures"]
     deciding = results if "unwritten_since_ms" in figures else results[-2:]  # a reclaim may erase before its other jobs
     if any(result["outcome"] not in ("done", "nothing_to_do") for result in deciding):
@@ -40,7 +44,7 @@ def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
         unfinished = "unwritten_since_ms" in figures or results[-1]["outcome"] == "refused"
         require(unfinished, "a refused erasure passes for done")
         return ""
-    model.doubtful -= {column for column in model.indexed if f"rebuilt {column}_idx" in said}
+    model.doubtful -= rebuilt
     left = list(decoding.in_indexes(table.open(), table.path))
     left += [column for column in model.doubtful if model.indexed.get(column) in HASHED]
     require(not left, "the newest version has removed values", left)
@@ -77,7 +81,7 @@ def holders(table: Table) -> list[str]:
     model = table.model
     possible = [*model.tags, *model.strays, *returned(table), *(fork.name for fork in model.forks)]
     possible += [folder.name for folder in set_aside(table)]
-    if table.missing(map(tag_file, model.tags)):
+    if table.missing(map(tag_file, [*model.tags, *model.void_tags])):
         possible.append(LOST_TAG)
     if table.lance != lance.__version__:
         possible.append(OLDER_CLIENT)

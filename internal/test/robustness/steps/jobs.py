@@ -116,12 +116,13 @@ def erase(table: Table, release: str = "") -> None:
     for fork in reversed(model.forks[:]):
         if fork.name in words or fork.kind in kinds:
             table.drop(fork)
-    for name in list(model.tags):
+    for name in sorted({*model.tags, *model.void_tags}):
         if erasure.LOST_TAG in named and table.missing([tag_file(name)]):
             model.tags[name] = table.record_version().version
             table.open().tags.create(name, model.tags[name])
-            model.originals.pop(tag_file(name))
-        elif (name in words or "tag" in kinds) and not table.missing([tag_file(name)]):
+            model.originals.pop(tag_file(name), None)
+            model.void_tags.discard(name)
+        elif name in model.tags and (name in words or "tag" in kinds) and not table.missing([tag_file(name)]):
             table.open().tags.delete(name)
             del model.tags[name]
     for file in [file for file in model.strays if file in named]:

@@ -204,6 +204,7 @@ def optimize(table: Table, retention: str = "") -> None:
     for name, number in list(model.tags.items()):
         if table.is_damaged(tag_file(name)) and number not in manifests:
             del model.tags[name]
+            model.void_tags.add(name)
     if before.keys() - manifests.keys():
         model.held = None
     for fork in list(model.forks):
