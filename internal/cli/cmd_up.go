@@ -98,7 +98,7 @@ func (a *cli) ready(ctx context.Context, address string, tables local.Folder, da
 		at.Step = remedy.Run("", command)
 	}
 	return a.Print(at, func(out *output.Page) {
-		out.Printf("Ready: the tables in %s are the catalog local.\n\n", at.Tables)
+		out.Printf("Ready: the tables in %s are served under the names local/TABLE.\n\n", at.Tables)
 		if at.Next != "" {
 			out.Printf("%s To start, run this in another terminal:\n\n  %s\n\n", maintained, at.Step)
 			out.Printf("New rows are then indexed, small fragments compacted, and versions older than 7 days deleted.\n")

@@ -185,6 +185,9 @@ func RulesHistory(out *output.Page, list api.RulesHistory) {
 }
 
 func plannedWork(w report.PlannedJob) string {
+	if w.Declined() {
+		return "none: " + inOneLine(w.Why)
+	}
 	text := w.Text
 	if w.Metric != "" && !strings.Contains(text, "metric="+w.Metric) {
 		text += ", for " + w.Metric + " " + w.MetricSource.Words()

@@ -219,7 +219,10 @@ func laterNotice(out *output.Page, task report.PlannedJob) output.Notice {
 	if task.Refused {
 		return output.Notice{Label: output.Refused, Subject: task.Table + ": " + what, Reason: why}
 	}
-	if why.Code != reason.TableBusy && (!task.Optional || why.Code != reason.NotWorthwhile) {
+	if task.Declined() {
+		return output.Notice{Label: output.Note, Subject: task.Table, Reason: why}
+	}
+	if why.Code != reason.TableBusy {
 		why.Step = remedy.Step{}
 	}
 	if why.Code == reason.TooFewRows || why.Code == reason.JobUndone || task.Optional && task.Stuck { // it may wait for ever, and that is fine

@@ -247,7 +247,12 @@ func callLines(out *output.Page, c *output.Card, calls []report.CallUse) {
 	if len(calls) == 0 {
 		c.Add("calls", text.NoCalls)
 	}
-	for _, call := range output.First(out, output.Many, calls) {
+	isLoggedToo := func(call report.CallUse) bool {
+		return call.FromHistory && slices.ContainsFunc(calls, func(logged report.CallUse) bool {
+			return !logged.FromHistory && logged.Kind == call.Kind && slices.Equal(logged.Conditions, call.Conditions)
+		})
+	}
+	for _, call := range output.First(out, output.Many, slices.DeleteFunc(slices.Clone(calls), isLoggedToo)) {
 		if call.FromHistory {
 			c.Add("calls", text.Calls(call.Call))
 		} else {
@@ -275,6 +280,10 @@ func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 			if !n.Stuck && n.At.Time().After(out.Now) {
 				c.Addf("next", "%s; it is tried again in %s", n.Text, out.Age(n.At))
 			}
+			continue
+		}
+		if n.Declined() {
+			c.Add("note", inOneLine(report.OnOwnPage(n.Why)))
 			continue
 		}
 		text := n.Text

@@ -127,7 +127,12 @@ func (p *planner) optional(x rule.Index) bool {
 
 // decline stops the build of an index that has not earned its place.
 func (c *Chore) decline(b job.Backoff) {
-	c.Suspend(b.Why().Then(remedy.Do("no action is needed; to build the index anyway, name " + c.build.Word() + " in this table's own rule")))
+	c.Suspend(b.Why().Then(remedy.Do("no action is needed; to build the index anyway, add --index " + c.build.Word() + " to this table's own rule")))
+}
+
+// Declined reports whether the task's index has failed its trial. Its reason then names the index.
+func (c *Chore) Declined() bool {
+	return c.Optional && c.Mutation.Builds() && c.Why.Code == reason.NotWorthwhile
 }
 
 // changesTextSearches says why a full-text index would change the application's hits in a way that no trial shows, or nothing.

@@ -51,12 +51,14 @@ type asking struct {
 func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (report.Plan, error) {
 	var p places
 	var refusal *refuse.Refusal
+	var shown []rule.Rule
 	out := report.Plan{Rules: []job.RuleChange{}, Work: []report.PlannedJob{}, Failed: []report.UnreadTable{}}
 	s.cfg.State.Read(func(l *job.Live) {
 		p = placesOf(l)
 		out.HaltedWhy = s.halted(l)
 		out.Halted = out.HaltedWhy.Line()
 		out.Rules, refusal = transition.TryRules(l, rules)
+		shown = l.Observed().Shown(l.Rules())
 	})
 	if refusal != nil {
 		return out, refusal
@@ -67,8 +69,11 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 		checked, _ := rule.Check(ru)
 		isChanged := func(c job.RuleChange) bool { return c.Tables == checked.Tables }
 		checked.UpdatedAt = times.MillisOf(s.cfg.Now())
-		if i := slices.IndexFunc(before.rules, func(r *rule.Rule) bool { return r.Tables == checked.Tables }); i >= 0 && !slices.ContainsFunc(out.Rules, isChanged) {
-			checked = *before.rules[i]
+		if present := rule.Find(shown, checked.Tables); present != nil && !slices.ContainsFunc(out.Rules, isChanged) {
+			checked.UpdatedAt = present.UpdatedAt // a newer one would end the backoffs of its tables
+			if i := slices.IndexFunc(before.rules, func(r *rule.Rule) bool { return r.Tables == checked.Tables }); i >= 0 {
+				checked = *before.rules[i]
+			}
 		}
 		if checked.IsIntactCopy() {
 			checked = following(checked, rules, before.rules)

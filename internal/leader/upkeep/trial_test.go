@@ -169,3 +169,23 @@ func TestTheTrialOfAnNGramIndexGetsTheLimitOfItsLookups(t *testing.T) {
 		}
 	})
 }
+
+func TestThePlanOfAnUnchangedImpliedRuleKnowsOfADeclinedIndex(t *testing.T) {
+	play(t, func(w *world) {
+		w.largeTable(readers.CurrentLance)
+		w.said = job.OutcomeNothingToDo
+		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeNativeNotFound, job.Work{} }
+		wider := rule.Rule{Tables: "lake/**"}
+		w.keep(wider)
+		w.observe(usage.Seen{Learned: []rule.Use{key}})
+		w.wait(day)
+		implied := rule.Rule{Tables: "lake/t", Learned: []rule.Use{key}}
+
+		plan, err := w.service.Plan(w.t.Context(), []rule.Rule{implied.Following(&wider)}, false)
+
+		isDeclined := func(task report.PlannedJob) bool { return task.Index == "id_idx" && task.Declined() }
+		if err != nil || len(plan.Rules) > 0 || !slices.ContainsFunc(plan.Work, isDeclined) {
+			t.Errorf("the plan has the changes %+v and the work %+v: %v", plan.Rules, plan.Work, err)
+		}
+	})
+}
