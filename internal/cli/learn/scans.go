@@ -60,7 +60,7 @@ func (t *Table) noteMetrics(r *rule.Rule, tasks []planner.Chore) {
 			continue
 		case len(metrics) > 1:
 			note = fmt.Sprintf("searches of %s have used the metrics %s, in this log or an earlier one. An index serves only one metric,"+
-				" so it is built only if every search keeps its distances. To choose the metric yourself, add --metric", c.Column, strings.Join(metrics, " and "))
+				" and searches with another one still scan. No index is built that would change a search's distances. To choose the metric yourself, add --metric", c.Column, strings.Join(metrics, " and "))
 		case len(metrics) == 0 && t.reader.IgnoresMetric():
 			note = fmt.Sprintf("the metric of the searches of %s is unknown, since %s logs the index's metric for every search."+
 				" Only a log from before the index was built shows their own", c.Column, t.reader)

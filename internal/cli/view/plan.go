@@ -87,7 +87,7 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 	// A preview stores no rule, so a whole command would lack the protections in its flags.
 	advice := flow.AdvisedColumns(p.IndexAdvice, nil, func(tables string) remedy.Step {
 		flags := flow.AdvisedFlags(rule.Rule{Tables: tables}, p.IndexAdvice, nil)
-		return remedy.Do(fmt.Sprintf("give these flags to lancemaster run or lancemaster keep, along with any --index that the rule for %s already has: %s", tables, flags))
+		return remedy.Do(fmt.Sprintf("to index it, add %s to lancemaster run or lancemaster keep. If the rule for %s has other --index flags, repeat those too", flags, tables))
 	})
 	out.Notices(output.Labelled(advice))
 	if dryRun {

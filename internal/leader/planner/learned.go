@@ -122,7 +122,12 @@ func scalarIndex(use rule.Use) (x rule.Index, serves bool) {
 
 // optional reports whether a scalar index is wanted only for observed queries. Nobody has named it, so it may wait for ever.
 func (p *planner) optional(x rule.Index) bool {
-	return p.Rule.UseOf(x.Column).Column != "" && !holdsVectors(p.Manifest, x.Column) && !p.Rule.Names(x.Column)
+	return p.onlyLearned(x.Column) && !holdsVectors(p.Manifest, x.Column)
+}
+
+// onlyLearned reports whether a column has observed queries, and the rule does not name it.
+func (p *planner) onlyLearned(column string) bool {
+	return p.Rule.UseOf(column).Column != "" && !p.Rule.Names(column)
 }
 
 // decline stops the build of an index that has not earned its place.
@@ -158,8 +163,7 @@ func paysFrom(rows int64) reason.Reason {
 // notYet says why a learned index has to wait, or nothing.
 func (p *planner) notYet(x rule.Index) reason.Reason {
 	if !p.optional(x) {
-		onlyLearned := p.Rule.UseOf(x.Column).Column != "" && !p.Rule.Names(x.Column)
-		if onlyLearned && p.report.Rows != indextype.RowsUnknown && p.report.Rows < rule.VectorRows {
+		if p.onlyLearned(x.Column) && p.report.Rows != indextype.RowsUnknown && p.report.Rows < rule.VectorRows {
 			return paysFrom(rule.VectorRows)
 		}
 		return reason.Reason{}

@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -200,6 +201,25 @@ func TestMultivectorsGetNoIndexThatChangesTheirMetricOrTheirHits(t *testing.T) {
 
 			if len(b.Report.Refused) > 0 != c.refused || len(w.builds()) == 0 != c.refused || len(b.Report.Attention) > 0 {
 				t.Errorf("for %+v there are %d builds, and the run reports %+v", c, len(w.builds()), b.Report)
+			}
+		})
+	}
+}
+
+func TestTheWayOutOfAnUnsafeVectorIndexFitsWhoAskedForIt(t *testing.T) {
+	named := learnedRule(searches("cosine"))
+	named.Indexes = []rule.Index{{Column: "vector"}}
+	for want, r := range map[string]rule.Rule{"remove the column from learned": learnedRule(searches("cosine")), "set its --index": named} {
+		play(t, func(w *world) {
+			measuring(w)
+			w.fill(20)
+			w.withColumns()
+			w.writtenBy(readers.Lance(0, 19))
+			w.keep(r)
+			w.wait(day)
+
+			if next := w.show("t").Next; !strings.Contains(fmt.Sprintf("%+v", next), want) {
+				t.Errorf("the tasks do not say %q: %+v", want, next)
 			}
 		})
 	}

@@ -112,7 +112,7 @@ class Trial:
         return self.calls.get("operators", []) + (["equals"] if is_key else [])
 
     def of_filters(self, deletes: Iterable[str]) -> Verdict:
-        named = dict.fromkeys(filters.drawn(self.ds, self.path, self.operators()), "a filter")
+        named = dict.fromkeys(filters.drawn(self.ds, self.path, self.operators()), "a test filter")
         named |= dict.fromkeys(deletes, "a delete")
         if not named:
             return Verdict()

@@ -31,4 +31,5 @@ class Verdict:
     def of_work(cls, call: str, plain: float, indexed: float) -> Verdict:
         """Judge a call that uses the index."""
         factor = (CALL + indexed) / (CALL + plain)
-        return cls(True, f"{call} would take about {factor:.1f} times the work" if factor > WORSE else "")
+        harm = f"{call} would take about {factor:.1f} times as much work with the index as without"
+        return cls(True, harm if factor > WORSE else "")

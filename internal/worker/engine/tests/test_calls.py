@@ -347,7 +347,7 @@ def test_substrings_get_no_index_if_a_scan_is_cheaper(tmp_path, words, limit, is
     texts = [" ".join(some) for some in draw.choice(vocabulary, (300_000, 5)).tolist()]
     lance.write_dataset(pa.table({"text": texts}), tmp_path)
     said = objection(str(tmp_path), "text", "NGRAM", operators=["contains"], substring_limit=limit)
-    assert (not said, "times the work" in said) == (is_built, not is_built), said
+    assert (not said, "times as much work" in said) == (is_built, not is_built), said
 
 
 def test_a_delete_of_the_history_is_a_use(uri):
