@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
@@ -25,7 +26,8 @@ import (
 func TestLearnMakesAndAnnouncesItsRuleWhileUpStarts(t *testing.T) {
 	long.Test(t)
 	const inboxFirst, overtaken, ended = "the inbox is read first", "a later report overtakes it", "learn ends before up is ready"
-	for _, order := range []string{inboxFirst, overtaken, ended} {
+	const removed = "a person removes the rule, which stays away"
+	for _, order := range []string{inboxFirst, overtaken, ended, removed} {
 		t.Run(order, func(t *testing.T) {
 			t.Parallel()
 			must := func(err error) {
@@ -64,13 +66,23 @@ func TestLearnMakesAndAnnouncesItsRuleWhileUpStarts(t *testing.T) {
 			if inbox.Of(data).IsEmpty() {
 				t.Fatal("the first report did not go to the inbox")
 			}
+			address := filepath.Join(data, datadir.AddressFile)
+			ready := func() { must(os.WriteFile(address, []byte(up.Addrs().HTTP), 0o600)) }
 			if order != ended {
-				must(os.WriteFile(filepath.Join(data, datadir.AddressFile), []byte(up.Addrs().HTTP), 0o600))
+				ready()
 				if order == inboxFirst {
 					takeIn()
 				}
 				round()
 				takeIn()
+			}
+			if order == removed {
+				_, err = master.ChangeRules(t.Context(), api.RulesBody{Remove: []string{"local/indexed"}})
+				must(err)
+				must(os.Remove(address)) // up restarts
+				round()
+				ready()
+				round()
 			}
 			result, err := l.Finish(t.Context())
 			must(err)
@@ -78,7 +90,7 @@ func TestLearnMakesAndAnnouncesItsRuleWhileUpStarts(t *testing.T) {
 
 			all, err := master.Rules(t.Context())
 			must(err)
-			if len(all.Rules) != 1 || !result.Saved || strings.Count(said.String(), "deletes versions older than 7 days") != 1 {
+			if (len(all.Rules) == 1) == (order == removed) || !result.Saved || strings.Count(said.String(), "deletes versions older than 7 days") != 1 {
 				t.Errorf("the rules are %+v, and learn has said:\n%s", all.Rules, &said)
 			}
 		})

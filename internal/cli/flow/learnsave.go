@@ -139,7 +139,7 @@ func (l *Learner) add(t *watchedTable, seen usage.Seen) {
 	e := inbox.Entry{Report: usage.Report{Seen: seen, Table: t.content.Locator, ID: client.NewRequestID()}, Root: t.root}
 	searched := len(only(t.uses, rule.Use.IsSearched))
 	t.uses = rule.Union(t.uses, seen.Learned)
-	overtakes := !l.Posts() && !l.Inbox.IsEmpty()
+	overtakes := !l.Posts() && l.Inbox.Adopts(e.Table)
 	e.Adopt = (!t.announced || overtakes) && (&usage.Table{Seen: seen}).Matters()
 	t.announced = t.announced || e.Adopt
 	if l.Flagged && (e.Adopt || len(only(t.uses, rule.Use.IsSearched)) > searched) {

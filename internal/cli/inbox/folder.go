@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
@@ -36,6 +37,16 @@ func (f Folder) has(file string) bool {
 
 // IsEmpty reports whether nothing waits for a master.
 func (f Folder) IsEmpty() bool { return f == "" || !f.has(openFile) && !f.has(takenFile) }
+
+// Adopts reports whether an entry that asks for a table's rule waits for a master.
+func (f Folder) Adopts(table string) bool {
+	if f.IsEmpty() {
+		return false
+	}
+	open, _ := f.read(openFile) // first, since a master moves it to the other file
+	taken, _ := f.read(takenFile)
+	return slices.ContainsFunc(append(open, taken...), func(e Entry) bool { return e.Adopt && e.Table == table })
+}
 
 // errDamaged is that of a file which only a disk or a person can have made.
 var errDamaged = errors.New("it is damaged")
