@@ -145,10 +145,10 @@ func TestNoCloneHoldsUpTheLosslessRepairOfATableThatDoesNotOpen(t *testing.T) {
 	pylance.Run(t, "-c", `import sys, lance, pyarrow
 ds = lance.write_dataset(pyarrow.table({"id": [1]}), sys.argv[1], enable_v2_manifest_paths=False)
 ds.update_config({"lance.auto_cleanup.interval": "20", "lance.auto_cleanup.older_than": "1h"})`, table)
-	c.cloned = errors.New("a clone uses it")
+	c.cloned = &refuse.Refusal{Code: refuse.CodeInUse, Message: "a clone uses it"}
 	repair := repairOf(table)
 	repair.Integrity.Accept = integrity.Lossless
-	if _, err := c.service.Submit(t.Context(), repair); !errors.Is(err, c.cloned) {
+	if _, err := c.service.Submit(t.Context(), repair); !refuse.Is(err, refuse.CodeInUse) {
 		t.Fatalf("while the table opens: %v", err)
 	}
 

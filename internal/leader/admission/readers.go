@@ -130,12 +130,15 @@ func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, d *lance.Datase
 	if p.hold.Active() && !p.sub.Asked {
 		p.spec.KeepSince = job.KeepAll
 	}
-	// A version whose manifest is damaged takes no tag. A repair that brings it back leaves a clone as safe as it was before.
-	if d == nil && p.level >= 2 && p.spec.Mutation == mutation.Repair && p.spec.Integrity.Accept == integrity.Lossless {
+	err := s.clones.CheckCommit(ctx, p.target, p.spec.Mutation != mutation.Create)
+	// Nobody can tag a version of a table that does not open. A repair that brings all of it back, and sets off no cleanup, leaves a
+	// clone as safe as it was before the damage.
+	restores := d == nil && p.spec.Mutation == mutation.Repair && p.spec.Integrity.Accept == integrity.Lossless
+	if refuse.Is(err, refuse.CodeInUse) && restores && p.level >= integrity.LateLevel { // workers of older releases let some versions go
 		p.spec.KeepSince = job.KeepAll
 		return nil
 	}
-	return s.clones.CheckCommit(ctx, p.target, p.spec.Mutation != mutation.Create)
+	return err
 }
 
 // written returns the types of the indexes that a job cannot do without writing. An optimize of all indexes skips those

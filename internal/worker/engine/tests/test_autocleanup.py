@@ -6,7 +6,7 @@ import json
 import os
 import shutil
 import time
-from datetime import timedelta
+from datetime import datetime, timedelta
 from pathlib import Path
 
 import lance
@@ -57,6 +57,22 @@ def test_versions_that_nobody_keeps_may_go(uri, protection):
     clean_at(uri, 1)
     assert JOBS["create"](uri, **protection)["outcome"] == Outcome.DONE
     assert 1 not in versions(uri)
+
+
+@pytest.mark.parametrize(("since", "outcome"), [(autocleanup.KEEP_ALL, Outcome.REFUSED), (2, Outcome.DONE)])
+def test_a_version_that_the_next_write_would_remove_stays_only_if_all_must(uri, monkeypatch, since, outcome):
+    append(uri)
+    ds = lance.dataset(uri)
+    ds.update_config({f"{autocleanup.PREFIX}interval": "1", f"{autocleanup.PREFIX}older_than": "1h"})
+    written = [version["timestamp"].astimezone() for version in ds.versions()]
+
+    class Later(datetime):
+        @classmethod
+        def now(cls, _=None):
+            return written[0] + (written[1] - written[0]) / 2 + timedelta(hours=1)
+
+    monkeypatch.setattr(autocleanup, "datetime", Later)
+    assert JOBS["create"](uri, keep_since_ms=since)["outcome"] == outcome
 
 
 @pytest.mark.sampled
