@@ -193,13 +193,13 @@ def prepare(job: Job, roots: Roots, entry: dict[str, Any], record: Record) -> Ca
         undone = Undone(mutation="REPAIR", index_name=entry["index"], version=number, transaction=entry["transaction"])
         prepared = undo_index.prepare(job, history, undone)
         return prepared[0] if prepared else None
-    change = reverse(history, number, entry["transaction"], record)
-    if not change:
+    if made_by(history, number, derive(entry["transaction"], "undo")):
         return None
+    writers.of(job).foresee()  # before the change writes any file
+    change = reverse(history, number, entry["transaction"], record)
     check_sizes(before)
     if isinstance(change, swap.Swap):
         job.own.update(f"data/{file.path}" for fragment in change.written for file in fragment.files)
-    writers.of(job).foresee()  # before the change writes its deletion files
     head = history.newest()
     operation, indexed = (change.operation(head), head) if isinstance(change, swap.Swap) else (change, before)
     # Somebody may have restored the files. Otherwise the damage is back, and no query would work.
@@ -243,12 +243,8 @@ def check_only_appended(after: Version, head: Version) -> None:
             )
 
 
-def reverse(
-    history: History, number: int, transaction: str, record: Record
-) -> swap.Swap | LanceOperation.Restore | None:
-    """Return the change that takes back a commit of rows, or None if it has been made."""
-    if made_by(history, number, derive(transaction, "undo")):
-        return None
+def reverse(history: History, number: int, transaction: str, record: Record) -> swap.Swap | LanceOperation.Restore:
+    """Return the change that takes back a commit of rows."""
     before, after = around(history, number, transaction)
     head = history.newest()
     made = after.transaction()

@@ -19,7 +19,7 @@ from engine import operations
 from engine.integrity import late
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
-from engine.safety import uncommitted
+from engine.safety import uncommitted, writers
 from engine.tests.conftest import notes_of
 from engine.tests.damages import (
     accepted,
@@ -143,6 +143,18 @@ def test_an_undo_outlasts_a_compaction(tmp_path, stable):
     assert undo(ended)["outcome"] == Outcome.NOTHING_TO_DO
     assert content(uri) == before
     check_index(uri)
+
+
+def test_an_undo_that_waits_for_a_writer_leaves_no_file(tmp_path, monkeypatch):
+    monkeypatch.setattr(writers, "PATIENCE", 0.01)
+    uri = create(tmp_path)
+    overtaken(uri)
+    ended = by_rule(uri)
+    theirs(uri)
+    time.sleep(0.05)
+    Statement(uri, [5, 6])
+    before = digests(uri)
+    assert (undo(ended)["outcome"], digests(uri)) == (Outcome.CONFLICT, before)
 
 
 def test_an_undo_brings_back_nothing_that_a_later_delete_may_have_meant(tmp_path):
