@@ -139,6 +139,14 @@ class Activity:
             self._originals[write.path] = stored is not None and abs(stored.committed - write.at) <= SAME_TIME
         return self._originals[write.path]
 
+    @functools.cached_property
+    def is_copy(self) -> bool:
+        """Say whether the file of the oldest version is younger than the commit of the next one."""
+        with contextlib.suppress(FileNotFoundError, LookupError, TypeError, ValueError):  # it is gone, or damaged
+            oldest, following = sorted(self._versions())[:2]
+            return self.committed(oldest) > manifest.stored(self.table, following)[1].committed
+        return False
+
     def begun(self, file: Entry) -> float:
         """Return when a file was created. Only a disk tells that apart from its last change."""
         store = self.table.files
@@ -161,9 +169,12 @@ class Activity:
     def replaced_by(self, rewrite: Write) -> set[int]:
         return conflicts.of_rewrite(rewrite.indexes, is_barrier=False).rewritten
 
+    def _versions(self) -> set[int]:
+        return {manifest.version_of(file.path) for file in self.under("_versions") if MANIFEST.fullmatch(file.path)}
+
     def _cleaned_until(self) -> float:
         """Return the time of the first version after the last removed one, or 0."""
-        versions = {manifest.version_of(file.path) for file in self.under("_versions") if MANIFEST.fullmatch(file.path)}
+        versions = self._versions()
         first = max((version for version in versions if version - 1 not in versions), default=1)
         return self.committed(first) if first > 1 else 0
 

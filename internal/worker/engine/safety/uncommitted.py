@@ -18,6 +18,7 @@ from lance import LanceDataset
 from engine.lancelib import disk, durability, manifest, references, sources
 from engine.lancelib.files import Entry, LocalStore, birth_time, has_same_bytes
 from engine.lancelib.private import data_path
+from engine.outcome import Failure
 from engine.protocol import Interruption
 from engine.safety.activity import DELETION_NAME, ROW_CHANGES, Activity, Kind
 from engine.safety.diskwatch import open_elsewhere
@@ -140,8 +141,9 @@ class Uncommitted:
         named = [write.indexes for write in activity.writes if write.indexes]
         young = [file for file in files if file.path.startswith("_indices/") and file.modified > since]
         young = [file for file in young if (uid := segment_of(file)) and not any(uid in one for one in named)]
-        # In a copy, the index of an old version is young too, and a cleanup may have removed its transaction.
-        self._look_up({folder_of(file) for file in young})
+        with contextlib.suppress(Failure):  # a manifest is damaged or gone, so they still count
+            if young and activity.is_copy:  # the index of an old version is young too, and its transaction may be gone
+                self._look_up({folder_of(file) for file in young})
         return [file for file in young if folder_of(file) not in self._own]
 
     def _is_written(self, file: Entry, now: float, patience: float) -> bool:

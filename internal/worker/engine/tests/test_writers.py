@@ -359,6 +359,20 @@ def test_nor_does_the_copied_index_of_an_old_version_whose_commit_is_cleaned_up(
     append(uri)
     lance.dataset(uri).cleanup_old_versions(timedelta(0))
     lance.write_dataset(rows(ROWS), uri, mode="overwrite", max_rows_per_file=ROWS // 2)
-    for file in Path(uri).glob("_indices/*/*"):
+    for file in [*Path(uri).glob("_versions/*"), *Path(uri).glob("_indices/*/*")]:
         os.utime(file, (time.time() + 1,) * 2)
     assert keep(uri, "COMPACT")["outcome"] == Outcome.DONE
+
+
+@pytest.mark.parametrize("is_copy", [False, True])
+def test_a_running_build_postpones_it_despite_a_damaged_old_manifest(uri, monkeypatch, is_copy):
+    for _ in range(3):
+        append(uri)
+    Path(uri, manifest.paths_for(3)[0]).write_bytes(b"")
+    if is_copy:
+        Path(uri, manifest.paths_for(1)[0]).touch()
+    else:
+        monkeypatch.delattr(References, "read_versions")  # and no manifest is read for that
+    time.sleep(0.02)
+    lance.dataset(uri).create_index_uncommitted("id", "BTREE", name="new", fragment_ids=[0])
+    assert postponed(keep(uri, "COMPACT"))
