@@ -59,8 +59,8 @@ func (t *Table) noteMetrics(r *rule.Rule, tasks []planner.Chore) {
 		case c.Kind != planlog.Search:
 			continue
 		case len(metrics) > 1:
-			note = fmt.Sprintf("searches of %s have used the metrics %s, in this log or an earlier one. An index serves only one metric,"+
-				" and searches with another one still scan. No index is built that would change a search's distances. To choose the metric yourself, add --metric", c.Column, strings.Join(metrics, " and "))
+			note = fmt.Sprintf("column %s was searched with the metrics %s, now or in an earlier run of learn. An index serves only one metric,"+
+				" and searches with another one still scan. All searches keep their distances, unless you choose the index's metric with --metric", c.Column, strings.Join(metrics, " and "))
 		case len(metrics) == 0 && t.reader.IgnoresMetric():
 			note = fmt.Sprintf("the metric of the searches of %s is unknown, since %s logs the index's metric for every search."+
 				" Only a log from before the index was built shows their own", c.Column, t.reader)

@@ -39,7 +39,7 @@ func Seen(out *output.Page, res *flow.LearnResult) {
 	if !res.Changed || len(res.Rules) == 0 {
 		return
 	}
-	out.Printf("note: once a column has an index, your own create_index() on it needs replace=True, and a change of its type needs drop_index() first\n")
+	out.Printf("note: once a column has an index, your own create_index() on it needs replace=True. To change that column's data type, call drop_index() first\n")
 	if res.OfService && !out.Wide {
 		return
 	}

@@ -87,7 +87,7 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 	// A preview stores no rule, so a whole command would lack the protections in its flags.
 	advice := flow.AdvisedColumns(p.IndexAdvice, nil, func(tables string) remedy.Step {
 		flags := flow.AdvisedFlags(rule.Rule{Tables: tables}, p.IndexAdvice, nil)
-		return remedy.Do(fmt.Sprintf("to index it, add %s to lancemaster run or lancemaster keep. If the rule for %s has other --index flags, repeat those too", flags, tables))
+		return remedy.Do(fmt.Sprintf("to index it, add %s to lancemaster run or lancemaster keep. This replaces any earlier --index of the rule for %s", flags, tables))
 	})
 	out.Notices(output.Labelled(advice))
 	if dryRun {
@@ -186,7 +186,7 @@ func RulesHistory(out *output.Page, list api.RulesHistory) {
 
 func plannedWork(w report.PlannedJob) string {
 	if w.Declined() {
-		return "none: " + inOneLine(w.Why)
+		return "skip an index: " + inOneLine(w.Why)
 	}
 	text := w.Text
 	if w.Metric != "" && !strings.Contains(text, "metric="+w.Metric) {

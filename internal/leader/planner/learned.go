@@ -132,7 +132,7 @@ func (p *planner) onlyLearned(column string) bool {
 
 // decline stops the build of an index that has not earned its place.
 func (c *Chore) decline(b job.Backoff) {
-	c.Suspend(b.Why().Then(remedy.Do("no action is needed; to build the index anyway, add --index " + c.build.Word() + " to this table's own rule")))
+	c.Suspend(b.Why().Then(remedy.Do("no action is needed; to build the index anyway, pass --index " + c.build.Word() + " to run or keep, for this table only")))
 }
 
 // Declined reports whether the task's index has failed its trial. Its reason then names the index.

@@ -138,13 +138,13 @@ class Exam:
         found["filter_options"] = options.best(tried)
         faults = [f"recall is {share(worst['recall'])} under a filter that keeps {worst['filter']}"] if low else []
         if infinite:
-            faults.append("if fewer rows match a filter than the limit asks for, hits have an infinite _distance")
+            faults.append("if fewer rows match a filter than the limit asks for, some hits have an infinite _distance")
         advice = options.advice(tried, 0)
         what = f"{faults[0]}; {advice}" + "".join(f". Also, {fault}" for fault in faults[1:])
         cure = "with --filter COLUMN, the worker chooses an index that needs no query options"
         warning = Message(Reason.INDEX_UNSUITED, what, "" if self.job.request.get("filter_columns") else cure)
         if self.job.is_unfiltered:  # so this is what was asked for
             cold = size(found["cold_bytes"])
-            gain = f"the index was built for searches without a filter. With an empty cache, each reads about {cold}"
+            gain = f"the index was built for searches without a filter, which read about {cold} with an empty cache"
             warning = note(Reason.INDEX_UNSUITED, f"{gain}. Filtered searches do worse: {what}")
         found.setdefault("notices", []).append(warning)
