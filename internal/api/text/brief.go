@@ -26,7 +26,7 @@ func Brief(j api.Job) string {
 			text = fmt.Sprintf("%s, recall %s%s", m.Index, job.FormatRecall(*m.Recall), underFilters(*m.Recall, m.FilteredRecall))
 		}
 		if worst := m.WorstLimit(); worst != nil {
-			text += fmt.Sprintf(", %s %s", worst.Label(), job.FormatRecall(worst.Recall))
+			text += fmt.Sprintf(", %s %s (the application's limit)", worst.Label(), job.FormatRecall(worst.Recall))
 		}
 		used := j.Spec.MetricSource != indextype.MetricUnknown
 		if j.Spec.Mutation == mutation.Create && used && m.QueryMillis > 0 && m.ScanMillis > 0 { // a rebuild replaces no scan

@@ -75,5 +75,5 @@ func IndexUse(c report.CallUse) string {
 	case c.BeforeIndex:
 		return Grouped(c.Indexed) + " used an index, and the latest came before its index was built"
 	}
-	return Grouped(c.Indexed) + " used an index, and some still scan"
+	return Grouped(c.Indexed) + " used an index, but the latest did not"
 }

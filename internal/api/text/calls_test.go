@@ -13,7 +13,7 @@ func TestScansBeforeTheBuildAreNoFault(t *testing.T) {
 	for want, c := range map[string]report.CallUse{
 		"none used an index":                                              {Call: scans},
 		"all came before their index was built":                           {Call: scans, BeforeIndex: true},
-		"4 used an index, and some still scan":                         {Call: relapse},
+		"4 used an index, but the latest did not":                         {Call: relapse},
 		"4 used an index, and the latest came before its index was built": {Call: relapse, BeforeIndex: true},
 	} {
 		if got := IndexUse(c); got != want {

@@ -60,7 +60,7 @@ func (t *Table) noteMetrics(r *rule.Rule, tasks []planner.Chore) {
 			continue
 		case len(metrics) > 1:
 			note = fmt.Sprintf("column %s was searched with the metrics %s, now or in an earlier run of learn. An index serves only one metric,"+
-				" and searches with another one still scan. All searches keep their distances, unless you choose the index's metric with --metric", c.Column, strings.Join(metrics, " and "))
+				" and searches with another one still scan. To choose the metric, add --metric; searches without distance_type() then return distances of that metric", c.Column, strings.Join(metrics, " and "))
 		case len(metrics) == 0 && t.reader.IgnoresMetric():
 			note = fmt.Sprintf("the metric of the searches of %s is unknown, since %s logs the index's metric for every search."+
 				" Only a log from before the index was built shows their own", c.Column, t.reader)
@@ -125,7 +125,12 @@ func (t *Table) planned(column string, tasks []planner.Chore) string {
 
 func (t *Table) unusedBySearch(c *Call, tasks []planner.Chore) Scan {
 	x, indexed := t.indexOn(c.Column)
+	isForOthers := func(task planner.Chore) bool {
+		return t.path(task.Column) == c.Column && task.Waits == "" && task.Metric != "" && c.Metric != "" && task.Metric != c.Metric
+	}
 	switch why := t.planned(c.Column, tasks); {
+	case slices.ContainsFunc(tasks, isForOthers):
+		return Scan{Column: c.Column, Why: why + ", so these searches will still scan"}
 	case why != "" || !indexed:
 		return Scan{Column: c.Column, Why: cmp.Or(why, noIndex)}
 	case x.Metric != "" && x.Metric != c.Metric:

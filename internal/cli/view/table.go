@@ -15,8 +15,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
-	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -241,7 +241,7 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 	}
 	c.Add("rule", v.Rule)
 	if own := rule.OnlyTable(v.Name); v.Rule != "" && v.Rule != own && len(v.Observed.Value().Learned) > 0 {
-		c.Add("  plus", "the columns that learn has seen; other commands list both together as the rule for "+own)
+		c.Addf("  note", "the rule for %s is a copy of this one, with the columns that learn has seen", own)
 	}
 	c.End()
 }

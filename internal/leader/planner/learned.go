@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
@@ -131,8 +132,9 @@ func (p *planner) onlyLearned(column string) bool {
 }
 
 // decline stops the build of an index that has not earned its place.
-func (c *Chore) decline(b job.Backoff) {
-	c.Suspend(b.Why().Then(remedy.Do("no action is needed; to build the index anyway, pass --index " + c.build.Word() + " to run or keep, for this table only")))
+func (p *planner) decline(c *Chore, b job.Backoff) {
+	command := hint.KeepCommand(p.Table).With(hint.IndexFlags(append(slices.Clip(p.Rule.Indexes), *c.build))...)
+	c.Suspend(b.Why().Then(remedy.Run("no action is needed; to build the index anyway, run", command)))
 }
 
 // Declined reports whether the task's index has failed its trial. Its reason then names the index.

@@ -273,7 +273,7 @@ func (p *planner) schedule(c *Chore) {
 		}
 		c.TriedAt = max(c.TriedAt, b.TriedAt)
 		if b.Declined() && c.build != nil {
-			c.decline(b)
+			p.decline(c, b)
 			return
 		}
 		if b.Cause == job.CauseRejected {

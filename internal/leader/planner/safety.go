@@ -144,7 +144,7 @@ func (p *planner) otherCure(c *Chore) remedy.Step {
 	case c.Mutation == mutation.Optimize:
 		return remedy.Do(", or have it optimize or rebuild the index itself, and give this table a rule with --never optimize")
 	case c.leavesChoice() && p.onlyLearned(c.build.Column):
-		return remedy.Do(", since no vector index is safe for its version. If you cannot, stop using learn, and delete this column from the list \"learned\" in the table's rule")
+		return remedy.Do(", since no vector index is safe for its version. Until then, searches scan. To end this refusal without an upgrade, stop using learn, and remove the column from \"learned\" in the table's rule")
 	case c.leavesChoice() && (c.kind != "" || c.build.Recall != 0):
 		return remedy.Do(", or take the index out of the rule (set its --index to '', and give no --recall), since no other index type is safe either")
 	case c.kind == "": // no new index

@@ -209,7 +209,7 @@ func TestMultivectorsGetNoIndexThatChangesTheirMetricOrTheirHits(t *testing.T) {
 func TestTheWayOutOfAnUnsafeVectorIndexFitsWhoAskedForIt(t *testing.T) {
 	named := learnedRule(searches("cosine"))
 	named.Indexes = []rule.Index{{Column: "vector"}}
-	for want, r := range map[string]rule.Rule{"delete this column from the list": learnedRule(searches("cosine")), "set its --index": named} {
+	for want, r := range map[string]rule.Rule{"stop using learn": learnedRule(searches("cosine")), "set its --index": named} {
 		play(t, func(w *world) {
 			measuring(w)
 			w.fill(20)
