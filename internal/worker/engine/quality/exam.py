@@ -145,6 +145,6 @@ class Exam:
         warning = Message(Reason.INDEX_UNSUITED, what, "" if self.job.request.get("filter_columns") else cure)
         if self.job.is_unfiltered:  # so this is what was asked for
             cold = size(found["cold_bytes"])
-            gain = f"the index is tuned for searches without a filter, so that a cold one reads only {cold}"
+            gain = f"the index is tuned for searches without a filter. With an empty cache, a search reads {cold}"
             warning = note(Reason.INDEX_UNSUITED, f"{gain}. Filtered searches do worse: {what}")
         found.setdefault("notices", []).append(warning)
