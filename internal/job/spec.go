@@ -60,6 +60,8 @@ const (
 	TrialProtocol = 5
 	// KeyGuardProtocol adds Spec.GuardsKeys.
 	KeyGuardProtocol = 6
+	// KeepAllProtocol keeps even the versions that have only just expired from a table's own cleanup, under KeepAll.
+	KeepAllProtocol = 6
 	// WorkerProtocol is that of this build.
 	WorkerProtocol = KeyGuardProtocol
 )

@@ -134,7 +134,7 @@ func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, d *lance.Datase
 	// Nobody can tag a version of a table that does not open. A repair that brings all of it back, and sets off no cleanup, leaves a
 	// clone as safe as it was before the damage.
 	restores := d == nil && p.spec.Mutation == mutation.Repair && p.spec.Integrity.Accept == integrity.Lossless
-	if refuse.Is(err, refuse.CodeInUse) && restores && p.level >= integrity.LateLevel { // workers of older releases let some versions go
+	if refuse.Is(err, refuse.CodeInUse) && restores && p.level >= 2 {
 		p.spec.KeepSince = job.KeepAll
 		return nil
 	}

@@ -25,6 +25,7 @@ type needs struct {
 	erases   bool // job.ErasureProtocol
 	tries    bool // job.TrialProtocol
 	keys     bool // job.KeyGuardProtocol
+	keepsAll bool // job.KeepAllProtocol
 	finishes bool // job.RecheckProtocol
 	writes   bool
 	nullable bool
@@ -52,6 +53,7 @@ func needsOf(rec *job.Record) needs {
 	n.filters = len(spec.Goal.Filters) > 0
 	n.erases = spec.Erase
 	n.keys = spec.GuardsKeys
+	n.keepsAll = spec.Mutation == mutation.Repair && spec.KeepSince == job.KeepAll // a clone may depend on it
 	n.finishes = spec.Step == job.StepFiles
 	n.worker = n.worker || n.goal || spec.Extended || n.keys
 	if spec.Mutation.Builds() {
@@ -116,6 +118,8 @@ func (n *needs) unmetProtocol(protocol int32) string {
 	switch {
 	case n.keys && protocol < job.KeyGuardProtocol:
 		return "is too old to keep a BTREE off the key of upserts; upgrade it"
+	case n.keepsAll && protocol < job.KeepAllProtocol:
+		return "is too old to keep all versions from the table's own cleanup; upgrade it"
 	case n.finishes && protocol < job.RecheckProtocol:
 		return "is too old to delete the files of retired versions; upgrade it"
 	case n.tries && protocol < job.TrialProtocol:

@@ -50,3 +50,15 @@ func TestOnlyAWorkerThatErasesGetsAnErasure(t *testing.T) {
 		}
 	}
 }
+
+// An older worker would let the table's own cleanup remove the version of a clone.
+func TestOnlyAWorkerThatKeepsAllVersionsGetsARepairThatMust(t *testing.T) {
+	for protocol, able := range map[int32]bool{job.KeepAllProtocol - 1: false, job.WorkerProtocol: true} {
+		w := &backendapi.WorkerInfo{Mutations: []string{"REPAIR"}, Protocol: protocol}
+		repair := &job.Record{Spec: job.Spec{Mutation: mutation.Repair}}
+		repair.Spec.KeepSince = job.KeepAll
+		if why := Unable(w, repair, settings.Settings{}, true); (why == "") != able {
+			t.Errorf("with protocol %d: %q", protocol, why)
+		}
+	}
+}
