@@ -60,7 +60,7 @@ const (
 	TrialProtocol = 5
 	// KeyGuardProtocol adds Spec.GuardsKeys.
 	KeyGuardProtocol = 6
-	// KeepAllProtocol keeps even the versions that have only just expired from a table's own cleanup, under KeepAll.
+	// KeepAllProtocol adds the repairs that, under KeepAll, save even a version that has just expired from the table's own cleanup.
 	KeepAllProtocol = 6
 	// WorkerProtocol is that of this build.
 	WorkerProtocol = KeyGuardProtocol

@@ -25,7 +25,7 @@ SECONDS |= {"d": 86_400, "day": 86_400, "w": 604_800, "week": 604_800, "month": 
 SECONDS |= {"hr": 3600, "wk": 604_800, "M": 2_630_016, "y": 31_557_600, "yr": 31_557_600}
 # The writes of an application that is not idle remove a version soon after it has expired, at most this much later.
 OVERDUE = timedelta(days=1)
-KEEP_ALL = 1  # as keep_since_ms; then not even a version may go that the application's next write would remove
+KEEP_ALL = 1  # as keep_since_ms
 THINNING = "2days"  # the age from which keep_one applies by default
 SWITCH_OFF = "switch its own cleanup off with pylance: dataset.optimize.disable_auto_cleanup()"
 
@@ -110,7 +110,8 @@ def check(job: Job, ds: LanceDataset, commits: int, operation: LanceOperation.Ba
     since = job.request["keep_since_ms"] / 1000
     expired = (datetime.now().astimezone() - age).timestamp()
     idle = history.written(ds, history.last_version(ds, but=history.OURS)) < expired
-    keeps_all = job.request["keep_since_ms"] == KEEP_ALL
+    # A repair may run beside an untagged clone, and no write would have removed that version from a damaged table.
+    keeps_all = job.request["mutation_type"] == "REPAIR" and job.request["keep_since_ms"] == KEEP_ALL
     until = expired if idle or keeps_all else expired - min(age, OVERDUE).total_seconds()
     versions = ds.versions()
     kept = liveness.pinned(ds)

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import shutil
 import time
 from datetime import datetime, timedelta
 from pathlib import Path
+from types import SimpleNamespace
 
 import lance
 import pytest
 from lance.fragment import write_fragments
 
-from engine.outcome import Outcome
+from engine.outcome import Outcome, Refusal
 from engine.safety import autocleanup
 from engine.tests.conftest import ROWS, rows
 from engine.tests.test_engine import append, request, run
@@ -59,8 +61,11 @@ def test_versions_that_nobody_keeps_may_go(uri, protection):
     assert 1 not in versions(uri)
 
 
-@pytest.mark.parametrize(("since", "outcome"), [(autocleanup.KEEP_ALL, Outcome.REFUSED), (2, Outcome.DONE)])
-def test_a_version_that_the_next_write_would_remove_stays_only_if_all_must(uri, monkeypatch, since, outcome):
+@pytest.mark.parametrize(
+    ("mutation", "since", "refused"),
+    [("REPAIR", autocleanup.KEEP_ALL, True), ("REPAIR", 2, False), ("CREATE", autocleanup.KEEP_ALL, False)],
+)
+def test_only_a_repair_keeps_a_version_that_the_next_write_would_remove(uri, monkeypatch, mutation, since, refused):
     append(uri)
     ds = lance.dataset(uri)
     ds.update_config({f"{autocleanup.PREFIX}interval": "1", f"{autocleanup.PREFIX}older_than": "1h"})
@@ -72,7 +77,9 @@ def test_a_version_that_the_next_write_would_remove_stays_only_if_all_must(uri, 
             return written[0] + (written[1] - written[0]) / 2 + timedelta(hours=1)
 
     monkeypatch.setattr(autocleanup, "datetime", Later)
-    assert JOBS["create"](uri, keep_since_ms=since)["outcome"] == outcome
+    job = SimpleNamespace(request=request(uri, mutation, keep_since_ms=since))
+    with pytest.raises(Refusal) if refused else contextlib.nullcontext():
+        autocleanup.check(job, ds, 1, None)
 
 
 @pytest.mark.sampled
