@@ -111,7 +111,8 @@ def check(job: Job, ds: LanceDataset, commits: int, operation: LanceOperation.Ba
     expired = (datetime.now().astimezone() - age).timestamp()
     idle = history.written(ds, history.last_version(ds, but=history.OURS)) < expired
     # A repair may run beside an untagged clone, and no write would have removed that version from a damaged table.
-    keeps_all = job.request["mutation_type"] == "REPAIR" and job.request["keep_since_ms"] == KEEP_ALL
+    repairs = job.request["mutation_type"] == "REPAIR" or job.damaged  # its rebuilds are jobs of their own
+    keeps_all = repairs and job.request["keep_since_ms"] == KEEP_ALL
     until = expired if idle or keeps_all else expired - min(age, OVERDUE).total_seconds()
     versions = ds.versions()
     kept = liveness.pinned(ds)

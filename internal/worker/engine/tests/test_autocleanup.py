@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import shutil
 import time
 from datetime import datetime, timedelta
 from pathlib import Path
-from types import SimpleNamespace
 
 import lance
 import pytest
 from lance.fragment import write_fragments
 
-from engine.outcome import Outcome, Refusal
+from engine.outcome import Outcome
 from engine.safety import autocleanup
+from engine.tests import damages
 from engine.tests.conftest import ROWS, rows
 from engine.tests.test_engine import append, request, run
 from engine.tests.test_maintenance import keep, versions
@@ -62,24 +61,33 @@ def test_versions_that_nobody_keeps_may_go(uri, protection):
 
 
 @pytest.mark.parametrize(
-    ("mutation", "since", "refused"),
-    [("REPAIR", autocleanup.KEEP_ALL, True), ("REPAIR", 2, False), ("CREATE", autocleanup.KEEP_ALL, False)],
+    ("work", "since", "outcome"),
+    [
+        ("rollback", autocleanup.KEEP_ALL, Outcome.REFUSED),
+        ("rebuild", autocleanup.KEEP_ALL, Outcome.REFUSED),
+        ("rebuild", 2, Outcome.DONE),
+        ("no repair", autocleanup.KEEP_ALL, Outcome.DONE),
+    ],
 )
-def test_only_a_repair_keeps_a_version_that_the_next_write_would_remove(uri, monkeypatch, mutation, since, refused):
-    append(uri)
-    ds = lance.dataset(uri)
-    ds.update_config({f"{autocleanup.PREFIX}interval": "1", f"{autocleanup.PREFIX}older_than": "1h"})
-    written = [version["timestamp"].astimezone() for version in ds.versions()]
+def test_only_a_repair_keeps_a_version_that_the_next_write_would_remove(tmp_path, monkeypatch, work, since, outcome):
+    uri = str(tmp_path / "table")
+    damages.plain(uri).create_scalar_index("id", "BTREE")
+    lance.dataset(uri).update_config({f"{autocleanup.PREFIX}interval": "1", f"{autocleanup.PREFIX}older_than": "1h"})
+    files = set(Path(uri).glob("data/*"))
+    first, second, *_ = (version["timestamp"].astimezone() for version in damages.append(uri, 1000).versions())
+    harmed = {"rollback": set(Path(uri).glob("data/*")) - files, "rebuild": damages.index_files(uri, "id_idx")}
+    for file in harmed.get(work, []):
+        damages.harm(file)
 
     class Later(datetime):
         @classmethod
         def now(cls, _=None):
-            return written[0] + (written[1] - written[0]) / 2 + timedelta(hours=1)
+            return first + (second - first) / 2 + timedelta(hours=1)
 
     monkeypatch.setattr(autocleanup, "datetime", Later)
-    job = SimpleNamespace(request=request(uri, mutation, keep_since_ms=since))
-    with pytest.raises(Refusal) if refused else contextlib.nullcontext():
-        autocleanup.check(job, ds, 1, None)
+    asked = damages.accepted(uri) if work in harmed else request(uri, index_name="other", column="text")
+    ended = damages.run(asked | {"keep_since_ms": since})
+    assert (ended["outcome"], "auto_cleanup" in ended["message"]) == (outcome, outcome == Outcome.REFUSED), ended
 
 
 @pytest.mark.sampled
