@@ -16,7 +16,7 @@ from engine.lancelib import descriptions, fieldpaths, pages
 from engine.message import Message, Reason, note
 from engine.outcome import share, size
 from engine.protocol import Measurement, QueryOptions
-from engine.quality import columns, filters, options, truth, vectors
+from engine.quality import columns, filters, moves, options, vectors
 from engine.quality.space import GOOD_GRAPHS, Space
 from engine.quality.workload import Workload, draw
 
@@ -48,7 +48,7 @@ class Exam:
 
     def workload(self, space: Space, few: bool = False) -> Workload:
         """Return the queries of a column. Few are drawn only if the job has no more yet."""
-        subject = (space.column, space.metric, truth.moves(space))
+        subject = (space.column, space.metric, moves.needed(space))
         key = (*subject, few and (*subject, False) not in self._workloads)
         if key not in self._workloads:
             with self.timed():

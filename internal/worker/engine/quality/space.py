@@ -15,6 +15,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 from lance import LanceDataset, LanceScanner
+from numpy.typing import NDArray
 
 from engine import pin
 from engine.lancelib import fieldpaths, private
@@ -147,11 +148,7 @@ class Space:
 
     def subtract(self, group: Sequence[tuple[Vector, Collection[int]]]) -> list[dict[int, float]]:
         """Do what compare does, but faster, in NumPy. Other types than float32 would round differently."""
-        table = self.read(row for _, rows in group for row in rows)
-        table = table.filter(table["vector"].is_valid())
-        places = {row: place for place, row in enumerate(table["id"].to_pylist())}
-        column = table["vector"].combine_chunks()
-        stored = getattr(column, "storage", column).flatten().to_numpy(zero_copy_only=False).reshape(-1, self.dimension)
+        stored, places = self.matrix(row for _, rows in group for row in rows)
         found = []
         for vector, rows in group:
             ids = [row for row in rows if row in places]
@@ -163,6 +160,14 @@ class Space:
                     apart = 1 - others @ query if self.metric == "dot" else np.square(others - query).sum(axis=1)
             found.append({ids[i]: float(apart[i]) for i in np.argsort(apart) if math.isfinite(apart[i])})
         return found
+
+    def matrix(self, rows: Iterable[int]) -> tuple[NDArray[Any], dict[int, int]]:
+        """Return the vectors of those rows that have one, and the place of each row among them."""
+        table = self.read(rows)
+        table = table.filter(table["vector"].is_valid())
+        column = table["vector"].combine_chunks()
+        values = getattr(column, "storage", column).flatten().to_numpy(zero_copy_only=False)
+        return values.reshape(-1, self.dimension), {row: place for place, row in enumerate(table["id"].to_pylist())}
 
     def read(self, rows: Iterable[int]) -> pa.Table:
         """Return the `vector` and the `id` of those rows that exist."""

@@ -11,13 +11,12 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 
-import numpy as np
 import pyarrow as pa
 
 from engine.lancelib import fieldpaths
 from engine.message import Reason
 from engine.outcome import Failure, Outcome, Refusal
-from engine.quality import batches, columns, shortlist
+from engine.quality import batches, columns, moves, shortlist
 from engine.quality.query import ROUNDING, Answer, Hits, K, Query, Vector
 from engine.quality.space import Options, Space
 
@@ -25,7 +24,6 @@ QUERIES, FEW_QUERIES = 200, 20  # the second where each costs a scan
 TOKENS = 32  # vectors in a query of multivectors: a document has many more than a question
 Z = 1.96
 WIDE_PROBES = 200  # a query with more fills the processors by itself, and holds many partitions at once
-MOVE_DEPTH = 32  # neighbours, among which two different ones are looked for
 LEAST_ASKED = 12  # queries, however much they read
 
 
@@ -61,40 +59,7 @@ def stored(space: Space, times: int = 1) -> list[Query]:
             queries.setdefault(repr(vector) if space.multivector else tuple(vector), Query(vector, row))
         if len(queries) == count:
             break
-    return moved(space, list(queries.values())) if moves(space) else list(queries.values())
-
-
-def moves(space: Space) -> bool:
-    """Say whether the queries are moved off the stored vectors."""
-    return space.graph and shortlist.possible(space) and space.metric != "hamming"
-
-
-def moved(space: Space, queries: list[Query]) -> list[Query]:
-    """Add to each query the difference between its two nearest neighbours. That makes it as hard as a new one.
-
-    A graph search that reaches a stored vector has a direct link to each of its neighbours, even if that one is hidden.
-    """
-    pairs = [two_nearest(found.hits) for found in shortlist.find(space, [replace(q, k=MOVE_DEPTH) for q in queries])]
-    if not any(pairs):
-        return queries
-    rows = space.read(row for pair in pairs for row in pair)
-    column = rows["vector"].combine_chunks()
-    vectors = dict(zip(rows["id"].to_pylist(), getattr(column, "storage", column).to_pylist(), strict=True))
-
-    def off(query: Query, pair: list[int]) -> Query:
-        points = np.array([query.vector, *(vectors[row] for row in pair)])
-        if space.metric == "cosine":
-            points /= np.linalg.norm(points, axis=1, keepdims=True)
-        vector = (points[0] + points[1] - points[2]).tolist()
-        return replace(query, vector=vector) if searchable(space, vector) else query
-
-    return [off(query, pair) if pair else query for query, pair in zip(queries, pairs, strict=True)]
-
-
-def two_nearest(hits: Hits) -> list[int]:
-    """Return the nearest row and the next that is no copy of it, or nothing."""
-    farther = [row for row, distance in hits if not math.isclose(distance, hits[0][1], rel_tol=ROUNDING)]
-    return [hits[0][0], farther[0]] if farther else []
+    return moves.moved(space, list(queries.values())) if moves.needed(space) else list(queries.values())
 
 
 def given(space: Space, encoded: str) -> list[Query]:

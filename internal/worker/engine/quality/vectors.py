@@ -20,7 +20,7 @@ from engine.lancelib.errors import brief
 from engine.message import Message, Reason
 from engine.outcome import share
 from engine.protocol import FilteredRecall, Measurement, Request
-from engine.quality import columns, limits, sampling, scores, timing, truth
+from engine.quality import columns, limits, moves, sampling, scores, timing, truth
 from engine.quality.query import K, Query
 from engine.quality.space import CURRENT, FIXED_PROBES, Space
 from engine.quality.truth import Graded, Recall
@@ -144,7 +144,7 @@ def examine(request: Request, space: Space, index: IndexDescription, workload: W
     graded = truth.hardest(lists)
     recall = truth.recall(graded)
     found |= {"queries": len(graded), "recall": round(recall.value, 4), "recall_error": round(recall.error, 4)}
-    if truth.moves(space) and not request.get("queries"):
+    if moves.needed(space) and not request.get("queries"):
         found["moved_queries"] = True
     if wrong := flaw(space, graded, recall.value):
         return found | {"wrong": wrong}

@@ -67,7 +67,7 @@ def draw(space: Space, request: Request, progress: Progress = lambda _: None, fe
     tries = [(kind, filtered(pool if named else drawn, kind, depth)) for kind in filters]
     neighbours = Neighbours(space, pool, tries, progress)
     lists = {query: neighbours.lists[query] for query in drawn}
-    repeated = sum(len(found.copies) > K // 2 for found in lists.values())
+    repeated = sum(len(found.copies | query.hidden) > K // 2 for query, found in lists.items())
     if repeated > REPEATED * len(drawn) and shortlist.possible(space) and not few:
         rows = {query.own for query in drawn}
         more = [query for query in truth.stored(space, MORE) if query.own not in rows]
@@ -141,14 +141,14 @@ def filtered(queries: Sequence[Query], kind: Prefilter, depth: int) -> Options:
 
 
 def hiding(query: Query, found: Shortlist) -> Query:
-    return replace(query, hidden=found.copies | copies.near(query, found.hits))
+    return replace(query, hidden=query.hidden | found.copies | copies.near(query, found.hits))
 
 
 def unfiltered(space: Space, lists: dict[Query, Shortlist], limit: int, spare: int) -> Workload:
     hits = [found.hits for found in lists.values()]
     asked = [replace(hiding(query, found), k=limit) for query, found in lists.items()]
     plain = truth.solved(space, asked, hits, spare)
-    exact = [found.copies for found in lists.values()]
+    exact = [found.copies | (query.hidden & {query.own}) for query, found in lists.items()]  # if it has moved, too
     places = [place for place, query in enumerate(plain) if query.hidden != exact[place]]
     shown = [replace(plain[place], hidden=exact[place]) for place in places]
     instead = dict(zip(places, truth.solved(space, shown, [hits[place] for place in places], spare), strict=True))

@@ -67,6 +67,32 @@ def test_the_choice_serves_new_queries(tmp_path, monkeypatch, texts, times, nois
     assert held_out_recall(lance.dataset(uri), rows, embeddings(400, 1, DIMENSION)) >= 0.92
 
 
+def gaussian(count, seed):
+    return np.random.default_rng(seed).normal(size=(count, 24)).astype(np.float32)
+
+
+def clustered(count, seed):
+    return embeddings(count, seed, 48)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("draw", "times", "noise", "excess"),
+    [(gaussian, 1, 0, 0.03), (clustered, 1, 0, 0.01), (gaussian, 3, 0, 0.1), (gaussian, 8, 0.2, 0.1)],
+    ids=["no clusters", "clusters", "duplicates", "near copies"],
+)
+def test_a_graph_is_reported_as_new_queries_find_it(tmp_path, monkeypatch, draw, times, noise, excess):
+    """A bias shows best in the narrow search of an old reader. Hidden copies still lead that search to its rows."""
+    monkeypatch.setattr(truth, "QUERIES", 400)
+    rows = np.tile(draw(12_000 // times, 0), (times, 1))
+    rows += noise * np.random.default_rng(2).normal(size=rows.shape).astype(np.float32)
+    ds = lance.dataset(table(tmp_path / "t", rows))
+    ds.create_index("vector", "IVF_HNSW_FLAT", name="idx", num_partitions=1, m=20, ef_construction=50)
+    found = measured(checked(ds.uri, oldest_reader="11.0.0"))
+    real = held_out_recall(ds, rows, draw(1000, 1), ef=15)
+    assert real - 0.06 <= found["recall"] <= real + excess
+
+
 def test_a_column_of_one_vector_gets_an_exact_index(tmp_path, monkeypatch):
     monkeypatch.setattr(shortlist, "MOST_COPIES", 100)
     found = measured(chosen(table(tmp_path / "t", copied(1, 2000, 0))))
