@@ -56,7 +56,10 @@ func (p *planner) keeps(x job.IndexStatus) bool {
 }
 
 func (p *planner) currentBackoffs() []job.Backoff {
-	return slices.DeleteFunc(p.status.Backoffs, func(b job.Backoff) bool { return b.TriedAt < p.reconfigured() })
+	return slices.DeleteFunc(p.status.Backoffs, func(b job.Backoff) bool {
+		notAdmitted := b.Cause == job.CausePermanent && b.Outcome == ""
+		return b.TriedAt < p.reconfigured() || notAdmitted && b.TriedAt < p.SettingsChanged
+	})
 }
 
 // reconfigured is when something last happened after which earlier failures prove nothing.

@@ -36,6 +36,8 @@ type Input struct {
 	Hold     job.DeletionHold
 	Leases   lease.Leases // the holds of batch jobs on the table
 	Now      time.Time
+	// SettingsChanged ends the backoffs of tasks that admission has refused, since a setting may have been the cause.
+	SettingsChanged times.Millis
 }
 
 // Evidence is what is known of a table beside its manifest and its status. The zero value says that nothing is.

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -126,12 +127,26 @@ func listPause(folder string) time.Duration {
 	return listEvery
 }
 
+// retryRefused plans the tables again whose tasks need a person, who may just have changed the right setting.
+func (r *run) retryRefused(now time.Time) {
+	if len(r.tables) == 0 { // a term begins, and the settings are only new to this master
+		return
+	}
+	r.settingsChanged.Store(int64(times.MillisOf(now)))
+	for _, t := range r.tables {
+		if slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Chore) bool { return c.Wrong }) {
+			r.refresh(t, now)
+		}
+	}
+}
+
 // adopt applies changed rules, catalogs and settings to the tables that they are about.
 func (r *run) adopt(p places, now time.Time) {
 	was := r.places
 	r.places = p
 	if p.settings != was.settings {
 		r.scheduler.send()
+		r.retryRefused(now)
 	}
 	if !p.plansAlike(was) {
 		for _, t := range r.tables {

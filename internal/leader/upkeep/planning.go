@@ -144,6 +144,7 @@ func (v *visit) forget() {
 func (v *visit) open() (err error) {
 	in := &v.input
 	*in = planner.Input{Table: v.target.FullName(v.places.catalogs), Rule: v.rule, Settings: v.places.settings, Level: v.places.level, Hold: v.places.hold}
+	in.SettingsChanged = times.Millis(v.settingsChanged.Load())
 	v.cfg.State.Read(func(l *job.Live) { in.Usage = l.Observed().Of(in.Table) })
 	v.rule = in.Usage.Into(v.rule)
 	in.Rule = v.rule

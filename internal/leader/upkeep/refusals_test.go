@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -8,8 +9,11 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -56,6 +60,39 @@ func TestRefusedWorkStaysVisible(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A task that a setting has kept out starts when the setting changes. One that a worker has refused goes on waiting.
+func TestANewSettingEndsTheRefusalsOfAdmission(t *testing.T) {
+	play(t, func(w *world) {
+		admit := w.submit
+		w.submit = func(ctx context.Context, s intake.Submission) (intake.SubmissionOutcome, error) {
+			var allowed bool
+			w.Read(func(l *job.Live) { allowed = l.Settings().LocalDatasetsAllowed })
+			if !allowed && strings.Contains(s.Table, "local") {
+				return intake.SubmissionOutcome{}, &refuse.Refusal{Code: refuse.CodeLocalDataset, Message: "the setting is false"}
+			}
+			return admit(ctx, s)
+		}
+		w.restart()
+		for range 60 {
+			w.write("local", 10)
+			w.write("other", 10)
+		}
+		w.said = job.OutcomeRefused
+		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.OutcomeRefused.Code(), job.Work{} }
+		w.keep(rule.Rule{Tables: "lake/*", Never: []string{"CLEANUP"}})
+		w.wait(5 * time.Minute)
+		if v := w.show("local"); !strings.Contains(v.Trouble(), "the setting is false") {
+			t.Fatalf("the table is %s: %s", v.Condition, v.Trouble())
+		}
+		w.locked(func() { w.outcome = nil })
+		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "local_datasets.allowed", Value: "true"}}})
+		w.wait(time.Minute)
+		if jobs, v := w.jobs(), w.show("local"); jobs["compact local"] != 1 || jobs["compact other"] != 1 || v.Trouble() != "" {
+			t.Errorf("the jobs were %v, and the table has the trouble %q", jobs, v.Trouble())
+		}
+	})
 }
 
 // A job that succeeds with other indexes does not hide the one that it has refused.

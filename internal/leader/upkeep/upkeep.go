@@ -77,6 +77,8 @@ type Service struct {
 
 	verdicts atomic.Pointer[map[string]gainsVerdict] // by URI; the map is replaced, never changed
 
+	settingsChanged atomic.Int64 // in milliseconds, when this master last saw that happen as the leader
+
 	mu  sync.Mutex
 	run *run // nil while stopped
 }
