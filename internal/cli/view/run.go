@@ -39,10 +39,12 @@ func (r *Run) Applied(rules []rule.Rule, follows flow.PlanResult) error {
 	r.repairs = slices.ContainsFunc(rules, func(rule rule.Rule) bool { return rule.Repair })
 	r.log = openNoticeLog(r.Session)
 	return r.Show(func(out *output.Page) {
-		for _, rule := range output.First(out, output.Few, rules) {
-			if !r.Session.Quiet {
+		if !r.Session.Quiet {
+			shown := output.First(out, output.Few, rules)
+			for _, rule := range shown {
 				out.Printf("rule for %s: %s\n", rule.Tables, text.Rule(rule))
 			}
+			out.More("", len(rules)-len(shown))
 		}
 		protections(out, follows)
 		forbiddenText(out, follows.Forbidden, false)
