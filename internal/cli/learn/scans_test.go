@@ -61,3 +61,15 @@ func TestAPlannedIndexIsAnnouncedWithItsMetric(t *testing.T) {
 		t.Errorf("it scans since %q, with the notes %q", why, table.Notes)
 	}
 }
+
+func TestAPlannedIndexIsNotPromisedToSearchesOfAnotherMetric(t *testing.T) {
+	table := newTable(0)
+	table.indexes = nil
+	r := rule.Rule{Learned: table.AddQueries(scan("cosine")).Learned}
+
+	table.Explain(&r, []planner.Chore{{Index: "vector_idx", Column: "vector", Metric: "dot"}})
+
+	if why := table.Calls[0].Scans[0].Why; why != "vector_idx will be built, for the metric dot, so these searches will still scan" {
+		t.Errorf("it scans since %q", why)
+	}
+}

@@ -52,6 +52,12 @@ func TestADeclinedIndexIsANoteUntilSomethingChanges(t *testing.T) {
 		}
 		w.keep(learnedRule(key))
 		expect(1, day)
+		offers := func(task report.PlannedJob) bool {
+			return task.Why.Command.String() == "lancemaster keep lake/t --index id"
+		}
+		if _, b := w.catchUp("s3://lake", nil); !slices.ContainsFunc(b.Report.Later, offers) {
+			t.Errorf("no task says how to build the index anyway: %+v", b.Report.Later)
+		}
 		w.write("t", 10)
 		expect(1, 10*day)
 		w.write("t", 10)
