@@ -30,6 +30,16 @@ from engine.protocol import Request, Supervisor
 from engine.safety import diskwatch, readers
 
 PERMANENT = (Outcome.REFUSED, Outcome.REJECTED, Outcome.UNSUPPORTED, Outcome.FAILED)
+# These are about the table or the worker. They may arise during a build, and be gone by the next one.
+NOT_OF_THE_INDEX = (
+    Reason.AUTO_CLEANUP,
+    Reason.DISK_FULL,
+    Reason.FILE_OWNER,
+    Reason.FOREIGN_FILES,
+    Reason.LANCE_TOO_NEW,
+    Reason.STORE_UNSAFE,
+    Reason.TABLE_BUSY,
+)
 
 
 class Within(Supervisor):
@@ -121,7 +131,7 @@ def builder(job: Job, index: Damaged) -> Job:
 
 def obstacle_in(failure: Failure) -> str:
     """Return the cause of a failure that each build would end with, without its advice. Raise any other."""
-    if failure.retry or failure.outcome not in PERMANENT or failure.message.code == Reason.DISK_FULL:
+    if failure.retry or failure.outcome not in PERMANENT or failure.message.code in NOT_OF_THE_INDEX:
         raise failure
     return failure.message.detail
 
@@ -129,7 +139,7 @@ def obstacle_in(failure: Failure) -> str:
 def rebuild(job: Job, index: Damaged, record: Record) -> None:
     """Rebuild an index. If only the build shows that this is impossible, note why for the next plan."""
     build, history = builder(job, index), index.head.history
-    commit.check(build, history.table.open(), Change())  # that refuses the table, not the index
+    commit.check(build, history.table.open(), Change())  # to spare a build that would be refused
     record.commit(history.branch, index.head.number, Attempts(build).ids[-1], index.name)
     try:
         with diskwatch.watched(history.table.uri, index.head.number):

@@ -13,6 +13,7 @@ import lance
 import pytest
 from lance.fragment import write_fragments
 
+from engine.integrity import rebuild
 from engine.outcome import Outcome
 from engine.safety import autocleanup
 from engine.tests import damages
@@ -88,6 +89,27 @@ def test_only_a_repair_keeps_a_version_that_the_next_write_would_remove(tmp_path
     asked = damages.accepted(uri) if work in harmed else request(uri, index_name="other", column="text")
     ended = damages.run(asked | {"keep_since_ms": since})
     assert (ended["outcome"], "auto_cleanup" in ended["message"]) == (outcome, outcome == Outcome.REFUSED), ended
+
+
+def test_a_refusal_that_arises_during_a_rebuild_does_not_cost_the_index(tmp_path, monkeypatch):
+    uri = str(tmp_path / "table")
+    damages.plain(uri).create_scalar_index("id", "BTREE")
+    for file in damages.index_files(uri, "id_idx"):
+        damages.harm(file)
+    asked, create = damages.accepted(uri), rebuild.create
+
+    def with_auto_cleanup(build):
+        ds = lance.dataset(uri)
+        ds.optimize.enable_auto_cleanup({"interval": ds.version + 2, "older_than_seconds": 0})
+        return create(build)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(rebuild, "create", with_auto_cleanup)
+        ended = damages.run(asked | {"keep_since_ms": autocleanup.KEEP_ALL})
+    assert (ended["outcome"], "auto_cleanup" in ended["message"]) == (Outcome.REFUSED, True), ended
+    lance.dataset(uri).optimize.disable_auto_cleanup()
+    damages.repair(uri)
+    assert [index.name for index in lance.dataset(uri).describe_indices()] == ["id_idx"]
 
 
 @pytest.mark.sampled
