@@ -37,6 +37,8 @@ class Neighbourhood:
 class Shape:
     spread: float  # how far the vectors of a neighbourhood lie from their centre
     direction: Points  # one in which they are spread
+    least: float  # of their values, as an index stores those
+    most: float
 
 
 def needed(space: Space) -> bool:
@@ -48,12 +50,21 @@ def moved(space: Space, queries: Sequence[Query]) -> list[Query]:
     lists = shortlist.find(space, [replace(query, k=DEPTH) for query in queries])
     around = {query: neighbourhood(query, found) for query, found in zip(queries, lists, strict=True)}
     movable = [query for query, its in around.items() if len(its.rows) > 1 and len(its.query.hidden) <= copies.MOST]
-    shapes = [shape(points) for points in read(space, [around[query].rows for query in movable])]
+    shapes = [shape(space, points) for points in read(space, [around[query].rows for query in movable])]
+    if not shapes:
+        return list(queries)
+    least, most = min(its.least for its in shapes), max(its.most for its in shapes)
     instead = {}
     for place, query in enumerate(movable):
         direction = unit(np.sum([shapes[(place + i) % len(shapes)].direction for i in range(1, LENDERS + 1)], axis=0))
-        vector = scaled(space, np.array(query.vector, np.float64)) + STEP * shapes[place].spread * direction
-        instead[query] = replace(around[query].query, vector=vector.tolist())
+        start = np.array(query.vector, np.float64)
+        vector = scaled(space, start) + STEP * shapes[place].spread * direction
+        if space.metric == "dot":
+            vector = unit(vector) * (np.linalg.norm(start) or 1)
+        # New queries keep to the range of the stored values, and scalar quantization cuts off what lies beyond it.
+        vector = np.clip(vector, least, most)
+        if vector.any():
+            instead[query] = replace(around[query].query, vector=vector.tolist(), origin=query.vector)
     return [instead.get(query, query) for query in queries]
 
 
@@ -75,18 +86,24 @@ def read(space: Space, lists: Sequence[list[int]]) -> Iterator[Points]:
         some = lists[start : start + size]
         stored, places = space.matrix(row for rows in some for row in rows)
         for rows in some:
-            yield scaled(space, stored[[places[row] for row in rows]].astype(np.float64))
+            yield stored[[places[row] for row in rows]].astype(np.float64)
 
 
 def scaled(space: Space, points: Points) -> Points:
-    return points / np.linalg.norm(points, axis=-1, keepdims=True) if space.metric == "cosine" else points
+    """Give all vectors the same length, if the metric ranks rows alike for a query of any length."""
+    if space.metric not in ("cosine", "dot"):
+        return points
+    lengths = np.linalg.norm(points, axis=-1, keepdims=True)
+    return points / np.where(lengths > 0, lengths, 1)
 
 
 def unit(direction: Points) -> Points:
     return direction / (np.linalg.norm(direction) or 1)
 
 
-def shape(points: Points) -> Shape:
+def shape(space: Space, stored: Points) -> Shape:
+    points = scaled(space, stored)
+    values = points if space.metric == "cosine" else stored
     apart = points - points.mean(axis=0)
     direction = apart[::2].sum(axis=0) - apart[1::2].sum(axis=0)
-    return Shape(math.sqrt(np.square(apart).sum() / len(points)), unit(direction))
+    return Shape(math.sqrt(np.square(apart).sum() / len(points)), unit(direction), values.min(), values.max())

@@ -22,6 +22,11 @@ class Query:
     among: Selection | None = None  # the rows that pass its filter
     hidden: frozenset[int] = frozenset()  # its own row and the copies, which a new query would not have
     nearest: dict[int, float] = field(default_factory=dict)  # exact distances by row, the nearest first
+    origin: Vector | None = None  # the stored vector, if the query was moved off that
+
+    @property
+    def unmoved(self) -> Vector:
+        return self.origin or self.vector
 
     @property
     def wanted(self) -> int:

@@ -86,7 +86,7 @@ def other_scale(request: Request, space: Space, index: IndexDescription, queries
     count = min(max(LEAST_ROWS, space.ds.count_rows() // 1000), MOST_ROWS)
     among = Selection([columns.sample(space.ds, "_rowid", count)["id"].combine_chunks()])
     # With a lower limit, the hits would be those whose estimates happen to be too small.
-    far = [replace(query, k=count, among=among, nearest={}) for query in queries[:QUERIES]]
+    far = [replace(query, vector=query.unmoved, k=count, among=among, nearest={}) for query in queries[:QUERIES]]
     answers = truth.ask(space, far, {"nprobes": FIXED_PROBES})
     found = pairs(truth.grade(space, far, answers), correction(request, space, index))
     size = math.fsum(exact * exact for _, exact in found)

@@ -238,7 +238,7 @@ def flaw(space: Space, graded: Sequence[Graded], recall: float) -> str:
 def loses_nearest(space: Space, query: Query, limit: int) -> bool:
     """Even a coarse index finds a stored vector itself, or a copy of it."""
     nearest = query.hidden if query.hidden and space.metric != "dot" else list(query.nearest)[:1]
-    return set(space.search(Query(query.vector, k=limit)).rows).isdisjoint(nearest)
+    return set(space.search(Query(query.unmoved, k=limit)).rows).isdisjoint(nearest)
 
 
 def scanned_part(space: Space) -> list[LanceFragment]:

@@ -93,6 +93,27 @@ def test_a_graph_is_reported_as_new_queries_find_it(tmp_path, monkeypatch, draw,
     assert real - 0.06 <= found["recall"] <= real + excess
 
 
+@pytest.mark.long
+def test_a_graph_of_tight_groups_is_tested_with_queries_from_outside_them(tmp_path):
+    """The members of a group find each other in any graph, and other queries do much worse."""
+    rows = np.repeat(gaussian(100, 0), 40, axis=0) + 0.05 * gaussian(4000, 1)
+    ds = lance.dataset(table(tmp_path / "t", np.random.default_rng(2).permutation(rows)))
+    ds.create_index("vector", "IVF_HNSW_FLAT", name="idx", num_partitions=1, m=20, ef_construction=50)
+    found = measured(checked(ds.uri, oldest_reader="11.0.0"))
+    stored = np.array(ds.to_table()["vector"].to_pylist())
+    assert held_out_recall(ds, stored, gaussian(400, 3), ef=15) - 0.06 <= found["recall"] < 0.92
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("values", [np.sign, lambda drawn: np.maximum(drawn, 0)], ids=["bits", "none negative"])
+def test_moved_queries_keep_to_the_range_that_a_graph_quantizes(tmp_path, values):
+    rows, queries = values(gaussian(3000, 0)), values(gaussian(300, 1))
+    ds = lance.dataset(table(tmp_path / "t", rows))
+    ds.create_index("vector", "IVF_HNSW_SQ", name="idx", num_partitions=1, m=20, ef_construction=50)
+    found = measured(checked(ds.uri))
+    assert (found["recall"], found.get("wrong")) == (pytest.approx(held_out_recall(ds, rows, queries), abs=0.04), None)
+
+
 def test_a_column_of_one_vector_gets_an_exact_index(tmp_path, monkeypatch):
     monkeypatch.setattr(shortlist, "MOST_COPIES", 100)
     found = measured(chosen(table(tmp_path / "t", copied(1, 2000, 0))))
