@@ -202,6 +202,21 @@ stopped=$(newest lake/stopped)
 lancemaster keep lake/stopped --never cleanup,compact,verify
 retry shows stopped_by_rule job show "$stopped" -o json
 
+# Feature level 7: a hold with a job that waits for its end, a check of a graph, and a rule for searches without filters.
+"$python" -c '
+import lance, numpy as np, pyarrow as pa
+vectors = pa.FixedSizeListArray.from_arrays(np.random.default_rng(7).normal(size=1000 * 8).astype("float32"), 8)
+lance.write_dataset(pa.table({"id": range(300)}), "tables/held.lance", max_rows_per_file=100)
+lance.write_dataset(pa.table({"vec": vectors}), "tables/graph.lance").create_index("vec", "IVF_HNSW_FLAT", num_partitions=1)'
+lancemaster settings set dispatch.paused=false
+lancemaster hold lake/held --holder nightly -- lancemaster table compact lake/held
+waited=$(newest lake/held)
+lancemaster job wait "$waited"
+lancemaster index check lake/graph
+moved=$(newest lake/graph)
+lancemaster keep lake/graph --unfiltered --never cleanup,compact,verify,check
+lancemaster settings set dispatch.paused=true
+
 # Enough cancelled jobs to fill several packed blocks, and a PENDING one.
 submit() {
   lancemaster index create lake/items vec --name "$1" --request-id "$1" -o json |
@@ -252,6 +267,8 @@ job show $keys
 job show $erasure
 job show $tried
 job show $stopped
+job show $waited
+job show $moved
 job list --limit 2 --token-file limited.token
 job history $cancelled
 catalog list
@@ -334,6 +351,10 @@ GET /jobs
 GET /jobs/4
 GET /workers
 GET /cluster
+POST /api/v1/holds {"id":"nightly","holder":"merge.py","tables":["more/items"]}
+POST /api/v1/holds/nightly/renew {}
+GET /api/v1/holds
+DELETE /api/v1/holds/nightly
 GET /v1/namespace/$/list
 GET /v1/namespace/more/table/list
 GET /v1/table
