@@ -8,7 +8,8 @@ COMMIT_0.4.0 := d4e616b0
 COMMIT_0.5.0 := 6dc73408
 COMMIT_0.6.0 := ba2c56a1
 COMMIT_0.7.0 := 2a692230
-RELEASES := 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0
+COMMIT_0.8.0 := 39c96226
+RELEASES := 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0
 
 # All but the first have workers, which get the pylance that their release pinned.
 RELEASED := $(RELEASES:%=$(BIN)/releases/%/lancemaster) $(patsubst %,$(BIN)/releases/%/python/pylance,$(filter-out 0.1.0,$(RELEASES)))

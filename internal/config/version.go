@@ -4,7 +4,7 @@ import "runtime/debug"
 
 // Version is the version of this source tree. It ends in -dev between releases, which is valid in both semver and PEP 440.
 // .make/base.mk and pyproject.toml read this line. It is a variable so that a packager can add a suffix with the linker's -X.
-var Version = "0.8.0"
+var Version = "0.9.0-dev"
 
 // Build says what this binary was built from.
 type Build struct {

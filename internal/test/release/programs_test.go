@@ -27,6 +27,7 @@ const (
 	fifth   build = "releases/0.5.0"
 	sixth   build = "releases/0.6.0"
 	seventh build = "releases/0.7.0"
+	eighth  build = "releases/0.8.0"
 	today   build = "."
 )
 

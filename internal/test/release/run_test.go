@@ -27,7 +27,7 @@ func wantFields(t *testing.T, what string, released, now any) {
 // measurements. The old command line then works with today's up.
 func TestProgramsRun(t *testing.T) {
 	t.Parallel()
-	for _, old := range []build{third, fourth, fifth, sixth, seventh} {
+	for _, old := range []build{third, fourth, fifth, sixth, seventh, eighth} {
 		t.Run(filepath.Base(string(old)), func(t *testing.T) {
 			t.Parallel()
 			continueRuns(t, old)
@@ -86,7 +86,7 @@ func continueRuns(t *testing.T, old build) {
 // The recorded master has lost a catalog's folder, so it refuses a reclaim. Its report is compared here instead.
 func TestProgramsReclaim(t *testing.T) {
 	t.Parallel()
-	for old, flags := range map[build][]string{fifth: nil, sixth: {"--erase"}, seventh: {"--erase"}} {
+	for old, flags := range map[build][]string{fifth: nil, sixth: {"--erase"}, seventh: {"--erase"}, eighth: {"--erase"}} {
 		t.Run(filepath.Base(string(old)), func(t *testing.T) {
 			t.Parallel()
 			wantFields(t, "reclaim", reclaimed(t, old, flags), reclaimed(t, today, flags))
