@@ -8,7 +8,7 @@ APPLICATIONS += $(basename $(notdir $(wildcard internal/test/applications/requir
 applications: build pylance $(APPLICATIONS:%=$(BIN)/applications/%/done) ## Real applications on maintained tables, beside untouched ones and a cron job, and under learn; ONLY=regexp (npm)
 	LANCE_LOG=error $(call MODULE,$(LANCEMASTER_PYTHON)) applications.applications '$(BIN)/applications' --only '$(ONLY)'
 $(BIN)/applications/%/done: internal/test/applications/requirements/%.txt
-	python3 -m venv --clear '$(@D)'
+	$(if $(filter crewai graphrag langroid,$*),'$(OLDER_PYTHON)',python3) -m venv --clear '$(@D)'
 	'$(@D)/bin/pip' install --quiet --disable-pip-version-check --no-compile --requirement '$<'
 	touch '$@'
 $(BIN)/applications/%/done: internal/test/applications/requirements/%.npm

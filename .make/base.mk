@@ -41,6 +41,9 @@ export LANCEMASTER_PYTHON
 # A test that needs it fails without it, instead of being skipped.
 export LANCEMASTER_NEED_PYLANCE := 1
 
+# Makes the environments of the programs that run beside ours in the suites, where they have no build for a newer Python.
+OLDER_PYTHON ?= /usr/bin/python3
+
 # Tools are built from modules that pin them, so that the product's go.sum stays small and every machine runs the same.
 # `go tool` keeps the linked program in Go's cache, so a new clone only copies it.
 TOOL = mkdir -p '$(@D)'; program=$$(GOOS= GOARCH= $(GO) -C $(<D) tool -n $(@F)); install "$$program" '$@'

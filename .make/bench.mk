@@ -10,7 +10,7 @@ bench-recall: build pylance $(BIN)/recall/$(LANCEDB_PYTHON) ## Recall, filters, 
 	LANCEDB_LOG=error $(call MODULE,$(BIN)/recall/env/bin/python3) recall.bench '$(BIN)/recall' --only '$(ONLY)'
 $(BIN)/recall/$(LANCEDB_PYTHON):
 	python3 -m venv --clear '$(@D)/env'
-	'$(@D)/env/bin/pip' install --quiet --disable-pip-version-check lancedb==$(LANCEDB_PYTHON) numpy onnxruntime==1.32.0 tokenizers==0.22.1 safetensors
+	'$(@D)/env/bin/pip' install --quiet --disable-pip-version-check lancedb==$(LANCEDB_PYTHON) numpy onnxruntime==1.32.0 tokenizers==1.0.1 safetensors
 	touch '$@'
 
 # The chart of the manual is a copy of bin/life/life.png.

@@ -8,7 +8,7 @@ LANCEDB_NODE := 0.40.0
 
 $(BIN)/twins/lancedb-%/done:
 	@echo 'Installing lancedb $* into $(@D:$(CURDIR)/%=%) (once)'
-	python3 -m venv --clear '$(@D)'
+	$(if $(filter 0.15.%,$*),'$(OLDER_PYTHON)',python3) -m venv --clear '$(@D)'
 	'$(@D)/bin/pip' install --quiet --disable-pip-version-check --no-compile lancedb==$* numpy $(if $(filter 0.21.%,$*),pandas) $(if $(filter 0.15.%,$*),pandas "pyarrow<19")
 	touch '$@'
 

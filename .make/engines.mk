@@ -4,12 +4,16 @@
 ENGINES_SOURCE := internal/test/robustness/engines
 ENGINES := $(addprefix $(BIN)/engines/,spark/jars/Checkpoints.class daft/done ray/done duckdb/done)
 
+# Spark 3.5 runs on no newer Java.
+SPARK_JAVA ?= $(firstword $(wildcard /usr/lib/jvm/java-17-openjdk-*))
+engines catalogs bench-engines: export JAVA_HOME = $(SPARK_JAVA)
+
 .PHONY: install-engines
 install-engines: $(ENGINES) ## Install Spark, Daft, Ray and DuckDB into bin/engines (maven, openjdk-17-jdk-headless)
 
 # A new checkout has new dates, which alone are no reason to download gigabytes again.
 $(BIN)/engines/%/done: $(ENGINES_SOURCE)/requirements/%.txt
-	cmp --silent '$<' '$@' || { python3 -m venv --clear '$(@D)' && \
+	cmp --silent '$<' '$@' || { '$(OLDER_PYTHON)' -m venv --clear '$(@D)' && \
 		'$(@D)/bin/pip' install --quiet --disable-pip-version-check --no-compile --requirement '$<'; }
 	cp '$<' '$@'
 
@@ -20,7 +24,7 @@ $(BIN)/engines/spark/jars/done: $(ENGINES_SOURCE)/requirements/spark.pom.xml $(B
 			-DincludeGroupIds=org.lance,org.questdb,org.apache.arrow,com.google.flatbuffers,org.eclipse.collections,org.openapitools,org.apache.httpcomponents; }
 	cp '$<' '$@'
 $(BIN)/engines/spark/jars/Checkpoints.class: $(ENGINES_SOURCE)/Checkpoints.java $(BIN)/engines/spark/jars/done
-	javac -proc:none -classpath "$$(echo '$(BIN)'/engines/spark/lib/*/site-packages/pyspark/jars)/*" -d '$(@D)' '$<'
+	'$(SPARK_JAVA)/bin/javac' -proc:none -classpath "$$(echo '$(BIN)'/engines/spark/lib/*/site-packages/pyspark/jars)/*" -d '$(@D)' '$<'
 
 # Each engine shares its tables with the release of LanceDB that has its version of Lance.
 ENGINE_CLIENTS := $(addprefix $(BIN)/twins/lancedb-,$(LANCEDB_PYTHON) 0.41.0 0.36.0 0.32.0 0.30.2)

@@ -4,7 +4,7 @@
 KUBE := $(BIN)/kubernetes
 $(KUBE)/done: .ci/kubernetes-tools.txt .make/conda_install.py
 	python3 -m venv --clear '$(BIN)/rattler'
-	'$(BIN)/rattler/bin/pip' install --quiet --disable-pip-version-check py-rattler==0.30.0
+	'$(BIN)/rattler/bin/pip' install --quiet --disable-pip-version-check py-rattler==0.30.2
 	'$(BIN)/rattler/bin/python3' .make/conda_install.py '$<' '$(@D)'
 	touch '$@'
 

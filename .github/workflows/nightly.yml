@@ -43,7 +43,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ matrix.timeout }}
     container:
-      image: golang:1.26-bookworm # the suites need root on Debian 12
+      image: python:3.14-bookworm # the suites need root on Debian 12
       options: --init --privileged # for mounts, network namespaces, strace and buildah
     steps:
       - uses: actions/checkout@v5
@@ -51,13 +51,17 @@ jobs:
           fetch-depth: 0 # earlier releases are built from the history
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
+          cache: false # the cache below has Go's folders
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - uses: actions/cache/restore@v4 # the gate's; the paths must be the same
         with:
           path: |
-            /go/pkg/mod
+            ~/go/pkg/mod
             ~/.cache/go-build
             ~/.cache/golangci-lint
             ~/.cache/pip

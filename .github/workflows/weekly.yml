@@ -26,20 +26,24 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      image: golang:1.26-bookworm # as in the other workflows, so that their cache fits
+      image: python:3.14-bookworm # as in the other workflows, so that their cache fits
       options: --init # reaps the processes that tests kill
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
+          cache: false # the cache below has Go's folders
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - uses: actions/cache/restore@v4 # the gate's; the paths must be the same
         with:
           path: |
-            /go/pkg/mod
+            ~/go/pkg/mod
             ~/.cache/go-build
             ~/.cache/golangci-lint
             ~/.cache/pip

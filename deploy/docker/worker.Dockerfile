@@ -3,7 +3,7 @@
 #   make worker-image     builds it with buildah or docker
 #
 # BASE is any image with Python 3.10 or newer and its venv. The context has one wheel of lancemaster.
-ARG BASE=docker.io/library/python:3.13-slim
+ARG BASE=docker.io/library/python:3.14-slim
 FROM ${BASE}
 
 LABEL org.opencontainers.image.title="lancemaster worker" \

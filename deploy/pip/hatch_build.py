@@ -43,7 +43,7 @@ class Program(BuildHookInterface):
         """Is called before the wheel is made."""
         go = shutil.which(os.environ.get("GO", "go"))
         if go is None:
-            raise SystemExit("lancemaster is compiled with Go, and there is none in PATH; install Go 1.26 or newer")
+            raise SystemExit("lancemaster is compiled with Go, and there is none in PATH; install Go 1.27 or newer")
         target = "-".join(subprocess.check_output([go, "env", "GOOS", "GOARCH"], cwd=self.root, text=True).split())
         if target not in PLATFORMS:
             raise SystemExit(f"lancemaster does not run on {target}; it runs on {', '.join(PLATFORMS)}")

@@ -61,7 +61,7 @@ func Install(ctx context.Context, folder, named string) (string, error) {
 }
 
 func recentPython(ctx context.Context, named string) (string, error) {
-	for _, name := range []string{named, "python3", "python3.14", "python3.13", "python3.12", "python3.11", "python3.10"} {
+	for _, name := range []string{named, "python3", "python3.15", "python3.14", "python3.13", "python3.12", "python3.11", "python3.10"} {
 		if path, err := findPython(name); err == nil && exec.CommandContext(ctx, path, "-I", "-c", "import sys; sys.exit(sys.version_info < (3, 10))").Run() == nil { //nolint:gosec // the operator names it
 			return path, nil
 		}

@@ -1,15 +1,12 @@
 // With `node --import`, this replaces packages by stand_ins.mjs.
-import { register } from "node:module";
-import { isMainThread } from "node:worker_threads";
+import { registerHooks } from "node:module";
 
 const REPLACED = [
   "@huggingface/transformers", // it would download a model
-  "jsdom", // it needs Node 22, and only HTML files need it
+  "jsdom", // only HTML files need it
 ];
+const STAND_INS = new URL("stand_ins.mjs", import.meta.url).href;
 
-export function resolve(specifier, context, next) {
-  return next(REPLACED.includes(specifier) ? new URL("stand_ins.mjs", import.meta.url).href : specifier, context);
-}
-
-// Node loads the hook again, in a thread of its own.
-if (isMainThread) register(import.meta.url);
+registerHooks({
+  resolve: (specifier, context, next) => next(REPLACED.includes(specifier) ? STAND_INS : specifier, context),
+});
