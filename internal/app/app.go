@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -480,9 +481,9 @@ func (a *App) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, a.ShutdownTimeout())
 	defer cancel()
 	var faults []error
-	for i := len(cleanups) - 1; i >= 0; i-- {
-		if err := cleanups[i].undo(ctx); err != nil {
-			faults = append(faults, fmt.Errorf("stopping the %s: %w", cleanups[i].name, err))
+	for _, cleanup := range slices.Backward(cleanups) {
+		if err := cleanup.undo(ctx); err != nil {
+			faults = append(faults, fmt.Errorf("stopping the %s: %w", cleanup.name, err))
 		}
 	}
 	return errors.Join(faults...)

@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"path/filepath"
 	"strings"
@@ -30,9 +31,7 @@ func TestANameThatLeadsElsewhereIsRefused(t *testing.T) {
 					overrides[k] = "127.0.0.1:0"
 				}
 			}
-			for k, v := range more {
-				overrides[k] = v
-			}
+			maps.Copy(overrides, more)
 			if trusted {
 				overrides["raft.advertise"] = "10.0.0.1:9"
 			}

@@ -92,12 +92,12 @@ func described(t *testing.T, r *prometheus.Registry) map[string]family {
 			continue
 		}
 		var labels []string
-		for _, constant := range strings.Split(m[3], ",") {
+		for constant := range strings.SplitSeq(m[3], ",") {
 			if name, _, is := strings.Cut(constant, "="); is {
 				labels = append(labels, name)
 			}
 		}
-		for _, variable := range strings.Split(m[4], ",") {
+		for variable := range strings.SplitSeq(m[4], ",") {
 			if variable != "" {
 				labels = append(labels, variable)
 			}
@@ -221,9 +221,7 @@ func TestRulesAndDashboardNameWhatExists(t *testing.T) {
 			}
 		}
 	}
-	for where, expression := range dashboard(t) {
-		expressions[where] = expression
-	}
+	maps.Copy(expressions, dashboard(t))
 	for where, expression := range expressions {
 		for _, name := range metricName.FindAllString(expression, -1) {
 			if !known(name) && !recorded[name] {

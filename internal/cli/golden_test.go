@@ -52,7 +52,7 @@ func TestGolden(t *testing.T) {
 				t.Fatal(err)
 			}
 			var got []string
-			for _, story := range strings.Split(string(text), "\n====\n") {
+			for story := range strings.SplitSeq(string(text), "\n====\n") {
 				got = append(got, tell(t, newSession(t), story))
 			}
 			now := strings.Join(got, "\n\n====\n") + "\n"

@@ -107,7 +107,7 @@ cluster:
 // wrap breaks text into lines of at most so many bytes, at spaces.
 func wrap(text string, limit int) (lines []string) {
 	line := ""
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		if line != "" && len(line)+1+len(word) > limit {
 			lines, line = append(lines, line), ""
 		}

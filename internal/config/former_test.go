@@ -16,7 +16,7 @@ func from(t *testing.T, source config.Source, pairs string) (config.Config, erro
 	var yaml string
 	var env []string
 	flags := map[string]string{}
-	for _, pair := range strings.Fields(pairs + " tls.cert_file=/c tls.key_file=/k tls.ca_file=/ca") {
+	for pair := range strings.FieldsSeq(pairs + " tls.cert_file=/c tls.key_file=/k tls.ca_file=/ca") {
 		key, value, _ := strings.Cut(pair, "=")
 		switch source {
 		case config.SourceFile:

@@ -170,7 +170,7 @@ func members(c *Config, v string) error {
 	if strings.TrimSpace(v) == "" {
 		return nil
 	}
-	for _, item := range strings.Split(v, ",") {
+	for item := range strings.SplitSeq(v, ",") {
 		id, address, ok := strings.Cut(strings.TrimSpace(item), "=")
 		if !ok || id == "" || address == "" {
 			return fmt.Errorf("%q is not id=host:port", item)

@@ -90,7 +90,7 @@ func TestNoNameTakesAProtectionAway(t *testing.T) {
 		{"l/** l/shop/x", plain, nil, true, false},
 	} {
 		var rules []*rule.Rule
-		for _, word := range strings.Fields(c.rules) {
+		for word := range strings.FieldsSeq(c.rules) {
 			rules = append(rules, &rule.Rule{Tables: strings.TrimSuffix(word, "!"), Never: slices.Repeat([]string{"CLEANUP"}, strings.Count(word, "!"))})
 		}
 		if got := job.Unprotected(rules, catalogs, c.table, c.others, c.uncertain); strings.Contains(got, "never cleanup") != c.lost {

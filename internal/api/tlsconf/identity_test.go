@@ -21,8 +21,7 @@ func verified(t *testing.T, p tlsconf.Pair) tls.ConnectionState {
 }
 
 func reason(err error) tlsconf.Reason {
-	var refused *tlsconf.IdentityError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*tlsconf.IdentityError](err); ok {
 		return refused.Reason
 	}
 	return ""

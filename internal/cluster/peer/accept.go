@@ -32,8 +32,7 @@ func (l *link) serve() {
 // handshakeFailed counts a connection that did not come about, and logs what its operator can do
 // something about.
 func (e *Endpoint) handshakeFailed(l *link, err error) {
-	var refusal *Refusal
-	if errors.As(err, &refusal) {
+	if _, ok := errors.AsType[*Refusal](err); ok {
 		return // counted and logged where it was found
 	}
 	if e.isClosed() {
@@ -103,8 +102,7 @@ func ofTLS(err error) bool {
 
 // OfTLS says that a call failed since one side does not take the other's certificate, or speaks no TLS.
 func OfTLS(err error) bool {
-	var refusal *Refusal
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*Refusal](err); ok {
 		return refusal.Code == CodeWrongCertificate
 	}
 	return ofTLS(err)

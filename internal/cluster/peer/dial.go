@@ -37,8 +37,7 @@ func (e *Endpoint) dial(ctx context.Context, kind Kind, nodeID, at string, membe
 	if name == "" {
 		name = at
 	}
-	var refusal *Refusal
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*Refusal](err); ok {
 		e.refused(kind, name, at, refusal)
 		return nil, refusal
 	}

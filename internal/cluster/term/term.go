@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 )
@@ -168,8 +169,7 @@ func (t *term) boundStart(began <-chan struct{}, cancel context.CancelCauseFunc)
 
 // stop stops services in the reverse order of their start, and waits for each.
 func (t *term) stop(started []Service) {
-	for i := len(started) - 1; i >= 0; i-- {
-		service := started[i]
+	for _, service := range slices.Backward(started) {
 		hung := time.AfterFunc(t.m.config.StopTimeout, func() {
 			t.m.config.Fatal(fmt.Errorf("service %s of term %d has not stopped within %s",
 				service.Name(), t.number, t.m.config.StopTimeout))

@@ -100,7 +100,7 @@ func checkHTTPRefresher(r Refresher) *refuse.Refusal {
 		return refuse.Invalid("the refresher's URL must be an http or https URL with a host and without a fragment")
 	}
 	_, query, _ := strings.Cut(rest, "?")
-	for _, pair := range strings.Split(query, "&") {
+	for pair := range strings.SplitSeq(query, "&") {
 		if key, _, _ := strings.Cut(pair, "="); safetext.SecretKey(key) {
 			return refuse.With(refuse.CodeInvalid, "the refresher's URL carries what looks like a secret, and secrets are not stored",
 				"give a token by the password reference: file:PATH or env:NAME")

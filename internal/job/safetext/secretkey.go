@@ -2,6 +2,7 @@ package safetext
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -32,10 +33,8 @@ func SecretKey(key string) bool {
 		}
 	}
 	for _, part := range strings.FieldsFunc(key, func(r rune) bool { return strings.ContainsRune("_-. ", r) }) {
-		for _, w := range secretParts {
-			if part == w {
-				return true
-			}
+		if slices.Contains(secretParts, part) {
+			return true
 		}
 	}
 	// An access key that is not its id is the key itself, as some stores call it.

@@ -95,7 +95,7 @@ func plain(name, help string, valid func(string) (string, string), field func(*S
 func words(name, def string, all []string, help string, field func(*Settings) *string) Def {
 	d := plain(name, help, func(v string) (string, string) {
 		var chosen []string
-		for _, word := range strings.Split(v, ",") {
+		for word := range strings.SplitSeq(v, ",") {
 			word = strings.TrimSpace(word)
 			if !slices.Contains(all, word) {
 				return "", "it must be some of " + strings.Join(all, ", ")

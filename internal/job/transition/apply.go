@@ -2,6 +2,7 @@ package transition
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -207,10 +208,8 @@ func at(v job.View, id job.ID, expected job.Revision, what string, wanted ...job
 }
 
 func inState(r *job.Record, what string, wanted ...job.State) *refuse.Refusal {
-	for _, s := range wanted {
-		if r.State == s {
-			return nil
-		}
+	if slices.Contains(wanted, r.State) {
+		return nil
 	}
 	return wrongState(fmt.Sprintf("job %d was not %s: it is %s", r.ID, what, r.State),
 		"look at the job as it is now")

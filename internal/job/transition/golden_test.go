@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -148,12 +149,7 @@ func (a args) word(i int) string {
 }
 
 func (a args) has(flag string) bool {
-	for _, w := range a.words[1:] {
-		if w == flag {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(a.words[1:], flag)
 }
 
 func (a args) text(key, otherwise string) string {

@@ -1,6 +1,8 @@
 package transition_test
 
 import (
+	"slices"
+
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -236,10 +238,8 @@ func (j *modelJob) prove(p job.Proof) bool {
 	if p == job.ProofNone {
 		return false
 	}
-	for _, have := range j.proofs {
-		if have == p {
-			return false
-		}
+	if slices.Contains(j.proofs, p) {
+		return false
 	}
 	if len(j.proofs) == 0 {
 		j.slot = false

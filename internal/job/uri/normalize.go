@@ -96,7 +96,7 @@ func checkPath(path string) *refuse.Refusal {
 	if path == "" {
 		return nil
 	}
-	for _, segment := range strings.Split(path[1:], "/") {
+	for segment := range strings.SplitSeq(path[1:], "/") {
 		switch segment {
 		case "":
 			return refuse.Invalid("the URI has an empty segment")

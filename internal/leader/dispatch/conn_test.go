@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -45,8 +46,8 @@ func (n *node) Dial(ctx context.Context, address job.Address) (Conn, error) {
 // written. w.mu is held.
 func (w *world) dialing(_ *node, id job.BackendID) job.ID {
 	running := w.state.Running()
-	for i := len(running) - 1; i >= 0; i-- {
-		if r := running[i]; r.Dispatch.BackendID == id && w.writes[r.ID] == 0 {
+	for _, r := range slices.Backward(running) {
+		if r.Dispatch.BackendID == id && w.writes[r.ID] == 0 {
 			return r.ID
 		}
 	}

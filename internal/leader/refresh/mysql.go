@@ -186,8 +186,7 @@ func (c *causes) explain(ctx context.Context, err error) error {
 	if ended := ctx.Err(); ended != nil {
 		return ended
 	}
-	var answer *mysql.MySQLError
-	if errors.As(err, &answer) {
+	if answer, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		return &refusedError{code: fmt.Sprintf("error %d", answer.Number), message: answer.Message}
 	}
 	if errors.Is(err, mysql.ErrCleartextPassword) {

@@ -3,6 +3,7 @@ package refresh
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -51,9 +52,7 @@ const KindNone = "none"
 // NewRegistry returns a registry of the refresher none and of those given.
 func NewRegistry(more map[string]Refresher) *Registry {
 	r := &Registry{byKind: map[string]Refresher{KindNone: None{}}}
-	for kind, refresher := range more {
-		r.byKind[kind] = refresher
-	}
+	maps.Copy(r.byKind, more)
 	return r
 }
 

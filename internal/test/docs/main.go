@@ -67,17 +67,17 @@ func runPage(page, tmp string, rewrite bool) error {
 	}
 	outputs, runErr := run(page, tmp, blocks)
 	var faults []error
-	for n := len(outputs) - 1; n >= 0; n-- { // from the end, so that line numbers stay right
+	for n, output := range slices.Backward(outputs) { // from the end, so that line numbers stay right
 		b := blocks[n]
 		if b.from == 0 {
 			continue
 		}
 		want := lines[b.from:b.to]
-		different := compare(want, outputs[n])
+		different := compare(want, output)
 		switch {
 		case different == nil:
 		case rewrite && !slices.Contains(want, dots):
-			lines = slices.Replace(lines, b.from, b.to, outputs[n]...)
+			lines = slices.Replace(lines, b.from, b.to, output...)
 		default:
 			faults = append(faults, fmt.Errorf("line %d: %w", b.from+1, different))
 		}

@@ -262,7 +262,7 @@ func children(t testing.TB, pid int) (found []int) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a thread may have ended
 			t.Fatal(err)
 		}
-		for _, field := range strings.Fields(string(text)) {
+		for field := range strings.FieldsSeq(string(text)) {
 			if child, err := strconv.Atoi(field); err == nil {
 				found = append(found, child)
 			}

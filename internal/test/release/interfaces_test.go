@@ -70,7 +70,7 @@ func commands(t *testing.T, words ...string) (lines []string) {
 		}
 	}
 	for _, m := range flagLine.FindAllStringSubmatch(flags, -1) {
-		for _, name := range strings.Fields(m[1] + " " + m[2]) {
+		for name := range strings.FieldsSeq(m[1] + " " + m[2]) {
 			if strings.Contains(m[3], "[=") {
 				name += " [VALUE]"
 			} else if m[3] != "" {
@@ -144,7 +144,7 @@ var metricRow = regexp.MustCompile("(?m)^\\| `(lancemaster_\\w+)` \\| (\\w+) \\|
 func metrics(page string) (lines []string) {
 	for _, m := range metricRow.FindAllStringSubmatch(page, -1) {
 		lines = append(lines, "metric "+m[1]+" "+m[2])
-		for _, label := range strings.Fields(strings.ReplaceAll(m[3], ",", "")) {
+		for label := range strings.FieldsSeq(strings.ReplaceAll(m[3], ",", "")) {
 			lines = append(lines, "metric "+m[1]+" label "+label)
 		}
 	}

@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -89,9 +90,7 @@ func TestPlantedViolationsAreFound(t *testing.T) {
 			facts, final := run.Recorder.Facts(), run.Final
 			final.Jobs, final.Nodes = slices.Clone(final.Jobs), slices.Clone(final.Nodes)
 			histories := map[job.ID]api.History{}
-			for id, h := range final.Histories {
-				histories[id] = h
-			}
+			maps.Copy(histories, final.Histories)
 			final.Histories = histories
 			c.plant(&facts, &final)
 			if faults := strings.Join(oracle.Check(facts, final), "\n"); !strings.Contains(faults, c.says) {
