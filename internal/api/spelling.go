@@ -93,8 +93,8 @@ type lenientBody struct {
 
 func (b *lenientBody) Read(p []byte) (int, error) {
 	if b.rewritten == nil {
-		body, err := io.ReadAll(io.LimitReader(b.ReadCloser, MaxBody))
-		if err == nil && len(body) < MaxBody && validText(body) {
+		body, err := io.ReadAll(io.LimitReader(b.ReadCloser, MaxBody+1)) // by the last byte the library knows that it is too long
+		if err == nil && len(body) <= MaxBody && validText(body) {
 			body, err = lenient.Request(body, b.of)
 		}
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -68,7 +69,7 @@ func (c *Client) azure(at storage.Location, options storage.Options) (Bucket, er
 		Transport: transport, InsecureAllowCredentialWithHTTP: u.Scheme == "http",
 		Retry: policy.RetryOptions{MaxRetries: attempts - 1, RetryDelay: longestBackoff / attempts, MaxRetryDelay: longestBackoff},
 	}
-	store.client, err = c.azureClient(u.JoinPath(at.Bucket), options, &container.ClientOptions{ClientOptions: settings})
+	store.client, err = c.azureClient(u.JoinPath(url.PathEscape(at.Bucket)), options, &container.ClientOptions{ClientOptions: settings})
 	return store, err
 }
 

@@ -86,7 +86,7 @@ func (w route) client() (aws.HTTPClient, error) {
 		return nil, misconfigured("proxy_ca_certificate is no certificate in PEM")
 	}
 	return w.base.WithTransportOptions(func(t *http.Transport) {
-		t.TLSClientConfig.InsecureSkipVerify = w.trustsAll
+		t.TLSClientConfig.InsecureSkipVerify = w.trustsAll //nolint:gosec // only if the storage options ask for it, as in Lance
 		if w.proxyCA != "" {
 			t.TLSClientConfig.RootCAs = roots
 		}

@@ -101,7 +101,7 @@ func TestTLS(t *testing.T) {
 	bare := client.Client(tlsconf.Expect{})
 	bare.GetClientCertificate = nil
 	old := client.Client(tlsconf.Expect{})
-	old.MaxVersion, old.CipherSuites = tls.VersionTLS12, []uint16{tls.TLS_RSA_WITH_AES_128_CBC_SHA}
+	old.MaxVersion, old.CipherSuites = tls.VersionTLS12, []uint16{tls.TLS_RSA_WITH_AES_128_CBC_SHA} //nolint:gosec // to see it refused
 	for name, config := range map[string]*tls.Config{"no certificate": bare, "an old suite": old} {
 		if _, _, err := fetch(t, dialler(config), "https://"+s.Addr()); err == nil {
 			t.Errorf("let in with %s", name)

@@ -219,6 +219,7 @@ func TestOldVersionsAndSuitesAreRefused(t *testing.T) {
 			t.Errorf("the least version is %s", tls.VersionName(c.MinVersion))
 		}
 	}
+	//nolint:gosec // old versions and ciphers are what is tested
 	for _, tc := range []struct {
 		name   string
 		change func(*tls.Config)

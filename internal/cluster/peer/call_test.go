@@ -297,7 +297,7 @@ func TestRequestsOfUsersPassThrough(t *testing.T) {
 	user := server.Client()
 	post := func(path string, body io.Reader) *http.Response {
 		t.Helper()
-		at, err := url.JoinPath(server.URL, path)
+		at, err := url.JoinPath(server.URL, path) //nolint:gosec // a path of this test
 		ok(t, err)
 		r, err := http.NewRequestWithContext(within(t), http.MethodPost, at, body)
 		ok(t, err)

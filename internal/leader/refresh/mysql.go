@@ -26,7 +26,7 @@ var (
 
 // driverErrors are the errors of the driver that quote nothing.
 var driverErrors = []error{
-	driver.ErrBadConn, mysql.ErrInvalidConn, mysql.ErrMalformPkt, mysql.ErrNoTLS, mysql.ErrNativePassword,
+	driver.ErrBadConn, mysql.ErrInvalidConn, mysql.ErrNoTLS, mysql.ErrNativePassword,
 	mysql.ErrOldPassword, mysql.ErrUnknownPlugin, mysql.ErrOldProtocol, mysql.ErrPktSync, mysql.ErrPktSyncMul,
 }
 
@@ -82,7 +82,7 @@ func connectMySQL(ctx context.Context, to login) (s session, err error) {
 		return nil, fmt.Errorf("the frontend's address or login cannot be used: %w", err)
 	}
 	defer func() {
-		// The driver trusts lengths that a server writes; a short packet ends it.
+		// A length that a server writes, and that the driver does not check, must not end the master.
 		if recover() != nil {
 			s, err = nil, errBrokeDriver
 		}
@@ -191,6 +191,9 @@ func (c *causes) explain(ctx context.Context, err error) error {
 	}
 	if errors.Is(err, mysql.ErrCleartextPassword) {
 		return errWantsClear
+	}
+	if errors.Is(err, mysql.ErrMalformPkt) {
+		return errBrokeDriver
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -126,8 +126,7 @@ func TestMySQLTooMuch(t *testing.T) {
 	wantError(t, err, "it sent more than 1048576 bytes")
 }
 
-// The driver trusts the lengths in a packet. What breaks it breaks one attempt, and
-// the frontend is left alone.
+// A packet that is too short breaks one attempt, and the frontend is left alone.
 func TestMySQLBrokenPackets(t *testing.T) {
 	native := greeting("mysql_native_password")
 	for name, tt := range map[string]struct {

@@ -241,7 +241,7 @@ func (r *run) list(folder job.Target, l *listing) {
 		r.cfg.Logger.Warn("not all tables could be found; it is tried again", "below", folder.Locator, "error", err.Error())
 	}
 	// Or leaders that change faster than they read all tables would each stop at the same ones.
-	rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] }) //nolint:gosec // no secret
+	rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
 	for some := range slices.Chunk(found, 1000) {
 		r.add(some, complete)
 	}

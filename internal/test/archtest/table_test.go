@@ -77,7 +77,7 @@ var pinned = map[string]string{
 	"github.com/apache/thrift":            "v0.25.0",
 	"github.com/hashicorp/raft":           "v1.7.3",
 	"github.com/hashicorp/raft-boltdb/v2": "v2.3.1",
-	"go.etcd.io/bbolt":                    "v1.5.0",
+	"go.etcd.io/bbolt":                    "v1.5.1",
 }
 
 // badNames say nothing of what a package is for.

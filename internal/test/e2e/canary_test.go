@@ -124,7 +124,7 @@ func TestCanary(t *testing.T) {
 	look := func(where string, content []byte) {
 		for _, secret := range known {
 			for form, spelled := range spellings(secret) {
-				if found := bytes.Contains(content, spelled); found {
+				if bytes.Contains(content, spelled) {
 					t.Errorf("%s holds a secret (%s)", where, form)
 				}
 			}
