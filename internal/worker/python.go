@@ -146,7 +146,7 @@ func diagnose(path, version, said string) *PythonError {
 		return &PythonError{fmt.Sprintf("%s does not work as a Python: %s", path, said), getPython}
 	case major < 3 || major == 3 && minor < 10:
 		return &PythonError{fmt.Sprintf("%s is Python %s, which is too old for pylance %s", path, version, readers.Pylance), getPython}
-	case strings.HasSuffix(said, "No module named 'lance'"):
+	case strings.Contains(said, "No module named 'lance'"): // Python 3.15 may add a hint
 		return &PythonError{path + " has no pylance", remedy.Run("install it with", remedy.Command{path, "-m", "pip", "install", requirement})}
 	}
 	return &PythonError{fmt.Sprintf("%s cannot load pylance: %s", path, said), separateEnvironment}

@@ -39,6 +39,8 @@ func TestAnUnusablePythonIsExplained(t *testing.T) {
 		"no Python":      {script("exit 0"), "does not work as a Python", "install Python 3.10"},
 		"an old Python":  {after("sys.version_info = (3, 9)"), "is Python 3.9", "install Python 3.10"},
 		"no pylance":     {after("pass"), "pylance", "-m pip install '" + requirement},
+		"a hint":         {withLance(`raise ModuleNotFoundError("No module named 'lance'. Did you mean: 'lancedb'?")`), "has no pylance", "-m pip install"},
+		"a missing part": {withLance(`import lance.lance`), "No module named 'lance.lance'", "separate environment"},
 		"a broken one":   {withLance(`raise ImportError("libm.so is missing")`), "cannot load pylance: ImportError: libm.so", "separate environment"},
 		"another module": {withLance(""), "cannot load pylance: AttributeError", "separate environment"},
 		"a crash":        {withLance("import os; os.kill(os.getpid(), 9)"), "cannot load pylance: signal: killed", "separate environment"},
