@@ -114,7 +114,7 @@ def definitions(folder: Path) -> list[tuple[str, int, str]]:
 
 
 def embedded(texts: list[str]) -> Vectors:
-    tokenizer = Tokenizer.from_file(hf_hub_download("Xenova/all-MiniLM-L6-v2", "tokenizer.json"))
+    tokenizer = Tokenizer.from_file(hf_hub_download("Xenova/all-MiniLM-L6-v2", "tokenizer.json")).compile()
     model = onnxruntime.InferenceSession(hf_hub_download("Xenova/all-MiniLM-L6-v2", "onnx/model.onnx"))
     encoded = [[token for token in tokenizer.encode(text).ids if token] for text in texts]  # 0 is padding
     lengths, vectors = np.array([len(ids) for ids in encoded]), np.empty((len(texts), 384), np.float32)
