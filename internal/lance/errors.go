@@ -53,6 +53,8 @@ type Error struct {
 	remedy.Step
 	// Denied says that the store refused the credentials, or what they asked for.
 	Denied bool
+	// Archived says that a file must be restored from an archive tier before it can be read.
+	Archived bool
 	// NoBucket says that not just the dataset is missing.
 	NoBucket bool
 	// TimedOut says that the reading was given up.
@@ -109,6 +111,12 @@ func StoreDown(err error) bool {
 func AccessDenied(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	return errors.Is(err, fs.ErrPermission) || ok && (e.Denied || AccessDenied(e.Err))
+}
+
+// Archived reports whether a file could not be read because it is in an archive tier.
+func Archived(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && (e.Archived || Archived(e.Err))
 }
 
 // TimedOut reports whether a reading was given up. Unlike with [StoreDown], the cause may be the size of the table.

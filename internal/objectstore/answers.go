@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
@@ -21,6 +22,7 @@ type Error struct {
 
 	Down     bool // the store did not answer, or said that it cannot serve now
 	Denied   bool // it refused the credentials, or what they asked for
+	Archived bool // the object is in a tier from which it must be restored before a read
 	NoBucket bool
 }
 
@@ -45,8 +47,8 @@ var (
 )
 
 // misconfigured is the error for options with which no request can be made.
-func misconfigured(reason string) error {
-	return &Error{Reason: reason, Step: nextOptions}
+func misconfigured(why string) error {
+	return &Error{Reason: why, Step: nextOptions}
 }
 
 // meanings explain the codes of stores that do not speak for themselves.
@@ -68,6 +70,10 @@ func answered(status int, code, bucket string) error {
 		return fs.ErrNotExist
 	case code == "NoSuchBucket", code == "ContainerNotFound":
 		return &Error{Reason: "there is no bucket " + safetext.ShortQuote(bucket), NoBucket: true}
+	case slices.Contains([]string{"InvalidObjectState", "BlobArchived", "BlobBeingRehydrated"}, code):
+		e.Reason += " (the file is in an archive tier)"
+		e.Archived = true
+		e.Step = reason.FileArchived.With("").Step
 	case status == http.StatusTooManyRequests, throttles(code):
 		e.Reason = "the store is throttling requests: it answered " + safetext.ShortQuote(cmp.Or(code, strconv.Itoa(status)))
 		e.Down = true

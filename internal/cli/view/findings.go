@@ -72,7 +72,7 @@ const briefHead, briefTail = 160, 40
 // brief leaves out the middle of a long error from Lance or a store, unless the page is wide. Such a chain of causes begins with
 // our own words, and may end with the system's.
 func brief(out *output.Page, why reason.Reason) reason.Reason {
-	quoting := []reason.Code{reason.AccessDenied, reason.StoreUnreachable, reason.Unreadable, reason.Failed}
+	quoting := []reason.Code{reason.AccessDenied, reason.StoreUnreachable, reason.Unreadable, reason.Failed, reason.LastingError}
 	if out.Wide || len(why.Detail) <= briefHead+briefTail || !slices.Contains(quoting, why.Code) {
 		return why
 	}

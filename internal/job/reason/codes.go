@@ -12,6 +12,8 @@ var (
 		"check that it runs, and the catalog's options")
 	AccessDenied = define("ACCESS_DENIED", "the store denies access",
 		"check the catalog's credentials and their permissions")
+	FileArchived = define("FILE_ARCHIVED", "a file is in an archive tier of its store, and cannot be read",
+		"restore the file, and keep the table out of the lifecycle rule that has archived it")
 	Unreadable = define("UNREADABLE", "the master cannot read this location",
 		"check that it exists, and the catalog's root and options")
 	TablesVanished = define("TABLES_VANISHED", "a rule's folder has lost all of its tables",
@@ -115,6 +117,8 @@ var (
 	Cancelled = define("CANCELLED", "somebody cancelled the job", "")
 	Failed    = define("FAILED", "the job failed",
 		"see the worker's log, and retry the job")
+	LastingError = define("LASTING_ERROR", "the same error came twice on the same version, so a retry will not help",
+		"remove the cause that the error names, or look for a damaged file with", "verify", remedy.Table, "--read-data")
 )
 
 // Why work waits.

@@ -191,5 +191,5 @@ func fromStore(err error) error {
 	if e.NoBucket {
 		code = lance.DatasetMissing
 	}
-	return &lance.Error{Code: code, Reason: e.Reason, Err: e.Err, Step: e.Step, Down: e.Down, Denied: e.Denied, NoBucket: e.NoBucket}
+	return &lance.Error{Code: code, Reason: e.Reason, Err: e.Err, Step: e.Step, Down: e.Down, Denied: e.Denied, Archived: e.Archived, NoBucket: e.NoBucket}
 }

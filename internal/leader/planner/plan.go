@@ -329,7 +329,7 @@ func needsPerson(b job.Backoff) bool {
 	// A compaction loses for as long as others write, which is no fault unless a deadline depends on it.
 	mayHaveLost := b.Mutation == mutation.Compact && !b.Erasure && (b.Outcome == job.OutcomeConflict || b.Outcome == "" && !b.OutOfMemory)
 	yields := b.Postponed() && !b.Erasure
-	return b.Outcome == job.OutcomeRefused || keepsFailing(b) && !mayHaveLost && !yields
+	return b.Outcome == job.OutcomeRefused || b.Code == reason.LastingError || keepsFailing(b) && !mayHaveLost && !yields
 }
 
 func keepsFailing(b job.Backoff) bool { return b.Cause == job.CauseFailed && b.Failures >= attention }

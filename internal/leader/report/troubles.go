@@ -48,6 +48,8 @@ func ReasonOf(err error) reason.Reason {
 		code = reason.StoreUnreachable
 	case lance.AccessDenied(err):
 		code = reason.AccessDenied
+	case lance.Archived(err):
+		code = reason.FileArchived
 	}
 	return code.With(err.Error())
 }

@@ -135,7 +135,7 @@ func (s *Reports) complete(ctx context.Context, e Report, rec *job.Record) (Verd
 		c.Parts = e.Result.Parts
 		c.Remarks = e.Result.Remarks
 	}
-	_, err := s.cfg.Journal.Propose(ctx, c)
+	_, err := s.cfg.Journal.Propose(ctx, rec.WithoutFutileRetry(c))
 	v := Verdict{Fate: fateApplied, Job: e.ID.Job, Detail: e.Result.Code.String()}
 	return s.settle(v, err)
 }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from engine.damage import diagnosis
+from engine.damage import archive, diagnosis
 from engine.lancelib import access, disk, errors
 from engine.lancelib.errors import DENIED, THROTTLED, UNREACHABLE, UNWRITABLE, brief
 from engine.lancelib.table import Table
@@ -23,7 +23,15 @@ def classify(error: BaseException, table: Table, index: str | None) -> Failure:
         return Failure(Outcome.REFUSED if found.code == Reason.LANCE_TOO_NEW else Outcome.DAMAGED, found)
     if errors.says(error, errors.NEWER, UNWRITABLE):
         return formats.too_new(brief(error))
-    return Failure(Outcome.FAILED, brief(error), retry=True)
+    return Failure(Outcome.FAILED, unexplained(error, table), retry=True)
+
+
+def unexplained(error: BaseException, table: Table) -> Message:
+    """Add the table's version to an error. The master does not retry a job that says the same twice."""
+    try:
+        return Message(Reason.FAILED, f"{brief(error)} (at version {table.open().version})")
+    except BaseException:  # a panic in Lance is no Exception
+        return Message(Reason.FAILED, brief(error))
 
 
 def denied(text: str, cause: str, table: Table) -> Failure | None:
@@ -37,6 +45,8 @@ def denied(text: str, cause: str, table: Table) -> Failure | None:
 def told(error: BaseException, table: Table) -> Failure | None:
     """Return the failure that the text of an error leaves no doubt about."""
     text, cause = str(error), brief(error)
+    if path := errors.archived_file(error):
+        return Failure(Outcome.REFUSED, archive.in_the_way([path]))
     throttled = re.search(THROTTLED, text)
     if not throttled and (failure := denied(text, cause, table)):
         return failure

@@ -23,6 +23,8 @@ class Reason(str, Enum):
     DEFERRED_REMAP = "DEFERRED_REMAP"
     DISK_FULL = "DISK_FULL"
     EXPOSES_BUG = "EXPOSES_BUG"
+    FAILED = "FAILED"  # an error that nothing explains; if it comes twice, the master takes it for lasting
+    FILE_ARCHIVED = "FILE_ARCHIVED"
     FILE_OWNER = "FILE_OWNER"
     FOREIGN_FILES = "FOREIGN_FILES"
     INDEX_IRREPRODUCIBLE = "INDEX_IRREPRODUCIBLE"

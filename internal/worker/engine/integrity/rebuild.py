@@ -34,6 +34,7 @@ PERMANENT = (Outcome.REFUSED, Outcome.REJECTED, Outcome.UNSUPPORTED, Outcome.FAI
 NOT_OF_THE_INDEX = (
     Reason.AUTO_CLEANUP,
     Reason.DISK_FULL,
+    Reason.FILE_ARCHIVED,
     Reason.FILE_OWNER,
     Reason.FOREIGN_FILES,
     Reason.LANCE_TOO_NEW,

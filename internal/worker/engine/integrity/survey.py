@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from lance.fragment import FragmentMetadata
 
 from engine.damage import refs
+from engine.damage.archive import Archive
 from engine.damage.reading import Reader, check_file
 from engine.damage.structure import CorruptError, Damage, File, inspect, unlisted_files
 from engine.damage.versions import History, Roots, Segment, Version, is_newer
@@ -60,6 +61,7 @@ class Survey:
         self.damages: dict[File, Damage] = {}
         self.blobs: dict[tuple[History, int], list[File]] = {}  # by fragment of the newest version
         self.notes: list[Message] = []
+        self.archive = Archive()
         self.backups = Backups(job, options.get("copy", ""), self.notes)
         self.relatives = Relatives(self.histories, self.refs, job.request.get("keep_versions", []))
         self.past = Past.of(self.roots.own)
@@ -94,7 +96,8 @@ class Survey:
         self._check_refs()
         self._check(self.uses, "checking files")
         for head in self.heads.values():
-            self._check_layouts(head)
+            with self.archive.skipping():
+                self._check_layouts(head)
             self._check_blobs(head)
             self._note_emptied(head)
             self._query_doubtful(head)
@@ -102,6 +105,7 @@ class Survey:
             if any(segment.name == "__lance_mem_wal" for segment in head.segments):
                 self._leave_out(f"the files of the MemWAL{of(head.history)}, in _mem_wal, were not checked")
         self._read()
+        self.notes[:0] = self.archive.notes("not all was checked, since ")
         self._settle(QUIET if any(file not in known for file in self.damages) else 0)
         return self
 
@@ -163,7 +167,8 @@ class Survey:
         self._inspected.update(new)
         for root in {file.root for file in new} - {self.roots.own.uri}:
             self._check_base(root)
-        for done, damage in enumerate(self.roots.own.each(new, lambda file: inspect(self.roots[file.root], file))):
+        found = self.roots.own.each(new, lambda file: self.archive.inspect(self.roots[file.root], file))
+        for done, damage in enumerate(found):
             if stage:
                 self.job.supervisor.progress(stage, done, len(new), "files")
             if damage:
@@ -344,7 +349,8 @@ class Survey:
     def _readable(self, head: Version) -> list[FragmentMetadata]:
         if head in self.incomplete.values():
             return []
-        return [f for f in head.fragments.values() if not self.damaged(self.files_of(head, f))]
+        online = [f for f in head.fragments.values() if not self.archive.holds(head, f)]
+        return [f for f in online if not self.damaged(self.files_of(head, f))]
 
     def _probe(self, head: Version, indexes: set[str]) -> None:
         system = [file for s in head.segments if s.is_system for file in self.files_in(s)]
@@ -355,9 +361,10 @@ class Survey:
             segments = [s for s in head.segments if s.name == name]
             if any(s.is_system or self.damaged(self.files_in(s)) for s in segments):
                 continue
-            if damage := probe(head, name):
-                blamed = next((s for s in segments if s.folder.path in damage.detail), segments[0])
-                self.damages[blamed.folder] = damage
+            with self.archive.skipping():
+                if damage := probe(head, name):
+                    blamed = next((s for s in segments if s.folder.path in damage.detail), segments[0])
+                    self.damages[blamed.folder] = damage
 
     def _count(self, more: int) -> None:
         self.bytes_read += more
@@ -381,8 +388,9 @@ class Survey:
                 if unit.fragment and (start, end) == (0, 1):
                     whole[unit.head].append(unit.fragment)
                 elif unit.fragment:
-                    self.damages |= self._readers[unit.head.history].check_part(unit.fragment, start, end)
-                else:
+                    with self.archive.skipping():
+                        self.damages |= self._readers[unit.head.history].check_part(unit.fragment, start, end)
+                elif unit.files[0] not in self.archive.unread:
                     if damage := check_file(self.roots, unit.files[0], start, end):
                         self.damages[unit.files[0]] = damage
                     self._count(int((end - start) * unit.size))
@@ -390,7 +398,7 @@ class Survey:
                         indexes[unit.head].add(unit.index)
             at += unit.size
         for head in self.heads.values():
-            self.damages |= self._readers[head.history].check(whole[head])
+            self.damages |= self.archive.decode(head, whole[head], self._readers[head.history].check)
             self._probe(head, indexes[head])
 
     def _units(self) -> list[Unit]:

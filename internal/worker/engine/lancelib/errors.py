@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import re
+from urllib.parse import unquote
 
 from lance.commit import CommitConflictError
 
 ENDS = 300  # characters that stay at each end of a long error
-# What file systems and object stores say to somebody who may not do this.
+# What S3 and Azure say of a file that must be restored before a read. The archive class of Google's storage is online.
+ARCHIVED = "InvalidObjectState|BlobArchived|BlobBeingRehydrated"
+# What file systems and object stores say to somebody who may not do this. Nobody may read an archived file.
 DENIED = (
     "lacked the necessary privileges|lacked valid authentication|401 Unauthorized|403 Forbidden"
-    "|Permission denied|Operation not permitted|Read-only file system"
+    f"|Permission denied|Operation not permitted|Read-only file system|{ARCHIVED}"
     r"|\(code: \w*(AccessDenied|AccessDisabled)\w*\)"  # S3 answers a bulk delete with 200, and an error for each key
 )
 EXPIRED = "ExpiredToken|InvalidToken"  # S3 says that of a session's key, with the status 400
@@ -114,6 +117,14 @@ def brief(error: BaseException) -> str:
         return text
     # The cause comes last. Only whole words stay, since the worker could not recognize a part of a secret.
     return " ".join([*text[:ENDS].split()[:-1], "...", *text[-ENDS:].split()[1:]])
+
+
+def archived_file(error: BaseException) -> str:
+    """Return the path of the archived file that an error is about, or nothing if it has another cause."""
+    if not says(error, ARCHIVED):
+        return ""
+    named = re.search(r"https?://[^/\s]+/([^\s?]+)", str(error))
+    return unquote(named[1]) if named else "a file"
 
 
 def is_full(message: str) -> bool:

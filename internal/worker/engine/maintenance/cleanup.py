@@ -123,7 +123,11 @@ class Run:
             check_deletes(job)
         if live.going:
             links.check(job, live, live.dead()[0] if links.linked(job) else [])
-            gates.check_cleanup(job, live.ds, live.going - live.retired)
+            if sources := gates.check_cleanup(job, live.ds, live.going - live.retired):
+                live.keep(sources)
+                self.witnesses = Witnesses(job, live)  # they depend on the versions that stay
+                self.recoverable.versions |= sources
+                self.recoverable.notices += set(sources.values())
         self.ledger = erased.keep_history(job, live)
         self.remove_leftovers(self.retention)
 

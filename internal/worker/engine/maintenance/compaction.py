@@ -27,6 +27,7 @@ from lance.optimize import (
 from engine import budget, commit, figures
 from engine.commit import Change
 from engine.damage import gates
+from engine.damage.archive import Archive, in_the_way
 from engine.job import Job
 from engine.lancelib import disk, errors, pages, partitions, remap, reuse, sources, widths
 from engine.lancelib.errors import is_conflict
@@ -125,10 +126,13 @@ def compact_from(job: Job, ds: LanceDataset, choice: Choice, finish: Finish | No
     held = spared.union(*stale.values())
     if caught_up or held != spared:
         groups = choose(job, ds, fragments, held, choice)
+    archive = Archive()
+    while archived := gates.check_compaction(job, ds, set().union(*groups), archive) - held:
+        held |= archived
+        groups = choose(job, ds, fragments, held, choice)
     chosen = set().union(*groups)
     run = Run(job, blobs, groups, finish, tally)
     run.leave_out(changed_since(ds, job.admitted, carrying=not tally.caution) & chosen)
-    gates.check_compaction(job, ds, set().union(*run.groups))
     partial_upserts.remember(job, ds)
     newest = run.rewrite(ds, purge, fixed)
     if run.postponed and not tally.removed:
@@ -140,9 +144,12 @@ def compact_from(job: Job, ds: LanceDataset, choice: Choice, finish: Finish | No
     if tally.removed:
         notices += readers.warnings(job.request, ds, {d.name for d in ds.describe_indices()} - unsafe.keys())
     notices += why_some_stay(fragments, sorted(name for name, ids in stale.items() if ids & wanted), sorted(unsafe))
+    notices += archive.notes("some fragments stay, since ")
     if run.bloating:
         notices.append(note(Reason.NOT_WORTHWHILE, f"{stay(run.bloating)}, since a rewrite would take more space"))
     done = caught_up + run.summary()
+    if archive.paths and not done:  # so that a rule tries again, although the fragments stay the same
+        raise Failure(Outcome.REFUSED, in_the_way(archive.paths))
     idle = APART if partitions.declares(ds) else IDLE
     result = report(job, newest, done, notices if done or notices else [idle], tally.written)
     return result if done else result | {"message": f"nothing to compact: {result['message']}"}

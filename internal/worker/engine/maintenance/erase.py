@@ -12,6 +12,7 @@ from lance import LanceDataset
 from lance.fragment import FragmentMetadata
 
 from engine import commit
+from engine.damage import archive
 from engine.erasure import kept, ledger
 from engine.erasure.hidden import Hidden
 from engine.job import ROUNDS, Job
@@ -161,6 +162,7 @@ class Erasure:
             failure = Failure(Outcome.CONFLICT, replace(busy, severity=Severity.WARNING)).within(lead)
             return failure if busy.action else failure.then(AGAIN)
         cures = {
+            Reason.FILE_ARCHIVED: archive.RESTORE,
             Reason.NOT_COMPACTABLE: "write their rows again",
             Reason.READER_TOO_OLD: readers.UPGRADE,
             Reason.OTHER_WORK_FIRST: readers.UPGRADE,
