@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
@@ -107,6 +108,8 @@ func (r *reclaimer) judgeErasure(t *ReclaimedTable) {
 	for _, notice := range last.Result.Notices() {
 		if notice.Code == reason.NotErased {
 			e.Holders = append(e.Holders, r.Locate(notice.Reason, text.TableName(last.Target), last.Target.Locator))
+		} else if notice.Code == reason.NotChecked && !strings.Contains(t.Message, notice.Detail) {
+			t.Message = Joined(t.Message, notice.Line())
 		}
 	}
 	if unwritten != 0 && unwritten <= e.covers {

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from itertools import pairwise
 
-from engine.erasure import ledger, packs
+from engine.erasure import external, ledger, packs
 from engine.erasure.census import Census, Kind, has_values, newest_units
 from engine.erasure.commits import Commit
 from engine.erasure.ledger import Original, Removal
@@ -22,7 +22,7 @@ from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.table import own_bases
 from engine.lancelib.transactions import Operation
 from engine.message import TABLE, Message, Reason, lancemaster, note
-from engine.report import counted
+from engine.report import counted, some
 from engine.safety import liveness
 from engine.safety.liveness import Liveness, unit
 
@@ -77,6 +77,7 @@ class Holders:
         self.versions = sorted(version for version, path in live.manifests.items() if path not in removed)
         self.newest = newest_units(live)
         self.branches = self._read_branches()
+        self.external_bases: list[str] = []  # that were seen to have files which Lance has not written
 
     def of(self, removal: Removal) -> list[Message]:
         """Return those of a removal that the newest version is free of, the most lasting first.
@@ -101,15 +102,28 @@ class Holders:
 
     @functools.cached_property
     def other_bases(self) -> dict[str, tuple[Store, list[str]]]:
-        """Return for each of the table's own bases its store, and its files with values."""
+        """Return for each of the table's own bases its store, and the files with values that Lance may have written."""
         ds = self.live.ds
         found = {}
         for number in sorted(own_bases(self.job.table, ds)):
             base = ds.base_paths()[number]
             store = open_store(base.path, self.job.table.options)
-            folders = ("data", "_blobs") if base.is_dataset_root else ("",)
-            found[base.path] = store, [path for folder in folders for path in store.under(folder)]
+            if base.is_dataset_root:  # Lance allows no external blobs here
+                found[base.path] = store, store.under("data") + store.under("_blobs")
+                continue
+            paths = store.under("")
+            own = list(filter(external.OF_LANCE.fullmatch, paths))
+            if len(own) < len(paths):
+                self.external_bases.append(base.path)
+            found[base.path] = store, own
         return found
+
+    def left_alone(self) -> list[Message]:
+        """Say that an erasure does not reach external blobs, if it has seen some."""
+        if not self.external_bases:
+            return []
+        what = f"the external blobs in {listed('the base', self.external_bases)} are not the table's files, and stay"
+        return [note(Reason.NOT_CHECKED, what, "delete those of removed rows yourself")]
 
     def of_versions(self, removal: Removal) -> Iterator[Message]:
         ds, request = self.live.ds, self.job.request
@@ -218,8 +232,9 @@ class Holders:
     def in_other_bases(self) -> Iterator[Message]:
         for base, (_, paths) in self.other_bases.items():
             others = [path for path in paths if unit(f"data/{path.removeprefix('data/')}") not in self.newest]
-            if not all(map(self.live.blobs.names, others)):
-                what = f"the base {base} has files that the newest version does not name"
+            others = [path for path in others if not self.live.blobs.names(path)]
+            if others := external.unreferenced(self.live.ds, base, others):
+                what = f"the base {base} has files that the newest version does not name: {some(others)}"
                 yield holder(what, "delete those that are this table's, since no cleanup reaches them")
 
     def in_files(self, removal: Removal) -> Iterator[Message]:
@@ -230,6 +245,7 @@ class Holders:
                 continue
             if kind == Kind.UNKNOWN or removal.may_be_in(path):
                 left[kind].append(path)
+        left[Kind.UNKNOWN] = external.unreferenced(self.live.ds, self.job.table.uri, left[Kind.UNKNOWN])
         if roots := {root for path in left[Kind.UNLISTED] for root in self.census.unlisted_with(path)}:
             what = f"{listed('the detached or staged version', list(roots))} may keep removed values"
             yield holder(what, "delete that manifest once no program needs it, and erase again with --orphan-age 1s")

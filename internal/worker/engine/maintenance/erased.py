@@ -105,7 +105,7 @@ def settle(job: Job, live: Liveness, found: Ledger, removed: set[str], why: Kept
         job.count(unerased_since_ms=milliseconds(min(times)))
     if found.unwritten:
         job.count(unwritten_since_ms=milliseconds(found.unwritten.at))
-    return notices
+    return notices + holders.left_alone()
 
 
 def milliseconds(at: float) -> int:

@@ -6,6 +6,7 @@ import shutil
 from pathlib import Path
 
 import lance
+import pyarrow as pa
 import pytest
 from lance.fragment import write_fragments
 
@@ -82,10 +83,54 @@ def test_managed_blobs_in_another_base(tmp_path, is_root):
     lance.write_dataset(blob_rows(1), ds.uri, mode="append", target_bases=["other"]).delete("id = 1")
     rewrite(ds.uri)
     for suffix in ("lance", "blob"):
-        assert holders(clean(ds.uri)) == [f"the base {base.path} has files that the newest version does not name"]
+        (found,) = holders(clean(ds.uri))
         (file,) = set(tmp_path.glob(f"base/**/*.{suffix}")) - needed
+        assert found.startswith(f"the base {base.path} has files that the newest version does not name")
+        assert (file.name in found, any(live.name in found for live in needed)) == (True, False)
         file.unlink()
     assert holders(clean(ds.uri)) == []
+
+
+def with_videos(folder: Path, table: Path, **options: object) -> list[Path]:
+    """Write a table whose rows refer to videos, delete its first row, and return the videos."""
+    names = ["removed.mp4", "a b/100%.mp4", "deep/er/clip.mp4", "clip.blob", "clip.lance"]
+    videos = [put(str(folder), name, "frames") for name in names]
+    blobs = lance.blob_array([video.as_uri() for video in videos])
+    rows = pa.table({"id": range(len(videos)), "video": blobs})
+    lance.write_dataset(rows, table, data_storage_version="2.2", **options).delete("id = 0")
+    rewrite(str(table))
+    return videos
+
+
+@pytest.mark.parametrize("spelled", [str, Path.as_uri])
+def test_external_blobs_in_a_base_do_not_hold_up_an_erasure(tmp_path, spelled):
+    base = lance.DatasetBasePath(spelled(tmp_path / "videos"), "videos")
+    videos = with_videos(tmp_path / "videos", tmp_path / "table", initial_bases=[base])
+    ended = clean(str(tmp_path / "table"))
+    assert (holders(ended), "unerased_since_ms" in ended["figures"]) == ([], False)
+    assert "are not the table's files" in ended["message"]
+    assert all(map(Path.exists, videos))
+
+
+def test_beside_external_blobs_only_the_old_data_file_is_named(tmp_path):
+    base = lance.DatasetBasePath(str(tmp_path / "videos"), "videos")
+    with_videos(tmp_path / "videos", tmp_path / "table", initial_bases=[base])
+    ds = lance.dataset(tmp_path / "table")
+    rows = pa.table({"id": [9], "video": lance.blob_array([b"small"])})
+    ds = lance.write_dataset(rows, ds.uri, mode="append", target_bases=["videos"])
+    old = ds.get_fragments()[-1].data_files()[0].path
+    ds.delete("id = 9")
+    rewrite(ds.uri)
+    assert holders(clean(ds.uri)) == [f"the base {base.path} has files that the newest version does not name: {old}"]
+
+
+def test_in_the_folder_of_the_table_only_the_external_blob_of_a_removed_row_is_named(tmp_path):
+    removed, *_ = with_videos(tmp_path / "videos", tmp_path, allow_external_blob_outside_bases=True)
+    assert holders(clean(str(tmp_path))) == [
+        "no cleanup deletes the path videos/removed.mp4, which may have removed values"
+    ]
+    removed.unlink()
+    assert holders(clean(str(tmp_path))) == []
 
 
 @pytest.mark.long
