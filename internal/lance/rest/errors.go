@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -34,6 +35,7 @@ var (
 	errNotFound    = errors.New("it does not exist")
 	errUnsupported = errors.New("it is not supported")
 	errInvalid     = errors.New("the request is not valid there")
+	errForeign     = errors.New("it is no Lance table")
 )
 
 func busy(status int) bool {
@@ -79,10 +81,16 @@ func (c *Client) noAnswer(prefix string, cause error) error {
 	return err
 }
 
+// saysForeign recognizes the refusal of a catalog that also has tables of other formats. The protocol has no code for it.
+func saysForeign(message any) bool {
+	return strings.Contains(strings.ToLower(fmt.Sprint(message)), "not a lance table")
+}
+
 // refused explains a status. Only the protocol's code proves that something is missing: any proxy can answer 404.
 func (c *Client) refused(r request, status int, body []byte) error {
 	problem := struct {
-		Code int `json:"code"`
+		Code  int `json:"code"`
+		Error any `json:"error"`
 	}{Code: -1}
 	_ = json.Unmarshal(body, &problem) // the status has to do then
 	answer := fmt.Sprintf("%d %s for %s", status, http.StatusText(status), r)
@@ -93,6 +101,8 @@ func (c *Client) refused(r request, status int, body []byte) error {
 		err.Denied = true
 	case status >= http.StatusMultipleChoices && status < http.StatusBadRequest:
 		return c.failure("answers "+answer+", and redirects are not followed", checkAddress)
+	case (status == http.StatusBadRequest || status == http.StatusNotFound) && saysForeign(problem.Error):
+		err.Err = errForeign
 	case status == http.StatusNotFound && (problem.Code == codeNamespaceNotFound || problem.Code == codeTableNotFound):
 		err.Err = errNotFound
 	case status == http.StatusNotFound:

@@ -93,7 +93,7 @@ func TestListFollowsPagesAndNamespaces(t *testing.T) {
 	})
 	listed, err := c.List(t.Context(), nil)
 	wantError(t, err, `denies access: 403 Forbidden for table "a/closed"`, false)
-	if got := fmt.Sprint(listed.Tables); got != "[{[a b y] /y true} {[a closed]  false} {[a x] /x false}]" {
+	if got := fmt.Sprint(listed.Tables); got != "[{[a b y] /y true false false} {[a closed]  false false false} {[a x] /x false false false}]" {
 		t.Error(got)
 	}
 }

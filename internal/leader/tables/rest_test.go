@@ -237,6 +237,48 @@ func TestATableThatIsNotDescribedMayBeAnywhere(t *testing.T) {
 	}
 }
 
+// answer has the namespace give one more fixed answer.
+func (n *namespace) answer(path string, status int, body string) {
+	n.locked(func() {
+		n.failing[path] = func(w http.ResponseWriter, _ *http.Request) { http.Error(w, body, status) }
+	})
+}
+
+func TestANameWithoutALanceTableHoldsUpNothing(t *testing.T) {
+	const foreign = `{"code":13,"error":"Table is not a Lance table: other"}`
+	for name, c := range map[string]struct {
+		status int
+		body   string // LAKE stands for the root
+		exists int
+		listed int // of the two names; 0: the listing fails
+	}{
+		"another format":          {400, foreign, 406, 1},
+		"in other words":          {400, `{"code":13,"error":"wrong format"}`, 404, 1},
+		"any other 400":           {400, `{"code":13,"error":"a property is malformed"}`, 200, 0},
+		"described with a format": {200, `{"location":"LAKE/other","properties":{"format":"delta"}}`, 200, 1},
+		"declared":                {200, `{"location":"LAKE/nowhere","is_only_declared":true}`, 200, 1},
+		"declared, then written":  {200, `{"location":"LAKE/written","is_only_declared":true}`, 200, 2},
+		"vanished":                {200, `{"location":"LAKE/nowhere","is_only_declared":false}`, 200, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNamespace(t)
+			n.register("free", "/lake/free", false)
+			n.register("other", "/lake/other", false)
+			if err := os.CopyFS(n.folder+"/lake/written", os.DirFS("../../../testdata/lance/typed.lance")); err != nil {
+				t.Fatal(err)
+			}
+			n.fail("/v1/table/other/describe", c.status, strings.Replace(c.body, "LAKE", n.folder+"/lake", 1))
+			n.answer("/v1/table/other/exists", c.exists, `{"code":4}`)
+			found, err := n.List(t.Context(), n.at("/lake"), discover.Thorough())
+			doubt := n.Clones(t.Context(), n.state.Catalog("lake"), discover.Survey{}).Doubt
+			if fails := c.listed == 0; (err != nil) != fails || (doubt != nil) != fails || !fails && len(found) != c.listed {
+				t.Errorf("listed %+v with the error %v, and the doubt %v", found, err, doubt)
+			}
+			n.wantChanges(c.listed > 0, "/far/t")
+		})
+	}
+}
+
 func TestAKnownNameCountsUntilItIsGone(t *testing.T) {
 	n := newNamespace(t)
 	n.register("a", "/lake/twice", false)

@@ -184,7 +184,7 @@ func (s *Source) List(ctx context.Context, below string, effort discover.Effort)
 		}
 	}
 	for _, t := range l.tables {
-		if !uri.Within(t.alias, below) && !uri.Within(t.locator, below) {
+		if !uri.Within(t.alias, below) && !uri.Within(t.locator, below) || s.isEmpty(ctx, t) {
 			continue
 		}
 		table := merge(t.locator, l.known[t.identity])
@@ -197,18 +197,23 @@ func (s *Source) List(ctx context.Context, below string, effort discover.Effort)
 			Why: t.unusable.Or(source.AnotherName(catalog.NameIn(c, table.Place()))),
 		})
 	}
-	if len(found.Tables) == 0 && l.err == nil && below != c.Root && s.isTable(ctx, below) { // a rule learns here that its own was deregistered
+	// A rule learns here that its own table was deregistered.
+	if len(found.Tables) == 0 && l.err == nil && below != c.Root && s.open(ctx, job.Target{Locator: below}) == nil {
 		found.Tables = append(found.Tables, merge(below, nil))
 	}
 	return found, l.err
 }
 
-// isTable reports whether the store shows a table in a folder that the namespace does not list.
-func (s *Source) isTable(ctx context.Context, locator string) bool {
-	access, err := s.Access(ctx, job.Target{Locator: locator}, source.Cached)
-	if err != nil {
-		return false
+// isEmpty reports whether the store confirms that a name which is only declared, or has another format, leads to no Lance table.
+func (s *Source) isEmpty(ctx context.Context, t table) bool {
+	return t.MayBeEmpty && t.unusable.Code == "" && lance.CodeOf(s.open(ctx, t.target())) == lance.DatasetMissing
+}
+
+// open returns nil if the store shows a table.
+func (s *Source) open(ctx context.Context, target job.Target) error {
+	access, err := s.Access(ctx, target, source.Cached)
+	if err == nil {
+		_, err = s.env.Reader.Open(ctx, target.Locator, access.Options)
 	}
-	_, err = s.env.Reader.Open(ctx, locator, access.Options)
-	return err == nil
+	return err
 }

@@ -36,7 +36,7 @@ func (s *Source) Try(ctx context.Context) (remark string, err error) {
 			return "", err
 		}
 	}
-	if t.locator == "" || !s.has(t.locator) {
+	if t.locator == "" || t.MayBeEmpty || !s.has(t.locator) {
 		return s.tryRoot(ctx)
 	}
 	access, err := s.Access(within, t.target(), source.Fresh)
