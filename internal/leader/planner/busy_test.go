@@ -13,6 +13,34 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
+func TestALastingErrorNeedsAttentionAtOnce(t *testing.T) {
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	d := &lance.Dataset{Version: 9, Timestamp: now, Rows: 1000}
+	for id := range uint32(100) {
+		d.Fragments = append(d.Fragments, lance.Fragment{ID: id, Rows: 10, Bytes: 100})
+	}
+	for code, want := range map[reason.Code]bool{reason.Failed: false, reason.LastingError: true} {
+		backoff := job.Backoff{
+			Mutation: mutation.Compact, Cause: job.CauseFailed, Outcome: job.OutcomeFailed, Code: code, Failures: 1,
+			TriedAt: times.MillisOf(now), RetryAt: times.MillisOf(now.Add(time.Hour)),
+		}
+
+		plan := For(Input{
+			Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: &job.PlannerStatus{Backoffs: []job.Backoff{backoff}},
+			Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+		})
+
+		for _, task := range plan.Tasks {
+			if task.Wrong != (want && task.Mutation == mutation.Compact) {
+				t.Errorf("after %s: %+v", code, task)
+			}
+		}
+		if !slices.ContainsFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == mutation.Compact }) {
+			t.Errorf("after %s, no compaction is planned: %+v", code, plan.Tasks)
+		}
+	}
+}
+
 func TestAPostponedCompactionSitsOutNoLongBackoff(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	d := &lance.Dataset{Version: 9, Timestamp: now, Rows: 1000}

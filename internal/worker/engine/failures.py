@@ -34,7 +34,10 @@ def unexplained(error: BaseException, table: Table) -> Message:
         return Message(Reason.FAILED, brief(error))
 
 
-def denied(text: str, cause: str, table: Table) -> Failure | None:
+def denied(error: BaseException, table: Table) -> Failure | None:
+    text, cause = str(error), brief(error)
+    if path := errors.archived_file(error):
+        return Failure(Outcome.REFUSED, archive.in_the_way([path]))
     if access.is_vended(table.options) and re.search(errors.EXPIRED, text):
         why = f"the store says that the key which the REST catalog has vended has expired: {cause}"
         cure = "if that happens again, check the clocks of the catalog, the store and the workers"
@@ -45,10 +48,8 @@ def denied(text: str, cause: str, table: Table) -> Failure | None:
 def told(error: BaseException, table: Table) -> Failure | None:
     """Return the failure that the text of an error leaves no doubt about."""
     text, cause = str(error), brief(error)
-    if path := errors.archived_file(error):
-        return Failure(Outcome.REFUSED, archive.in_the_way([path]))
     throttled = re.search(THROTTLED, text)
-    if not throttled and (failure := denied(text, cause, table)):
+    if not throttled and (failure := denied(error, table)):
         return failure
     if errors.is_full(text) and not throttled:
         return disk.full(table.uri)

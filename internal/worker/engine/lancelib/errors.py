@@ -110,8 +110,9 @@ def is_conflict(error: BaseException) -> bool:
 
 
 def brief(error: BaseException) -> str:
-    """Say what went wrong, without the places in Lance's source, its upload settings and the XML of object stores."""
-    text = re.sub(r",? ?/\S+\.rs:\d+:\d+| \(\d+ bytes, LANCE_[^)]*\)", "", str(error) or type(error).__name__)
+    """Say what went wrong, without the places in Lance's source, its upload settings and timings, and a store's XML."""
+    noise = r",? ?/\S+\.rs:\d+:\d+| \(\d+ bytes, LANCE_[^)]*\)| (in|after) [\d.]+[µm]s\b"
+    text = re.sub(noise, "", str(error) or type(error).__name__)
     text = re.sub(r"<\?xml.*<Code>(.*?)</Code>.*<Message>(.*?)</Message>.*", r"\1: \2", text, flags=re.DOTALL)
     if len(text) <= 2 * ENDS:
         return text

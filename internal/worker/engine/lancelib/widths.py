@@ -9,7 +9,7 @@ from typing import Any
 import pyarrow as pa
 from lance import LanceDataset
 
-from engine.lancelib import fieldpaths
+from engine.lancelib import errors, fieldpaths
 
 PLACES, PROBES = 64, 16  # fragments that are sampled, and rows of each
 FEW = 100  # rows, which are not worth the requests for a sample
@@ -19,7 +19,13 @@ ROW_ID = 8  # bytes
 def of_row(ds: LanceDataset, column: str) -> int:
     """Return the mean bytes of a value with its row id."""
     rows = ds.count_rows()
-    return fixed(ds, column) or (sampled(ds, column, 0, rows) if rows else ROW_ID)
+    try:
+        return fixed(ds, column) or (sampled(ds, column, 0, rows) if rows else ROW_ID)
+    except (OSError, ValueError) as error:
+        if not errors.archived_file(error):
+            raise
+    newest = ds.get_fragments()[-1].count_rows() or 1  # stores archive by age
+    return sampled(ds, column, rows - newest, newest)
 
 
 def of_fragments(ds: LanceDataset, column: str) -> dict[int, int]:

@@ -168,11 +168,11 @@ def test_archived_blobs_and_index_files(lake: Lake) -> None:
 
 def test_new_rows_are_indexed_beside_an_archived_file(lake: Lake) -> None:
     lake.append(2)
-    lake.open().create_scalar_index("id", "BTREE", name="idx")
+    lake.open().create_scalar_index("text", "BTREE", name="idx")
     lake.archive()
-    lake.append(1)
+    lake.append(6)  # enough for a sample of their widths
     ended = lake.job("OPTIMIZE")
-    assert lake.open().describe_indices()[0].num_rows_indexed == 60, ended
+    assert lake.open().describe_indices()[0].num_rows_indexed == 160, ended
 
 
 def test_an_erasure_names_the_archived_file_with_deleted_rows(lake: Lake) -> None:
