@@ -66,7 +66,7 @@ def test_a_detached_version_keeps_its_files(uri, monkeypatch, late):
     if late:
         path = Path(uri, f"_versions/d{version}.manifest")
         held = path.rename(Path(uri).with_name("held"))
-        monkeypatch.setattr(gates, "check_cleanup", lambda *_: held.rename(path))
+        monkeypatch.setattr(gates, "check_cleanup", lambda *_: held.rename(path) and {})
     with opinion.disputed(Path(uri)) as disputed:
         assert keep(uri, "CLEANUP", reclaim=True, orphan_age_ms=0)["outcome"] == Outcome.DONE
     assert (disputed, versions(uri)) == ([], [3])
@@ -101,7 +101,7 @@ def test_a_root_that_comes_during_the_cleanup_counts(uri, monkeypatch, root):
         "branch": lambda: ds.create_branch("late", 1),
         "restore": lambda: ds.checkout_version(1).restore(),
     }[root]
-    monkeypatch.setattr(gates, "check_cleanup", lambda *_: add())
+    monkeypatch.setattr(gates, "check_cleanup", lambda *_: (add(), {})[1])
     keep(uri, "CLEANUP")
     assert lance.dataset(uri, 3 if root == "restore" else 1).to_table().num_rows == ROWS
 
