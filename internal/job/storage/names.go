@@ -75,7 +75,9 @@ const (
 type option struct {
 	name    string
 	aliases string // separated by spaces
-	traits  trait
+	// givenAliases count as options, but Lance takes them from no variable.
+	givenAliases string
+	traits       trait
 	// overriders are variables that Lance prefers even to the given option, the strongest last.
 	overriders []string
 }
@@ -96,7 +98,7 @@ var (
 	S3 = newProvider([]string{"aws_"}, []option{
 		{name: S3KeyID, aliases: "access_key_id"},
 		{name: S3Secret, aliases: "secret_access_key", traits: signIn},
-		{name: S3Token, aliases: "aws_token session_token token"},
+		{name: S3Token, aliases: "aws_token session_token token", givenAliases: "aws_security_token"},
 		{name: S3Anonymous, aliases: "skip_signature", traits: signIn | boolean},
 		{name: S3Provider, traits: notInEnv},
 		{name: S3Region, aliases: "region"},
@@ -189,7 +191,7 @@ func newProvider(prefixes []string, lists ...[]option) *Provider {
 	p := &Provider{prefixes: prefixes, byName: map[string]*option{}}
 	for _, o := range append(slices.Concat(lists...), common(prefixes[len(prefixes)-1])...) {
 		p.options = append(p.options, &o)
-		for _, name := range o.spellings() {
+		for _, name := range append(o.spellings(), strings.Fields(o.givenAliases)...) {
 			p.byName[name] = &o
 		}
 	}
@@ -210,7 +212,7 @@ func (p *Provider) option(key string) *option {
 
 // variable finds the option that Lance takes from a variable, or nil. Any spelling of an option is one, even TOKEN.
 func (p *Provider) variable(name string) *option {
-	if o := p.byName[strings.ToLower(name)]; o != nil && !o.is(notInEnv) {
+	if o := p.byName[strings.ToLower(name)]; o != nil && !o.is(notInEnv) && slices.Contains(o.spellings(), strings.ToLower(name)) {
 		return o
 	}
 	for _, o := range p.options {

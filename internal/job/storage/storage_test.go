@@ -22,6 +22,8 @@ func TestResolve(t *testing.T) {
 	for _, c := range []struct{ what, address, given, env, want string }{
 		{"the canonical spelling wins", "s3://b", "region=a AWS_REGION=b aws_region=c", "AWS_REGION=d", "aws_region=c"},
 		{"another key's token", "s3://b", "access_key_id=a secret_access_key=s", "AWS_ACCESS_KEY_ID=b AWS_SESSION_TOKEN=t", "aws_access_key_id=a aws_secret_access_key=s"},
+		{"a token under its old name", "s3://b", "access_key_id=a secret_access_key=s aws_security_token=g", "AWS_ACCESS_KEY_ID=a AWS_SESSION_TOKEN=t", "aws_access_key_id=a aws_secret_access_key=s aws_session_token=g"},
+		{"that name is no variable", "s3://b", "access_key_id=a secret_access_key=s", "AWS_ACCESS_KEY_ID=a AWS_SECURITY_TOKEN=t", "aws_access_key_id=a aws_secret_access_key=s"},
 		{"the key's own token", "s3://b", "access_key_id=a secret_access_key=s", "AWS_ACCESS_KEY_ID=a TOKEN=t", "aws_access_key_id=a aws_secret_access_key=s aws_session_token=t"},
 		{"half a key", "s3://b", "access_key_id=a", "AWS_SECRET_ACCESS_KEY=s", "aws_access_key_id=a aws_secret_access_key=s"},
 		{"a stronger variable", "s3://b", "endpoint=e allow_http=1", "AWS_ENDPOINT_URL_S3=x AWS_ALLOW_HTTP=false", "aws_endpoint=e allow_http=1"},

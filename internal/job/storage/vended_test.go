@@ -24,6 +24,7 @@ func TestAnOfferCountsOnlyWithAWholeKey(t *testing.T) {
 		{"s3://b/t", "access_key_id=i secret_access_key=s endpoint=E region=r", "", key + " aws_endpoint=E aws_region=r"},
 		{"s3://b/t", key + " aws_endpoint_url_s3=E virtual_hosted_style_request=true region=r", "endpoint=own region=own", key + " aws_endpoint=own aws_region=own"},
 		{"s3://b/t", key + " proxy_url=P metadata_endpoint=M aws_provider_scheme=ecs web_identity_token_file=/f conditional_put=disabled ddbTableName=d", "", key},
+		{"s3://b/t", key + " aws_security_token=t", "", key + " aws_session_token=t"},
 		{"s3://b/t", "skip_signature=true endpoint=E", "", "aws_skip_signature=true aws_endpoint=E"},
 		{"s3://b/t", "skip_signature=true endpoint=E", "skip_signature=false", ""},
 		{"s3://b/t", "endpoint=E", "", ""},
