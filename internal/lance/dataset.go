@@ -38,11 +38,12 @@ type Dataset struct {
 	Definitions map[string]Definition // of the indexes, by name, as far as any of their segments tells
 	Stored      time.Time             // when the store wrote the manifest; see Reader.Written in inspect
 
-	BlobFolders   map[string]int // where blob files may be, and the place of their fragment; until their sizes are added
-	DeadColumns   bool           // some data file has a column that was dropped or rewritten
-	newDataFormat string         // a version of the file format that it uses, and the workers' Lance lacks
-	memWAL        []byte         // the details of that index; nil without one
-	reuse         []byte         // those of the ReuseIndex, until they are applied
+	BlobFolders    map[string]int // where blob files may be, and the place of their fragment; until their sizes are added
+	DeadColumns    bool           // some data file has a column that was dropped or rewritten
+	newDataFormat  string         // a version of the file format that it uses, and the workers' Lance lacks
+	unstableFormat string         // one that it uses, and that each release of Lance changes
+	memWAL         []byte         // the details of that index; nil without one
+	reuse          []byte         // those of the ReuseIndex, until they are applied
 }
 
 // Fragment is one piece of the table.

@@ -36,10 +36,15 @@ func Unit(path string) string {
 // FolderOf returns the subfolder of a dataset that a file is in or below, with its slash.
 func FolderOf(path string) string { return path[:strings.IndexByte(path, '/')+1] }
 
+// InMemWAL reports whether a file is in the folder of a MemWAL: _mem_wal, or _ID_mem_wal from Lance 15 on.
+func InMemWAL(path string) bool {
+	return strings.HasPrefix(path, "_") && strings.HasSuffix(FolderOf(path), memWALSuffix+"/")
+}
+
 // Measured reports whether the size of a file counts. Those of branches are in other manifests, and which managed
 // blobs are in use only the rows tell. No cleanup frees those of a MemWAL.
 func Measured(path string) bool {
-	return !strings.HasSuffix(FolderOf(path), memWALSuffix+"/") && !strings.HasPrefix(path, "tree/") && !strings.HasPrefix(path, ManagedBlobsDir)
+	return !InMemWAL(path) && !strings.HasPrefix(path, "tree/") && !strings.HasPrefix(path, ManagedBlobsDir)
 }
 
 // Rewritable reports whether a compaction may write the content of a file again.

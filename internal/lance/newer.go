@@ -36,6 +36,9 @@ func (d *Dataset) Novelty() Novelty {
 	if d.newDataFormat != "" {
 		return Novelty{Reason: reason.LanceTooNew.With(lacks("the file format "+safetext.ShortEscape(d.newDataFormat), d.Writer))}
 	}
+	if why := d.unstableReason(); why.Code != "" {
+		return Novelty{Reason: why}
+	}
 	for _, x := range d.Indexes {
 		if what := x.novelty(); what != "" {
 			why := reason.LanceTooNew.With(lacks(fmt.Sprintf("index %s in %s", safetext.ShortEscape(x.Name), what), d.Writer) + "; only cleanups go on")
@@ -43,6 +46,20 @@ func (d *Dataset) Novelty() Novelty {
 		}
 	}
 	return Novelty{}
+}
+
+// unstableReason refuses an unstable file format from another release than the workers'. Each may misread the other's files.
+func (d *Dataset) unstableReason() reason.Reason {
+	what := "the unstable file format " + d.unstableFormat
+	switch {
+	case d.unstableFormat == "" || d.Writer == 0 || d.Writer == readers.CurrentLance:
+		return reason.Reason{}
+	case d.Writer > readers.CurrentLance:
+		return reason.LanceTooNew.With(lacks(what+" of a later release", d.Writer))
+	}
+	why := reason.ReaderTooOld.Withf("the table has %s, which differs between its application's Lance %s and lancemaster's %s",
+		what, d.Writer.Number(), readers.CurrentLance.Number())
+	return why.Then(remedy.Do("copy its rows into a table with a stable format"))
 }
 
 // novelty names the format of a segment that pylance ignores.
@@ -138,6 +155,9 @@ func writerOf(v value) (writer readers.LanceVersion) {
 func (d *Dataset) noteDataFormat(version string) {
 	if version != "" && !readers.AcceptsData(version) {
 		d.newDataFormat = version
+	}
+	if readers.IsUnstable(version) {
+		d.unstableFormat = version
 	}
 }
 

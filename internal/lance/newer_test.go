@@ -24,6 +24,10 @@ func TestNovelty(t *testing.T) {
 	dataFile := func(major, minor, flags uint64) []byte {
 		return lancetest.File(lancetest.OneColumn().Raw(2, lancetest.Msg{}.Raw(2, lancetest.Msg{}.Num(4, major).Num(5, minor)).Num(4, 1)).Num(9, flags).Num(10, flags), nil)
 	}
+	format := func(version string, writer readers.LanceVersion) []byte {
+		return lancetest.File(writtenBy(lancetest.OneColumn().Raw(15, lancetest.Msg{}.Text(2, version)), writer), nil)
+	}
+	oneUnstableFile := lancetest.OneColumn().Raw(2, lancetest.Msg{}.Raw(2, lancetest.Msg{}.Num(4, 2).Num(5, 3)).Num(4, 1)).Num(9, 1<<lance.MixedFileFormats)
 	newestTree, _ := readers.NewestIndex("BTreeIndexDetails")
 	for name, c := range map[string]struct {
 		manifest []byte
@@ -36,12 +40,18 @@ func TestNovelty(t *testing.T) {
 		"fields of a newer kind":   {manifest: lancetest.File(writtenBy(lancetest.OneColumn().Raw(1, lancetest.Column(-2, "x", "int8")).Num(9, 1<<40), nextLance), nil), says: "feature flag 40,"},
 		"file format":              {manifest: lancetest.File(lancetest.OneColumn().Raw(15, lancetest.Msg{}.Text(2, "9.9")), nil), says: "file format 9.9"},
 		"one file in a new format": {manifest: dataFile(9, 9, 1<<lance.MixedFileFormats), says: "file format 9.9"},
+		"unstable, next major":     {manifest: format("2.3", nextLance), says: "unstable file format 2.3 of a later release"},
+		"unstable, next minor":     {manifest: format("2.3", readers.CurrentLance+1), says: "unstable file format 2.3 of a later release"},
+		"unstable, older":          {manifest: format("2.3", readers.Lance(14, 0)), says: "differs between its application's Lance 14.0"},
+		"one unstable file":        {manifest: lancetest.File(writtenBy(oneUnstableFile, nextLance), nil), says: "unstable file format 2.3"},
 		"index version":            {manifest: index("x", "/lance.table.BTreeIndexDetails", uint64(newestTree)+1), says: "index x in version", cleans: true},
 		"index type":               {manifest: index("x", "/lance.table.OtherIndexDetails", 0), says: "index x in the format OtherIndexDetails", cleans: true},
 		"new index of Lance's own": {manifest: index("__lance_x", "/lance.table.OtherIndexDetails", 0), says: "index __lance_x", cleans: true},
 
 		"all flags of pylance":  {manifest: lancetest.File(lancetest.OneColumn().Num(9, readers.AcceptedFlags()).Num(10, readers.AcceptedFlags()), nil)},
 		"only a newer writer":   {manifest: lancetest.File(writtenBy(lancetest.OneColumn(), nextLance), nil)},
+		"unstable, same Lance":  {manifest: format("2.3", readers.CurrentLance)},
+		"stable, newer Lance":   {manifest: format("2.2", nextLance)},
 		"files in known forms":  {manifest: dataFile(0, 3, 1<<lance.MixedFileFormats)},
 		"newest index version":  {manifest: index("x", "/lance.table.BTreeIndexDetails", uint64(newestTree))},
 		"older package":         {manifest: index("x", "/lance.index.VectorIndexDetails", 1)},

@@ -13,9 +13,10 @@ import (
 var FormatsJSON string
 
 var formats = func() (f struct {
-	Flags   []int            // bits
-	Data    []string         // versions of the file format
-	Indexes map[string]int32 // the newest version of each type, by the message that holds its details
+	Flags    []int            // bits
+	Data     []string         // versions of the file format
+	Unstable []string         // those of them that each release changes
+	Indexes  map[string]int32 // the newest version of each type, by the message that holds its details
 }) {
 	if err := json.Unmarshal([]byte(FormatsJSON), &f); err != nil {
 		panic("formats.json: " + err.Error())
@@ -33,6 +34,9 @@ func AcceptedFlags() (flags uint64) {
 
 // AcceptsData reports whether the pinned pylance reads a version of the file format, such as 2.1.
 func AcceptsData(version string) bool { return slices.Contains(formats.Data, version) }
+
+// IsUnstable reports whether each release of Lance changes a version of the file format, under the same name.
+func IsUnstable(version string) bool { return slices.Contains(formats.Unstable, version) }
 
 // NewestIndex returns the last version of a type of index that the pinned pylance reads, if it knows that type.
 func NewestIndex(details string) (version int32, known bool) {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
@@ -32,10 +33,14 @@ func readPins(ctx context.Context, in tablefs.Folder) ([]Pin, error) {
 	if err != nil {
 		return nil, err
 	}
+	written := map[int64]time.Time{} // the writer's clock may be behind, and a copy only makes these times later
+	for _, m := range list {
+		written[m.Version] = m.Modified
+	}
 	var pins []Pin
 	err = inspect.EachOutline(ctx, in, list, false, func(o *lance.Outline) {
 		if version := permutationOf(o.Metadata); version > 0 {
-			pins = append(pins, Pin{version, o.At})
+			pins = append(pins, Pin{version, times.Later(o.At, written[o.Version])})
 		}
 	})
 	return pins, err

@@ -3,7 +3,6 @@ package liveness
 import (
 	"cmp"
 	"context"
-	"sort"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -37,16 +36,6 @@ func Expiring(ctx context.Context, files *tablefs.FS, locator string, options ma
 		}
 		return Expiry{Versions: a.space.ExpiredVersions, Bytes: a.space.Removable(), Spared: a.old - a.space.ExpiredVersions}, nil
 	})
-}
-
-// superseded counts the versions that had a successor at some time.
-func (s *inventory) superseded(ctx context.Context, at time.Time) (n int, err error) {
-	n = sort.Search(len(s.manifests), func(i int) bool {
-		o, failed := inspect.ReadOutline(ctx, s.Folder, s.manifests[i].Entry, false)
-		err = cmp.Or(err, failed)
-		return o != nil && o.At.After(at)
-	})
-	return max(n-1, 0), err
 }
 
 // sample returns the versions of a list that are read. Only those tell for certain which files go.

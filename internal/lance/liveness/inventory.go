@@ -1,17 +1,11 @@
 package liveness
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io/fs"
-	"math"
 	"slices"
-	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
@@ -89,7 +83,8 @@ func Borrowers(ctx context.Context, files *tablefs.FS, locator string, options m
 // A damaged tag counts as none, or it would hold up its own repair.
 func Untagged(ctx context.Context, files *tablefs.FS, locator string, options map[string]string, clones []discover.Clone, newestStays bool) ([]int64, error) {
 	return tablefs.InDataset(ctx, files, locator, options, func(ctx context.Context, in tablefs.Folder) ([]int64, error) {
-		tagged, err := referenced(ctx, in, "tags/")
+		tags, err := readReferences(ctx, in, "tags/")
+		tagged := onMain(slices.DeleteFunc(tags, func(r reference) bool { return r.Branch == mainBranch })) // Lance overlooks those
 		if _, damaged := errors.AsType[*json.SyntaxError](err); err != nil && !damaged {
 			return nil, err
 		}
@@ -108,64 +103,6 @@ func Untagged(ctx context.Context, files *tablefs.FS, locator string, options ma
 func ascending(versions []int64) []int64 {
 	slices.Sort(versions)
 	return slices.Compact(versions)
-}
-
-// reference is the file of a tag or a branch.
-type reference struct {
-	Branch, ParentBranch   string // empty: main
-	Version, ParentVersion versionNumber
-	// Identifier leads from main to a branch, also through branches that were deleted.
-	Identifier struct {
-		Forks [][]any `json:"version_mapping"`
-	}
-}
-
-// versionNumber is 0 for a detached version, which has the highest bit set and needs no ref to stay.
-type versionNumber int64
-
-func (v *versionNumber) UnmarshalJSON(data []byte) error {
-	var number uint64
-	err := json.Unmarshal(data, &number)
-	if number <= math.MaxInt64 {
-		*v = versionNumber(number)
-	}
-	return err
-}
-
-// onMain returns the version of the main branch that it needs, or 0.
-func (r reference) onMain() int64 {
-	if r.Branch == "" && r.ParentBranch == "" {
-		return int64(max(r.Version, r.ParentVersion))
-	}
-	if forks := r.Identifier.Forks; len(forks) > 0 && len(forks[0]) > 0 {
-		version, _ := forks[0][0].(float64)
-		if version < math.MaxInt64 {
-			return int64(version)
-		}
-	}
-	return 0
-}
-
-// referenced returns the versions that the tags or the branches of a dataset point to.
-// With an error, they are those of the files that it has read.
-func referenced(ctx context.Context, in tablefs.Folder, kind string) (versions []int64, err error) {
-	files, err := tablefs.ListFiles(ctx, in, lance.RefsDir+kind)
-	for _, f := range files {
-		if !strings.HasSuffix(f.Path, ".json") {
-			continue
-		}
-		var r reference
-		if unread := readJSON(ctx, in, f, &r); unread != nil && !errors.Is(unread, fs.ErrNotExist) {
-			err = cmp.Or(err, fmt.Errorf("cannot read %s: %w", safetext.ShortQuote(f.Path), unread))
-			if _, damaged := errors.AsType[*json.SyntaxError](unread); !damaged {
-				break
-			}
-		}
-		if version := r.onMain(); version > 0 {
-			versions = append(versions, version)
-		}
-	}
-	return ascending(versions), err
 }
 
 func readJSON(ctx context.Context, in tablefs.Folder, f tablefs.Entry, into any) error {

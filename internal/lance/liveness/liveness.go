@@ -35,6 +35,7 @@ type account struct {
 	refs            map[string]bool // the files of tags and branches
 	marks           map[string]bool // of late deletes
 	commits         []lance.Commit  // a sample, from the newest on
+	dates           []date          // a sample, ascending
 	head            *lance.Outline
 	linked          []string // folders that another table may share
 	hint            tablefs.Entry
@@ -67,8 +68,13 @@ func foreignIndex(path string) (folder string, found bool) {
 	return lance.IndicesDir + name, isIndex && inFolder && !ofLance.MatchString(path) && strings.IndexAny(name, ".@") != 0
 }
 
-// anyManifest matches those of the table, of a branch, and of a table inside it.
-var anyManifest = regexp.MustCompile(`^([^_].*/)?_versions/d?\d+\.manifest$`)
+var anyManifest = regexp.MustCompile(`^(.+/)?_versions/d?\d+\.manifest$`)
+
+// isRoot reports whether a file is a manifest of the table, of a branch, or of a table inside it. A MemWAL's own tables
+// borrow only blobs.
+func isRoot(path string) bool {
+	return strings.HasSuffix(path, lance.ManifestSuffix) && anyManifest.MatchString(path) && !lance.InMemWAL(path) && !strings.HasPrefix(path, "_lancemaster")
+}
 
 // count lists all files of a table, and counts each for the first thing that holds it.
 func count(ctx context.Context, in tablefs.Folder, locator string, h Holds) (*account, error) {
@@ -95,7 +101,10 @@ func (a *account) readHistory(ctx context.Context) (err error) {
 	if err == nil && (len(a.manifests) > 1 || a.newest() > 1 && a.head.Operation != lance.OpAppend) {
 		a.commits, err = a.readCommits(ctx, a.head.Keyed)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return a.readDates(ctx)
 }
 
 func (a *account) newest() int64 { return a.manifests[len(a.manifests)-1].Version }
@@ -136,7 +145,7 @@ func (a *account) add(f tablefs.Entry) bool {
 	switch {
 	case !isManifest && lance.IsManifestCopy(f.Path):
 		a.detached = append(a.detached, m)
-	case isVersion, !strings.HasSuffix(f.Path, lance.ManifestSuffix), !anyManifest.MatchString(f.Path):
+	case isVersion, !isRoot(f.Path):
 	case strings.HasPrefix(f.Path, lance.BranchesDir):
 		a.branches = append(a.branches, m)
 	default:

@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -139,21 +140,40 @@ os.remove(f"{clone.uri}/_versions/{2**64 - 2}.manifest")`, folder)
 	}
 }
 
-func TestADamagedTagKeepsNothingForAClone(t *testing.T) {
+func TestAPermutationFromAClockThatIsBehindKeepsItsVersion(t *testing.T) {
 	folder := t.TempDir()
 	pylance.Run(t, "-c", `
 import lance, pyarrow as pa, sys
-for version in 1, 2:
+sys.path.insert(0, "../../worker")
+from engine.tests.test_clocks import YEAR, stamp
+for _ in 1, 2: lance.write_dataset(pa.table({"id": [1]}), sys.argv[1] + "/base.lance", mode="overwrite")
+permutation = lance.write_dataset(pa.table({"row_id": [0]}, metadata={"base_version": "1"}), sys.argv[1] + "/order.lance")
+stamp(permutation.uri, 1, YEAR)`, folder)
+	r := new(inspect.Reader)
+
+	pinned, err := Pinned(t.Context(), &r.FS, "file://"+folder+"/base.lance", nil, discover.NewFinder(r).Clones(t.Context(), "file://"+folder, nil).Clones)
+
+	if err != nil || !slices.Equal(pinned, []int64{1}) {
+		t.Errorf("the base keeps the versions %v: %v", pinned, err)
+	}
+}
+
+func TestATagThatLanceCannotUseKeepsNothingForAClone(t *testing.T) {
+	folder := t.TempDir()
+	pylance.Run(t, "-c", `
+import lance, pyarrow as pa, sys
+for version in 1, 2, 3:
     source = lance.write_dataset(pa.table({"id": [1]}), sys.argv[1] + "/source.lance", mode="overwrite")
     source.shallow_clone(f"{sys.argv[1]}/clone{version}.lance", version)
     source.tags.create(f"v{version}", version)
-open(source.uri + "/_refs/tags/v1.json", "w").close()`, folder)
+open(source.uri + "/_refs/tags/v1.json", "w").close()
+with open(source.uri + "/_refs/tags/v3.json", "w") as tag: tag.write('{"branch": "main", "version": 3}')`, folder)
 	r := new(inspect.Reader)
 	clones := discover.NewFinder(r).Clones(t.Context(), "file://"+folder, nil).Clones
 
 	untagged, err := Untagged(t.Context(), &r.FS, "file://"+folder+"/source.lance", nil, clones, false)
 
-	if err != nil || len(untagged) != 1 || untagged[0] != 1 {
+	if err != nil || !slices.Equal(untagged, []int64{1, 3}) {
 		t.Errorf("the versions %v need a tag: %v", untagged, err)
 	}
 }

@@ -1,11 +1,13 @@
 package liveness
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -67,7 +69,9 @@ func (a *account) lostTags(records []repairRecord) (names []string, newest int64
 			file, _ := tag[0].(string)
 			version, _ := tag[1].(float64)
 			if !a.refs[file] {
-				names = append(names, strings.TrimSuffix(path.Base(file), ".json"))
+				escaped := strings.TrimSuffix(path.Base(file), ".json")
+				name, _ := url.PathUnescape(escaped) // it is empty if Lance has not named the file
+				names = append(names, cmp.Or(name, escaped))
 				newest = max(newest, int64(version))
 			}
 		}

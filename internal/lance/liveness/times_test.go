@@ -1,9 +1,11 @@
 package liveness
 
 import (
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -45,6 +47,26 @@ for number in range(600): lance.write_dataset(pa.table({"id": [number]}), sys.ar
 		}
 		if got := a.space.Removable(); got != want.Bytes {
 			t.Errorf("in a %T, %d bytes would go, and %d before the copy", in, got, want.Bytes)
+		}
+	}
+}
+
+// The engine's tests/test_clocks.py has the same histories.
+func TestNoVersionIsOlderThanItsPredecessor(t *testing.T) {
+	folder := t.TempDir()
+	cases := map[string]int64{ // by the days that each manifest claims to be old: the versions that go
+		"1,0,365,365,0": 0, "30,20,1,365,365": 1, "30,20,365,365": 1, "30,365,365,20,1": 3, "30,-365,20,1": 0, "30,20,-365,0": 1,
+	}
+	pylance.Run(t, slices.AppendSeq([]string{"-c", `
+import sys
+sys.path.insert(0, "../../worker")
+from engine.tests.test_clocks import history
+for ages in sys.argv[2:]: history(f"{sys.argv[1]}/{ages}", list(map(int, ages.split(","))))`, folder}, maps.Keys(cases))...)
+	for ages, want := range cases {
+		got, err := Expiring(t.Context(), new(tablefs.FS), "file://"+folder+"/"+ages, nil, time.Now(), 7*24*time.Hour, job.Spared{From: math.MaxInt64})
+
+		if err != nil || got.Versions != want {
+			t.Errorf("%s: %d versions would go, and not %d: %v", ages, got.Versions, want, err)
 		}
 	}
 }

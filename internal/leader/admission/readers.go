@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -85,6 +86,9 @@ func (p *plan) checkNovelty(d *lance.Dataset) *refuse.Refusal {
 }
 
 func tooNew(n lance.Novelty) *refuse.Refusal {
+	if n.Code == reason.ReaderTooOld { // of an unstable file format
+		return refuse.New(refuse.CodeReaderTooOld, n.Detail, n.Step)
+	}
 	return refuse.New(refuse.CodeLanceTooNew, n.Detail, n.Step)
 }
 

@@ -175,9 +175,9 @@ func (v *visit) take(d *lance.Dataset) {
 	if d.Version < v.version || d.Version == v.version && !d.Stored.Equal(v.stored) { // it was created again
 		v.forget()
 	}
-	if d.Timestamp.Before(now) {
+	if d.Timestamp.Before(now) && !d.Timestamp.Before(v.Written) {
 		v.Written = d.Timestamp
-	} else if v.version != d.Version { // the writer's clock is ahead
+	} else if v.version != d.Version { // the writer's clock is ahead, or behind that of an earlier commit
 		v.Written = times.Earlier(cmp.Or(d.Stored, now), now)
 	}
 	if v.Retained.IsZero() && v.rule.DefaultRetention() {

@@ -534,6 +534,27 @@ func TestQuietForLong(t *testing.T) {
 	})
 }
 
+// A commit from a clock that is behind does not pass for one from before the last cleanup.
+func TestCleanupsGoOnBesideAClockThatIsBehind(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.keep(rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "id"}}})
+		w.wait(20 * 24 * hour)
+		w.jobs()
+
+		w.locked(func() {
+			d := w.tables["s3://lake/t.lance"]
+			w.commit(d)
+			d.Timestamp = d.Timestamp.Add(-365 * 24 * hour)
+		})
+		w.wait(9 * 24 * hour)
+
+		if jobs := w.jobs(); jobs["cleanup t"] == 0 {
+			t.Errorf("the jobs were %v", jobs)
+		}
+	})
+}
+
 // An index is not pruned while the one in its place covers nothing.
 func TestPruneWaitsForTheNewIndex(t *testing.T) {
 	play(t, func(w *world) {

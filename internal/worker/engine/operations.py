@@ -16,7 +16,7 @@ from engine.integrity.repair import repair
 from engine.integrity.undo import undo
 from engine.integrity.verify import verify
 from engine.job import Cluster, Job
-from engine.lancelib import disk, manifest
+from engine.lancelib import disk
 from engine.maintenance import marks
 from engine.maintenance.cleanup import cleanup
 from engine.maintenance.erase import compact
@@ -96,7 +96,7 @@ def perform(job: Job, operation: Operation) -> Result:
     """Run the job's operation, with the precautions that keep the application's own writes working."""
     if operation.read_only and not operation.on_damage and not job.request.get("settle"):
         ds = job.table.open()
-        formats.check_flags(manifest.flags(ds))
+        formats.check_table(job, ds)
         formats.check_segments(job, ds)
         return operation.run(job)
     if not compatibility.may_write():
@@ -123,6 +123,7 @@ def change(job: Job, operation: Operation) -> Result:
     if operation.idempotent:
         job.table.cache()
     ds = job.table.open()
+    formats.check_table(job, ds)
     if operation.run is cleanup:
         commit.check_cleanup(job, ds)
     else:

@@ -1,46 +1,28 @@
-"""Tags and branches: small JSON files that name a version."""
+"""Finds the damage in the files of tags and branches, and writes that of a branch again."""
 
 from __future__ import annotations
 
 import json
-import re
 import time
 import uuid
 from dataclasses import dataclass
-from typing import Any
-from urllib.parse import unquote
+from urllib.parse import quote
 
-from engine.damage.strays import REF_SIDECAR
 from engine.damage.structure import Damage, File
-from engine.damage.versions import History
-from engine.lancelib import transactions
+from engine.damage.versions import History, manifests_in
+from engine.lancelib import refs, transactions
 from engine.lancelib.files import Store
-from engine.lancelib.manifest import DETACHED, ManifestFile
-
-KINDS = {"tags": ("tag", "version"), "branches": ("branch", "parentVersion")}  # by folder, with the key that it needs
+from engine.lancelib.manifest import ManifestFile
 
 
 @dataclass(frozen=True)
-class Ref:
+class Ref(refs.Ref):
     file: File
-    name: str
-    content: dict[str, Any]  # empty if it has a damage
     damage: Damage | None
-
-    @property
-    def target(self) -> tuple[str, int]:
-        """Return the branch and the version that a tag names. A detached one is in no history, and counts as 0."""
-        version = self.content.get("version", 0)
-        return self.content.get("branch") or "", version if version < DETACHED else 0
-
-    @property
-    def parent(self) -> tuple[str, int]:
-        """Return the branch and the version at which a branch begins."""
-        return self.content.get("parentBranch") or "", self.content.get("parentVersion", 0)
 
 
 def read_all(store: Store) -> list[Ref]:
-    return [ref for path in sorted(store.under("_refs")) if (ref := read(store, path))]
+    return [ref for path, content in refs.contents(store).items() if (ref := parse(store.uri, path, content))]
 
 
 def read(store: Store, path: str) -> Ref | None:
@@ -48,22 +30,23 @@ def read(store: Store, path: str) -> Ref | None:
 
 
 def parse(root: str, path: str, content: bytes | None) -> Ref | None:
-    named = re.fullmatch(r"_refs/(tags|branches)/(.+)\.json", path)
-    if not named or content is None or REF_SIDECAR.fullmatch(path):
+    if content is None or not (ref := refs.parse(path, content)):
         return None
-    kind, key = KINDS[named[1]]
-    file, name = File(root, path, kind), unquote(named[2])
-    try:
-        found = json.loads(content)
-        if isinstance(found, dict) and isinstance(found.get(key), int):
-            return Ref(file, name, found, None)
-    except ValueError:
-        pass
+    damage = None if ref.content else damage_of(content)
+    return Ref(path, ref.kind, ref.name, ref.content, File(root, path, ref.kind), damage)
+
+
+def damage_of(content: bytes) -> Damage:
     if not content:
-        return Ref(file, name, {}, Damage("empty", "it is empty"))
+        return Damage("empty", "it is empty")
     if not any(content):
-        return Ref(file, name, {}, Damage("zeroed", "it holds only zeros"))
-    return Ref(file, name, {}, Damage("corrupt", "it is cut off or overwritten"))
+        return Damage("zeroed", "it holds only zeros")
+    return Damage("corrupt", "it is cut off or overwritten")
+
+
+def is_escaped(history: History) -> bool:
+    """Say whether a branch lies in a folder with an escaped name, where Lance 1 puts it in an object store."""
+    return not history.manifests and bool(manifests_in(history.roots.own, quote(history.prefix)))
 
 
 def of_branch(history: History, others: list[Ref]) -> bytes | None:
@@ -72,14 +55,14 @@ def of_branch(history: History, others: list[Ref]) -> bytes | None:
     try:  # Lance opens no version of such a branch
         stored = ManifestFile(own.content(history.manifests[first].path) or b"")
         named = f"{history.prefix}_transactions/{stored.transaction_file}"
-        parent = transactions.parent_branch(stored.inline_transaction() or own.content(named) or b"")
+        parent = refs.branch_named(transactions.parent_branch(stored.inline_transaction() or own.content(named) or b""))
     except (AttributeError, LookupError, TypeError, ValueError):
         return None
-    lineages = {ref.name: ref.content.get("identifier", {}).get("version_mapping", []) for ref in others}
-    children = [lineages[ref.name][:-1] for ref in others if ref.content.get("parentBranch") == history.branch]
-    lineage = children[0] if children else [*lineages.get(parent or "", []), [first, uuid.uuid4().hex]]
+    lineages = {ref.name: ref.lineage for ref in others}
+    children = [lineages[ref.name][:-1] for ref in others if ref.parent[0] == history.branch]
+    lineage = children[0] if children else [*lineages.get(parent, []), [first, uuid.uuid4().hex]]
     content = {
-        "parentBranch": parent,
+        "parentBranch": parent or None,
         "identifier": {"version_mapping": lineage},
         "parentVersion": first,
         "createAt": int(time.time()),

@@ -11,13 +11,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from engine.damage.structure import File
-from engine.lancelib import manifest
+from engine.lancelib import manifest, refs
 from engine.lancelib.files import Store
 from engine.lancelib.manifest import ManifestFile
 
 OF_LANCE = re.compile(r"d?\d+\.manifest")
 TAKEN_FOR_VERSION = re.compile(r"\d+\..*manifest")
-REF_SIDECAR = re.compile(r"_refs/(tags|branches)/\._[^/]*\.json")
 V2_LENGTH = len(f"{manifest.LAST_VERSION}.manifest")
 SKIPS_OTHER_NAMES = (6, 0)  # the first Lance that is measured to skip a name in which it finds no version
 
@@ -48,7 +47,7 @@ def among_manifests(store: Store, prefix: str, strict_reader: bool) -> Iterator[
 
 
 def among_refs(store: Store) -> Iterator[Stray]:
-    for path in sorted(filter(REF_SIDECAR.fullmatch, store.under("_refs"))):
+    for path in sorted(filter(refs.SIDECAR.fullmatch, store.under(refs.FOLDER))):
         kind = "tag" if path.startswith("_refs/tags/") else "branch"
         yield Stray(File(store.uri, path, kind), f"a file of another program, which Lance takes for a damaged {kind}")
 

@@ -226,6 +226,9 @@ class History:
                 raise unchecked(self.manifests[number].path, str(error)) from error
             raise
         formats.check_flags(version.manifest.flags, self.manifests[number].path)
+        formats.check_newer(version.manifest, self.manifests[number].path)
+        if number >= max(self.whole, default=0):  # the application may have been upgraded since an earlier one
+            formats.check_older(formats.unstable_format(version.manifest), formats.release_of(version.manifest))
         return version
 
     def fragments_of(self, ds: LanceDataset, stored: ManifestFile) -> dict[int, FragmentMetadata]:

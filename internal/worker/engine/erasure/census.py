@@ -26,14 +26,15 @@ IN_FLIGHT = 60  # seconds for which an uncommitted file is likely to be that of 
 BUSY_WAITS = 5  # times the usual patience with such a file, on a table that others are seen to write
 WITH_VALUES = ("data/", "_indices/")
 WITHOUT_VALUES = re.compile(
-    r"""_deletions/([\d-]+\.(arrow|bin)(\#\d+)? | \.tmp[^/]+) | _refs/(tags|branches)/[^/]+\.json
+    r"""_deletions/([\d-]+\.(arrow|bin)(\#\d+)? | \.tmp[^/]+) | _refs/(tags|branches)/.+\.json
     | _versions/latest_version_hint\.json | \.lance-(reserved|deregistered) | (.*/)?\.DS_Store
-    | _lancemaster/((erasure|jobs|statements|last-hold)\.json | holds/[^/]+ | drafts-\w+\.(json|claim) | \.tmp\w+)
+    | _lancemaster/((erasure|jobs|statements|uploads|last-hold)\.json | holds/[^/]+)
+    | _lancemaster/(drafts-\w+\.(json|claim) | \.tmp\w+)
     | _lancemaster/repairs/[^/]+/record\.json | _lancemaster_probe/.+""",
     re.VERBOSE,
 )
 UNLISTED = re.compile(r"(tree/.+/)?_versions/(d\d+\.manifest|\d+\.manifest-.+)")
-OF_OTHER_PROGRAMS = re.compile(r"_mem_wal/|_indices/(?![0-9a-f-]{36}/)[^/]+/")  # a MemWAL, or a Tantivy index
+OF_OTHER_PROGRAMS = re.compile(rf"{liveness.MEM_WAL.pattern}|_indices/(?![0-9a-f-]{{36}}/)[^/]+/")  # or of Tantivy
 INDEX_FILES = (".lance", ".idx")
 
 
@@ -131,7 +132,7 @@ class Census:
         inner = self._inner(path)
         if not liveness.OF_LANCE.fullmatch(inner) or unit(inner) in self._units:
             return Kind.UNSWEPT if OF_OTHER_PROGRAMS.match(inner) else Kind.UNKNOWN
-        if inner != path:
+        if inner != path or self._live.may_be_logged(path):
             return Kind.UNSWEPT
         return Kind.UNREAD if path.endswith(".blob") and self._live.blobs.unreadable else Kind.UNCOMMITTED
 

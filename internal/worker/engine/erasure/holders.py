@@ -126,19 +126,20 @@ class Holders:
         return [note(Reason.NOT_CHECKED, what, "delete those of removed rows yourself")]
 
     def of_versions(self, removal: Removal) -> Iterator[Message]:
-        ds, request = self.live.ds, self.job.request
+        request = self.job.request
         old = [version for version in self.versions if version < removal.free_from]
         expired = [v for v in old if v < self.why.retained]
-        named = liveness.pinned(ds).union(request.get("keep_versions", []), expired).intersection(old)
+        roots = liveness.roots(self.job.table)
+        pinned = {ref.on_main for ref in roots}
+        named = pinned.union(request.get("keep_versions", []), expired).intersection(old)
         holding = {v for v in named if version_has_values(self.live, v, self.newest)}
-        tags = {name: tag["version"] for name, tag in ds.tags.list().items() if not tag.get("branch")}
-        if names := [name for name, version in tags.items() if version in holding]:
+        if names := [ref.name for ref in roots if ref.kind == "tag" and ref.on_main in holding]:
             yield holder(
                 f"{listed('the tag', names)} may keep removed values", "delete the tag, or move it to a new version"
             )
         if names := [name for name, (path, first) in self.bases() if self.inherits(removal, path, first)]:
             yield holder(f"{listed('the branch', names)} may keep removed values", "delete it")
-        unpinned = holding - liveness.pinned(ds)
+        unpinned = holding - pinned
         lent = holding.intersection(request.get("keep_versions", []))  # the master also keeps those of branches
         names = [str(disk.local(uri) or uri) for uri in (self.job.erasure or {}).get("clones", [])]
         if lent and (names or lent & unpinned):

@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Collection
 from dataclasses import replace
 
+from engine.damage.refs import is_escaped
 from engine.damage.structure import File, inspect, unchecked
 from engine.damage.versions import History, Version
 from engine.integrity import crash, rebuild, replacements, steps
@@ -163,7 +164,9 @@ class Plan:
             return
         if history.branch in survey.closed and not branch:  # its file has a replacement
             return
-        if branch and self._has_rows(history):
+        if not branch and is_escaped(history):
+            return
+        if branch and (self._has_rows(history) or is_escaped(history)):
             why = f"nothing says where the branch {history.branch} began"
             self.obstacles.append(obstacle(why, "restore it with --from COPY"))
             return
@@ -272,7 +275,8 @@ class Plan:
         for entry in history.table.files.listing(whole.ds, DATA):
             file = File(survey.roots.own.uri, history.prefix + entry.path, "data")
             unknown = file not in survey.uses and file.path not in self._past.abandoned
-            if unknown and entry.path.endswith(".lance") and entry.modified >= whole.manifest.committed - SLACK:
+            is_later = history.table.files.completed(entry) >= whole.manifest.committed - SLACK
+            if unknown and entry.path.endswith(".lance") and is_later:
                 self.leftovers.append(file.path)
         self.leftovers.sort()
 

@@ -52,12 +52,8 @@ def origin(survey: Survey, version: Version, file: File, fragment: int) -> Versi
     """Return the oldest version that has a file. A branch may have it from its parent."""
     first = version.history.first(file, fragment, version.number)
     for ref in survey.refs:
-        if (ref.file.kind, ref.name, ref.content.get("parentVersion")) == ("branch", version.history.branch, first):
-            parents = (
-                history.at(first)
-                for history in survey.heads
-                if history.branch == (ref.content.get("parentBranch") or "")
-            )
+        if (ref.kind, ref.name, ref.parent[1]) == ("branch", version.history.branch, first):
+            parents = (history.at(first) for history in survey.heads if history.branch == ref.parent[0])
             if parent := next(parents, None):
                 return origin(survey, parent, file, fragment)
     return version.history.at(first)

@@ -89,6 +89,9 @@ class Survey:
             if history.branch in self.closed:
                 self._leave_out(f"the versions{of(history)} can be checked once its own file is repaired")
                 continue
+            if refs.is_escaped(history):
+                self._leave_out(f"the versions{of(history)} are in a folder that only an older Lance finds")
+                continue
             self._check_manifests(history)
             self._follow_history(history)
             self._rewrite_manifests(history)
@@ -103,7 +106,7 @@ class Survey:
             self._query_doubtful(head)
             self._spare_ignored(head)
             if any(segment.name == "__lance_mem_wal" for segment in head.segments):
-                self._leave_out(f"the files of the MemWAL{of(head.history)}, in _mem_wal, were not checked")
+                self._leave_out(f"the files of the MemWAL{of(head.history)} were not checked")
         self._read()
         self.notes[:0] = self.archive.notes("not all was checked, since ")
         self._settle(QUIET if any(file not in known for file in self.damages) else 0)
@@ -284,6 +287,8 @@ class Survey:
         for ref in self.refs:
             branch, number = ref.target if ref.file.kind == "tag" else (ref.name, 0)
             history, damage = histories.get(branch), ref.damage
+            if history and not damage and refs.is_escaped(history):
+                continue
             if not damage and history and number and not self.has_version(branch, number):
                 damage = Damage("corrupt", f"it names version {number}, whose manifest is damaged or gone")
             elif not damage and history and not history.manifests:

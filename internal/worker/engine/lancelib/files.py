@@ -40,6 +40,8 @@ LARGEST = 1 << 40  # bytes of a file
 LARGEST_WHOLE = 1 << 31
 CHUNK = 4 << 20  # bytes that are compared at once
 UNDER_WAY = 10  # seconds within which a put that has made ours fail is expected to end
+MULTIPART = 5 << 20  # bytes from which a file may have been uploaded in parts
+LONGEST_UPLOAD = 86_400  # seconds; a writer uploads a file while it computes the rows
 THREADS = 32  # for an object store
 # What file systems without hard links answer, unless they deny them.
 NO_LINKS = (errno.EXDEV, errno.EMLINK, errno.EOPNOTSUPP, *durability.UNSUPPORTED)
@@ -119,6 +121,11 @@ class Store:
             for row in batch.to_pylist():
                 stored = row["last_modified"].timestamp()
                 yield Entry(row["path"], row["size_bytes"], stored, stored)
+
+    def completed(self, file: Entry) -> float:
+        """Return when a file was complete, at the latest. S3 dates an upload in parts by its start."""
+        in_parts = self.uri.startswith("s3") and file.size >= MULTIPART
+        return file.modified + LONGEST_UPLOAD if in_parts else file.modified
 
     def contains(self, path: str) -> bool:
         session, inner = self._at(path)

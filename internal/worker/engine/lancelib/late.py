@@ -64,7 +64,7 @@ class Finder:
         self._files = files
         self._unread: list[Delete] = []  # their manifests have no copy of the transaction
         self._deletes: dict[int, Delete] = {}
-        self._compactions: dict[int, tuple[float, set[int]]] = {}
+        self._compactions: dict[int, set[int]] = {}  # the replaced fragments, by version
         self._restores: list[int] = []
 
     def see(self, stored: ManifestFile) -> None:
@@ -82,11 +82,11 @@ class Finder:
         found = filter(None, (self._deletes[version].ignored(lacks) for version in sorted(self._deletes)))
         return [replace(delete, last_restore=max(self._restores, default=0)) for delete in found]
 
-    def replaced_since_last_delete(self) -> dict[int, float]:
-        """Return the fragments that compactions have replaced since then, each with the time of that."""
+    def replaced_since_last_delete(self) -> dict[int, int]:
+        """Return the fragments that compactions have replaced since then, each with the version of that."""
         self._read()
         last = max(self._deletes, default=0)
-        return {number: at for version, (at, ids) in self._compactions.items() if version > last for number in ids}
+        return {number: version for version, ids in self._compactions.items() if version > last for number in ids}
 
     def has_changed(self, fragment: int, since: int) -> bool:
         """Say whether a delete has changed a fragment after a version. Another one from then was rebased, or lost."""
@@ -110,7 +110,7 @@ class Finder:
             elif transactions.is_ours(commit.transaction):  # a barrier names such fragments on purpose
                 return
             elif kind == Operation.REWRITE:
-                self._compactions[commit.version] = commit.committed, of_rewrite(operation, False).rewritten
+                self._compactions[commit.version] = of_rewrite(operation, False).rewritten
             elif kind in FIELDS:
                 removed = frozenset(listed_ids(operation, FIELDS[kind][1]))
                 updated = {fragment_id(f): bare(f) for f in protobuf.repeated(operation, FIELDS[kind][0])}

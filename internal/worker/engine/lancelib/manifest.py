@@ -49,6 +49,8 @@ OVERLAYS = 11
 OVERLAY_FILE = 1
 DELETIONS_BASE = 7
 FILE_PATH = 1
+FILE_MAJOR = 4
+FILE_MINOR = 5
 FILE_SIZE = 6
 FILE_BASE = 7
 BASE_ID = 1
@@ -107,6 +109,7 @@ class Flags:
 DELETION_FILES = Flags(1, 1)
 HAS_CONFIG = Flags(writer=1 << 3)
 STABLE_ROW_IDS = 1 << 1  # of the reader flags
+MIXED_FILE_FORMATS = 1 << 8  # of the reader flags: a data file may have another format than the table
 MANAGED_BLOBS = 1 << 14  # of the reader flags: only the rows tell which blobs are in use
 BASE_PATHS = Flags(1 << 4, 1 << 4)  # each clone has it
 # Each commit of pylance 15 derives this from the table's indexes, also from those that Lance 14 maintains without it.
@@ -422,6 +425,11 @@ def beginning_of(remains: bytes, like: ManifestFile) -> ManifestFile | None:
                 parts.append(replaced(b"", {number: value}))
         start = end
     return None
+
+
+def of(ds: LanceDataset) -> ManifestFile:
+    """Return the manifest of an open version, without its sections."""
+    return assembled(b"", serialized_manifest(ds), struct.pack("<HH", *NEWEST_FOOTER) + MAGIC)
 
 
 def stored(table: Table, version: int) -> tuple[str, ManifestFile]:

@@ -9,15 +9,15 @@ from __future__ import annotations
 import bisect
 import itertools
 import re
+import time
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
-from datetime import datetime
-from typing import cast
 
 import lance
 from lance import LanceDataset
 
 from engine.lancelib import manifest, protobuf, retired
+from engine.lancelib.clocks import Dates
 from engine.lancelib.conflicts import fragment_id
 from engine.lancelib.errors import brief
 from engine.lancelib.files import Entry
@@ -47,7 +47,7 @@ class References:
         self.manifests: dict[int, str] = {}  # by version
         self.retired: set[int] = set()  # the versions whose manifests are not under those paths now
         self.transactions: dict[int, str] = {}
-        self.committed: dict[int, datetime] = {}
+        self.stamps: dict[int, float] = {}  # by the clocks of their writers
         self._table = table
         self._files = files
         self._check = check
@@ -101,6 +101,10 @@ class References:
             if at < len(versions) and versions[at] <= span.last:
                 yield from span.paths
 
+    def dates(self, now: float | None = None) -> Dates:
+        moment = now or time.time()
+        return Dates(self.stamps, lambda version: file.arrived if (file := self._listed(version)) else moment, moment)
+
     def has_fragment(self, version: int, fragment: int) -> bool:
         spans = self._spans_by_id.get(fragment, [])
         begun = bisect.bisect_right(spans, version, key=lambda span: span.first)
@@ -145,7 +149,7 @@ class References:
             self._end(self._indexes, set())
             self._indexes[section] = self._begin(stored.index_paths(), version)
         self.manifests[version] = next(iter(retired.among([path])), path)
-        self.committed[version] = cast(datetime, decoded.get_version()["timestamp"]).astimezone()
+        self.stamps[version] = stored.committed
         if stored.transaction_file:
             self.transactions[version] = f"_transactions/{stored.transaction_file}"
         self._version = version

@@ -12,7 +12,7 @@ import os
 import re
 import time
 from dataclasses import replace
-from datetime import datetime, timedelta
+from datetime import timedelta
 
 from lance import LanceDataset
 
@@ -60,7 +60,8 @@ def cleanup(job: Job) -> Result:
     notices = run.notices()
     if run.ledger and job.erasure is not None and not run.waiting:
         notices = run.erase(run.ledger) or notices
-    return report(job, run.ds, run.summary(), [*run.evidence.notices, *run.recoverable.notices, *notices])
+    kept = [*run.evidence.notices, *run.recoverable.notices, *run.logged()]
+    return report(job, run.ds, run.summary(), [*kept, *notices])
 
 
 class Run:
@@ -77,7 +78,8 @@ class Run:
         self._finder = Finder(job.table.files)
         references = References(job.table, files, self._see)
         references.read(self.ds)
-        self.expired = expired_versions(references, datetime.now().astimezone() - self.retention)
+        now = time.time()
+        self.expired = references.dates(now).replaced_before(now - self.retention.total_seconds())
         going = earlier.without_room if earlier else unneeded(job, self.ds, self.expired)
         self.postponed: Message | None = None  # why the witnesses stay, or the versions of a running statement
         self.live = Liveness(job, files, going - self.being_read(going, references), references)
@@ -105,8 +107,8 @@ class Run:
         """Return the versions on which a running statement may have begun. Its commit fails without that one."""
         if self.job.request.get("orphan_age_ms", math.inf) < 1000 * uncommitted.SILENCE:
             return set()  # a person has said that nothing writes
-        successions = itertools.pairwise(sorted(references.committed))
-        replaced = {version: references.committed[later].timestamp() for version, later in successions}
+        committed = references.dates().committed
+        replaced = {version: committed[later] for version, later in itertools.pairwise(sorted(committed))}
         recent = {v for v in going - references.retired if replaced.get(v, 0) > time.time() - uncommitted.ABANDONED}
         reading = writers.of(self.job).reading_since() if recent else None
         if not reading:
@@ -270,6 +272,15 @@ class Run:
             return [f"freed {size(self.freed)} in {counted(self.versions, 'version')}", *self.done]
         return self.done
 
+    def logged(self) -> list[Message]:
+        """Name the blobs that stay only for a MemWAL."""
+        live = self.live
+        kept = [file for path, file in live.files.items() if live.may_be_logged(path) and not live.blobs.may_need(path)]
+        if not kept:
+            return []
+        what = f"kept {size(sum(file.size for file in kept))} of blobs that only rows in the table's MemWAL can need"
+        return [note(Reason.MEM_WAL, what, f"once the application has dropped it, delete {some(live.logs, 2)}")]
+
     def notices(self) -> list[Message]:
         """Say why versions stay."""
         left = len(self.expired - self.live.retired)
@@ -285,12 +296,6 @@ class Run:
         return notices
 
 
-def expired_versions(references: References, moment: datetime) -> set[int]:
-    """Readers may have opened what was the newest version at that moment, however old it is."""
-    old = {version for version, committed in references.committed.items() if committed <= moment}
-    return old - {max(old, default=0)}
-
-
 def unneeded(job: Job, ds: LanceDataset, expired: set[int]) -> set[int]:
     """Leave out the versions of tags and branches, and those that the master names for handles, jobs and clones."""
     keep_from = min(job.request.get("keep_from_version", job.admitted), ds.version)
@@ -298,7 +303,7 @@ def unneeded(job: Job, ds: LanceDataset, expired: set[int]) -> set[int]:
     if not going or job.request.get("files_only"):
         return set()
     maybe_tagged = max(Past.of(job.table.files).lost_tags(job.table.files).values(), default=0)
-    return {version for version in going if version > maybe_tagged} - liveness.pinned(ds)
+    return {version for version in going if version > maybe_tagged} - liveness.pinned_versions(job.table)
 
 
 def check_deletes(job: Job) -> None:

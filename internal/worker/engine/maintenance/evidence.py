@@ -6,6 +6,7 @@ Such a delete is followed through all versions since its compaction, and it is r
 from __future__ import annotations
 
 import contextlib
+import math
 import re
 import time
 from dataclasses import replace
@@ -51,9 +52,11 @@ class Evidence:
 
     def _find_awaited(self) -> list[str]:
         """Return the uncommitted deletion files that a compaction has overtaken. A retry would have committed."""
-        replaced = self._finder.replaced_since_last_delete()
-        if not replaced:
+        compactions = self._finder.replaced_since_last_delete()
+        if not compactions:
             return []
+        committed = self._references.dates().committed
+        replaced = {fragment: committed.get(version, math.inf) for fragment, version in compactions.items()}
         young = time.time() - min(AWAITED, self._job.request.get("orphan_age_ms", 1000 * AWAITED) / 1000)
         found = []
         for file in self._live.files.values():

@@ -149,12 +149,12 @@ class Witnesses:
         last = marker.columns_replaced(self.live.files)
         versions = sorted(self.live.manifests) if compatibility.reader(self.job.request) < SEES_GAPS else []
         previous = dict(zip(versions[1:], versions, strict=False))
+        committed = self.live.dates().committed
         for version in (c.version for c in self.commits if c.fails_appends and c.version in previous):
-            stored = self._manifest(version)
-            if stored.committed <= max(last, recent):
+            if committed[version] <= max(last, recent):
                 break
-            if stored.columns() != self._manifest(previous[version]).columns():
-                return int(stored.committed)
+            if self._manifest(version).columns() != self._manifest(previous[version]).columns():
+                return int(committed[version])
         return last if last > recent else 0
 
     def _find(self) -> list[int]:

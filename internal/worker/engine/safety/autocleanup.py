@@ -5,15 +5,21 @@ Lance runs it within every n-th commit, whoever makes it, and pylance has no way
 
 from __future__ import annotations
 
+import functools
 import json
 import re
+import time
+from collections.abc import Callable
 from datetime import datetime, timedelta
 from typing import cast
 
 from lance import LanceDataset, LanceOperation
 
 from engine.job import Job
-from engine.lancelib import errors, history, manifest
+from engine.lancelib import errors, history, manifest, refs
+from engine.lancelib.clocks import Dates
+from engine.lancelib.references import MANIFEST
+from engine.lancelib.refs import Ref
 from engine.message import Reason
 from engine.outcome import Refusal
 from engine.safety import links, liveness, orphans
@@ -77,15 +83,18 @@ def check_files(job: Job, ds: LanceDataset, commits: int, operation: LanceOperat
     if not due(found, ds.version, commits):
         return
     files = job.table.files.inventory(ds)
+    tags = [ref for ref in refs.read_all(job.table.files) if ref.kind == "tag"]
     try:
         doomed = [candidate.file for candidate in liveness.candidates(ds, files, least_age(found), None)]
     except (OSError, ValueError) as error:
-        if errors.says(error, errors.UNDECODABLE):  # Lance's cleanup stops there as well
+        misses_tag = errors.says(error, errors.NO_FILE) and not all(tag.name.isascii() for tag in tags)
+        if misses_tag or errors.says(error, errors.UNDECODABLE):  # Lance's cleanup stops there as well
             return
         raise
+    check_tags(ds, tags, least_age(found))
     if not doomed:
         return
-    manifests = {file.path for file in doomed if re.fullmatch(r"_versions/\d+\.manifest", file.path)}
+    manifests = {file.path for file in doomed if MANIFEST.fullmatch(file.path)}
     live = Liveness(job, files, set(map(manifest.version_of, manifests)))
     links.check(job, live, doomed)
     released, unnamed = live.dead()
@@ -97,6 +106,19 @@ def check_files(job: Job, ds: LanceDataset, commits: int, operation: LanceOperat
                 f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which deletes "
                 f"{file.path}, although a branch, a write or another program may need it",
                 SWITCH_OFF,
+            )
+
+
+def check_tags(ds: LanceDataset, tags: list[Ref], age: timedelta) -> None:
+    """Lance takes "main" in the file of a tag for another branch, and removes that version."""
+    expired = time.time() - age.total_seconds()
+    for tag in tags:
+        if tag.content.get("branch") == refs.MAIN and 0 < history.written(ds, tag.on_main) < expired:
+            raise Refusal(
+                Reason.AUTO_CLEANUP,
+                "the next commit would set off the table's own cleanup (lance.auto_cleanup), which overlooks the tag "
+                f"{tag.name} of an older Java client, and removes version {tag.on_main}",
+                f'write the tag again with pylance: dataset.tags.update("{tag.name}", {tag.on_main})',
             )
 
 
@@ -115,19 +137,31 @@ def check(job: Job, ds: LanceDataset, commits: int, operation: LanceOperation.Ba
     keeps_all = repairs and job.request["keep_since_ms"] == KEEP_ALL
     until = expired if idle or keeps_all else expired - min(age, OVERDUE).total_seconds()
     versions = ds.versions()
-    kept = liveness.pinned(ds)
+    kept = liveness.pinned_versions(job.table)
     if (retained := number(found.get("retain_versions", "")) - ahead) > 0:
         kept.update(v["version"] for v in versions[-retained:])
     if ahead == 1:  # Lance spares the version that a commit is based on
         kept.add(ds.version)
-    written = [cast(datetime, v["timestamp"]).timestamp() for v in versions if v["version"] not in kept]
-    if count := sum(since <= at < until for at in written):
+    stamps = {v["version"]: cast(datetime, v["timestamp"]).timestamp() for v in versions}  # Lance goes by these
+    committed = Dates(stamps, arrivals(job, ds), time.time()).committed
+    if count := sum(since <= committed[version] and stamps[version] < until for version in stamps.keys() - kept):
         raise Refusal(
             Reason.AUTO_CLEANUP,
             f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which removes {count:,} "
             "versions that its rule or an open handle still needs",
             f"give it a rule with a shorter --keep-versions and --fresh-handles, or {SWITCH_OFF}",
         )
+
+
+def arrivals(job: Job, ds: LanceDataset) -> Callable[[int], float]:
+    """Return a function that tells the time of a version's file. Few tables need the listing for that."""
+
+    @functools.cache
+    def listed() -> dict[int, float]:
+        files = (file for file in job.table.files.listing(ds, "_versions/*") if MANIFEST.fullmatch(file.path))
+        return {manifest.version_of(file.path): file.arrived for file in files}
+
+    return lambda version: listed().get(version, 0)
 
 
 def duration(text: str) -> timedelta:

@@ -1,19 +1,26 @@
-"""Refuses a table that needs a newer Lance. internal/lance/newer.go gives the same verdict before there is a job."""
+"""Refuses a table that needs another Lance. internal/lance/newer.go gives the same verdict before there is a job."""
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import json
+import re
 from pathlib import Path
+from typing import Any
 
 import lance
 from lance import LanceDataset
 
+from engine import pin
 from engine.job import Job
-from engine.lancelib import manifest
+from engine.lancelib import manifest, protobuf
 from engine.lancelib.manifest import Flags, ManifestFile
 from engine.message import Message, Reason
 from engine.outcome import Refusal
+from engine.safety import compatibility
+
+LOOK_BACK = 256  # versions, among which a newer writer of an unstable format is looked for
 
 
 def too_new(why: str) -> Refusal:
@@ -22,9 +29,66 @@ def too_new(why: str) -> Refusal:
 
 
 @functools.cache
-def accepted_flags() -> int:
+def measured() -> dict[str, Any]:
     """In the source tree the file is a link. A worker writes its own copy there."""
-    return sum(1 << bit for bit in json.loads(Path(__file__).with_suffix(".json").read_text())["flags"])
+    return dict(json.loads(Path(__file__).with_suffix(".json").read_text()))
+
+
+@functools.cache
+def accepted_flags() -> int:
+    return sum(1 << bit for bit in measured()["flags"])
+
+
+def check_table(job: Job, ds: LanceDataset) -> None:
+    """Refuse a table whose newest version this pylance would misread, or write in a way that its application does."""
+    check_flags(manifest.flags(ds))
+    head = manifest.of(ds)
+    name = unstable_format(head)
+    if not name:
+        return
+    check_older(name, min(release_of(head), compatibility.reader(job.request)))
+    earlier = [ref["version"] for ref in ds.version_refs() if ref["version"] < ds.version][-LOOK_BACK:]
+
+    def check_version(version: int) -> None:
+        with contextlib.suppress(FileNotFoundError, LookupError, TypeError, ValueError):  # it is gone, or damaged
+            path, stored = manifest.stored(job.table, version)
+            check_newer(stored, path)
+
+    check_newer(head, "the table")
+    list(job.table.files.each(earlier, check_version))  # a commit of another program may have followed its files
+
+
+def unstable_format(stored: ManifestFile) -> str:
+    """Return a version of the file format that a manifest uses, if each release of Lance changes it under that name."""
+    names = {dict(protobuf.fields(stored.fields.get(manifest.DATA_FORMAT, b""))).get(2, b"").decode()}
+    if stored.flags.reader & manifest.MIXED_FILE_FORMATS:
+        files = (file for fragment in stored.fragments() for file in protobuf.repeated(fragment, manifest.FILES))
+        described = (dict(protobuf.fields(file)) for file in files)
+        names |= {f"{file.get(manifest.FILE_MAJOR, 0)}.{file.get(manifest.FILE_MINOR, 0)}" for file in described}
+    return min(names.intersection(measured()["unstable"]), default="")
+
+
+def release_of(stored: ManifestFile) -> compatibility.Version:
+    """Return the Lance that has written a manifest. One that does not say counts as ours."""
+    release = re.match(r"\d+\.\d+", stored.writer)
+    return compatibility.version(release[0] if release else pin.PYLANCE)
+
+
+def check_newer(stored: ManifestFile, where: str) -> None:
+    if release_of(stored) > compatibility.version(pin.PYLANCE) and (name := unstable_format(stored)):
+        why = f"{where} has the unstable file format {name} as Lance {stored.writer} writes it"
+        raise too_new(f"{why}, which pylance {lance.__version__} may misread")
+
+
+def check_older(name: str, release: compatibility.Version) -> None:
+    """Refuse an unstable format, if there is one, for an older application."""
+    if name and release < compatibility.version(pin.PYLANCE):
+        raise Refusal(
+            Reason.READER_TOO_OLD,
+            f"the table has the unstable file format {name}, which differs between its application's Lance "
+            f"{'.'.join(map(str, release))} and pylance {lance.__version__}",
+            "copy its rows into a table with a stable format",
+        )
 
 
 def check_flags(flags: Flags, where: str = "the table") -> None:
@@ -35,8 +99,9 @@ def check_flags(flags: Flags, where: str = "the table") -> None:
 
 
 def check_manifest(path: str, stored: ManifestFile) -> None:
-    """Refuse a version of which it is not known which files it needs."""
+    """Refuse a version of which it is not known which files it needs. For blobs, only its rows tell that."""
     check_flags(stored.flags, path)
+    check_newer(stored, path)
     if manifest.FRAGMENT_TREE in stored.fields:
         raise too_new(f"{path} lists its fragments in other files")
 

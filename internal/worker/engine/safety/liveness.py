@@ -15,10 +15,12 @@ from datetime import timedelta
 from lance import LanceDataset
 
 from engine.job import Job
-from engine.lancelib import managed, manifest
+from engine.lancelib import managed, manifest, refs
+from engine.lancelib.clocks import Dates
 from engine.lancelib.files import Entry
 from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.references import MANIFEST, References
+from engine.lancelib.refs import Ref
 from engine.lancelib.table import Table
 from engine.message import TABLE, lancemaster
 from engine.outcome import Failure, Outcome
@@ -31,9 +33,11 @@ OF_LANCE = re.compile(
     | (data|data/[^/]+|_blobs|_deletions|_transactions|_versions)/(\.tmp[^/]+ | [^/]+\#\d+)""",
     re.VERBOSE,
 )
-# Of the table, of a branch, or of a table inside it, which may be a clone. A MemWAL's own tables borrow nothing.
+MEM_WAL = re.compile(r"_([^/]+_)?mem_wal/")  # the folder of a MemWAL, which has an id from Lance 15 on
+# Of the table, of a branch, or of a table inside it, which may be a clone. A MemWAL's own tables borrow only blobs.
 ANY_MANIFEST = re.compile(
-    r"(?!_mem_wal/|_lancemaster)(?P<folder>.+/)?_versions/(?P<detached>d)?(?P<number>\d+)\.manifest(?P<staged>-[^/]+)?"
+    rf"(?!{MEM_WAL.pattern}|_lancemaster)"
+    r"(?P<folder>.+/)?_versions/(?P<detached>d)?(?P<number>\d+)\.manifest(?P<staged>-[^/]+)?"
 )
 # What a sync tool or a person has made of a manifest. It may be another machine's commit of that version.
 COPY = re.compile(r"(tree/.+/)?_versions/(?!d?\d+\.manifest($|[-#]))[^./][^/]*\.manifest[^/]*")
@@ -49,18 +53,18 @@ def unit(path: str) -> str:
     return path.removesuffix(".lance")
 
 
-def pinned(ds: LanceDataset) -> set[int]:
+def roots(table: Table) -> list[Ref]:
+    """Read the tags and the branches. A damaged one may need any version."""
+    found = refs.read_all(table.files)
+    if damaged := next((ref for ref in found if not ref.content), None):
+        why = f"{table.uri}/{damaged.path} is damaged, so it is not known which version the {damaged.kind} needs"
+        raise Failure(Outcome.DAMAGED, why).then("see what can be done with", lancemaster("repair", TABLE))
+    return found
+
+
+def pinned_versions(table: Table) -> set[int]:
     """Return the versions that tags name, and those at which branches begin."""
-    return tagged(ds) | forks(ds)
-
-
-def tagged(ds: LanceDataset) -> set[int]:
-    versions = {tag["version"] for tag in ds.tags.list().values() if not tag.get("branch")}
-    return {version for version in versions if version < manifest.DETACHED}
-
-
-def forks(ds: LanceDataset) -> set[int]:
-    return {branch["parent_version"] for branch in ds.branches.list().values() if not branch["parent_branch"]}
+    return {ref.on_main for ref in roots(table)} - {0}
 
 
 @dataclass(frozen=True)
@@ -92,6 +96,7 @@ class Liveness:
         self._named: set[str] = set()
         self._other_roots: set[str] = set()  # manifests
         self._managed_blobs = False
+        self.logs = sorted({folder[0] for folder in map(MEM_WAL.match, files) if folder})  # of MemWALs
         self.blobs = managed.BlobReferences(job.table, files)  # of the roots
         self.ds = self._read_versions()
         self.retired_earlier = frozenset(self.retired)  # so their files may be gone
@@ -117,7 +122,7 @@ class Liveness:
             raise Failure(Outcome.CONFLICT, "the table was replaced while its versions were read", retry=True)
         self._count_versions()
         self.going &= self.manifests.keys()
-        self.keep(pinned(self.ds) if self.going else ())
+        self.keep(pinned_versions(self.table) if self.going else ())
         return self.ds
 
     def _count_versions(self) -> None:
@@ -173,7 +178,17 @@ class Liveness:
         return unit(path) in self._alive
 
     def is_alive(self, path: str) -> bool:
-        return self.is_named(path) or (path.endswith(".blob") and self.blobs.may_need(path))
+        return self.is_named(path) or self.may_be_logged(path) or (path.endswith(".blob") and self.blobs.may_need(path))
+
+    def may_be_logged(self, path: str) -> bool:
+        """Say whether a row that a MemWAL has acknowledged may need a file.
+
+        From Lance 17 on, its blobs lie among the table's. No flag says so, and no version names them before a merge.
+        """
+        return bool(self.logs) and path.startswith(managed.FOLDER)
+
+    def dates(self) -> Dates:
+        return self._references.dates()
 
     def dead(self) -> tuple[list[Entry], list[Entry]]:
         """Return the files that only the versions which go have named, and those that no version names."""

@@ -41,7 +41,9 @@ def expired(job: Job, live: Liveness, unnamed: list[Entry], retention: timedelta
 def may_lack_a_version(job: Job, live: Liveness) -> bool:
     """Say whether a manifest is lost. A repair, a tag or a clone may need its files."""
     newest = max(live.manifests)
-    needed = liveness.tagged(live.ds) | (set(job.request.get("keep_versions", [])) - liveness.forks(live.ds))
+    roots = liveness.roots(job.table)
+    tagged, forks = ({ref.on_main for ref in roots if ref.kind == kind} - {0} for kind in ("tag", "branch"))
+    needed = tagged | (set(job.request.get("keep_versions", [])) - forks)
     return manifest.hinted(job.table.files) > newest or not needed.issubset(live.manifests)
 
 

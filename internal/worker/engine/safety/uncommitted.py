@@ -22,12 +22,14 @@ from engine.outcome import Failure
 from engine.protocol import Interruption
 from engine.safety.activity import DELETION_NAME, ROW_CHANGES, Activity, Kind
 from engine.safety.diskwatch import open_elsewhere
+from engine.safety.uploads import Uploads
 
 SUFFIXES = (".lance", ".idx", ".arrow", ".bin")  # of the files that Lance writes
 SILENCE = 3600  # seconds without a new file, after which their writer counts as dead
 ABANDONED = 86_400  # seconds, also for a file that seems to be open: network file systems cannot tell
 LEFT_OVER = 120  # seconds, after which a file that later commits have passed counts as a leftover
 REPEATS = 8  # appends after a file, among which its repetition is looked for
+ALIKE = 0.02  # by which the sizes of two large files with the same rows differ at most
 RETRIED = 35  # seconds after a lost attempt, within which Lance commits an update or gives up
 
 
@@ -38,6 +40,7 @@ class Uncommitted:
         """`own` has the files and index segments of this job."""
         self.activity, self.table = activity, activity.table
         self._own = own
+        self._uploads = Uploads(activity)
         self._interrupted = interrupted
         self._settled: set[str] = set()  # data files that no sync is bringing
         self._unnamed: set[str] = set()  # by any version, when that was checked
@@ -53,7 +56,7 @@ class Uncommitted:
         known = self._own.union(
             *named.values(), (f"_indices/{s.uuid}" for d in ds.describe_indices() for s in d.segments)
         )
-        since = max(now - SILENCE, activity.last(Kind.REPLACEMENT, Kind.COLUMNS))  # those fail all earlier writes
+        since = activity.last(Kind.REPLACEMENT, Kind.COLUMNS)  # those fail all writes that have begun
         unnamed = [
             file
             for folder in ("data", "_deletions", "_indices")
@@ -65,11 +68,13 @@ class Uncommitted:
             for file in unnamed
             if file.path.endswith(SUFFIXES) and file.modified > since and not self._is_left(file)
         ]
+        whole = [file for file in whole if self._uploads.completed(file, now) > now - SILENCE]
         deletions = [file for file in whole if is_pending_deletion(file, named)]
         data = self._data(whole, now, beside_batches)
         found = self._never_committed(deletions, activity.last(Kind.OTHER), now)  # a repair brings back earlier ones
         found += self._never_committed(data, max(activity.last(*Kind), now - LEFT_OVER), now)
         found += self._indexes(whole, now)
+        self._uploads.remember(found)
         temporary = [file for file in unnamed if is_temporary(file) and file.modified > now - ABANDONED]
         found += [file for file in temporary if self._is_written(file, now, patience)]
         return sorted(found, key=activity.begun)
@@ -96,21 +101,27 @@ class Uncommitted:
         times = [write.at for write in updates]
         rows_changed = activity.last(*ROW_CHANGES)
 
+        def completed(file: Entry) -> float:
+            return self._uploads.completed(file, now)
+
         def was_retried(file: Entry) -> bool:
-            """A second attempt writes the same rows. Beside batch statements, only a file of that size shows it."""
-            later = updates[bisect.bisect_left(times, file.modified) : bisect.bisect(times, file.modified + RETRIED)]
-            if not beside_batches:
+            """A second attempt writes the same rows. Beside batch statements, only a file of that size shows it.
+
+            Many updates may land during a long upload, so that needs a file of about its size.
+            """
+            later = updates[bisect.bisect_left(times, file.modified) : bisect.bisect(times, completed(file) + RETRIED)]
+            if not beside_batches and completed(file) == file.modified:
                 return bool(later)
             sizes = (activity.files[path].size for w in later for path in w.new_files if path in activity.files)
-            return file.size in sizes
+            return any(abs(size - file.size) <= (0 if beside_batches else ALIKE * file.size) for size in sizes)
 
         def survives_commits(file: Entry) -> bool:
             """A backfill does not. Whole rows are most likely those of a failed append, or of a lost optimize()."""
             has_whole_rows = self._columns_of(file) == set(activity.ds.schema.names)
-            is_leftover = has_whole_rows and not beside_batches and file.modified < now - LEFT_OVER
-            return not self.adds_columns(file) and not is_leftover
+            is_passed = completed(file) <= rows_changed and completed(file) < now - LEFT_OVER
+            return not self.adds_columns(file) and not (has_whole_rows and is_passed and not beside_batches)
 
-        found = [f for f in files if is_data(f) and f.modified > activity.horizon and not activity.is_offered(f.path)]
+        found = [f for f in files if is_data(f) and completed(f) > activity.horizon and not activity.is_offered(f.path)]
         found = [file for file in found if not was_retried(file) and not self._was_repeated(file)]
         return [file for file in found if file.modified > rows_changed or survives_commits(file)]
 
@@ -137,13 +148,15 @@ class Uncommitted:
         """A build fails after a compaction. After another index commit, silence suggests that it has lost to that."""
         activity = self.activity
         indexed = max((write.at for write in activity.writes if write.indexes), default=0)
-        since = max(activity.horizon, activity.last(Kind.REWRITE), min(indexed, now - LEFT_OVER))
+        since = max(activity.horizon, min(indexed, now - LEFT_OVER))
+        compacted = activity.last(Kind.REWRITE)
         named = [write.indexes for write in activity.writes if write.indexes]
-        young = [file for file in files if file.path.startswith("_indices/") and file.modified > since]
+        young = [file for file in files if file.path.startswith("_indices/") and file.modified > compacted]
+        young = [file for file in young if self._uploads.completed(file, now) > since]
         young = [file for file in young if (uid := segment_of(file)) and not any(uid in one for one in named)]
         with contextlib.suppress(Failure):  # a manifest is damaged or gone, so they still count
-            if young and activity.is_copy:  # the index of an old version is young too, and its transaction may be gone
-                self._look_up({folder_of(file) for file in young})
+            # After a copy or a long upload, the index of an old version is young too, and its transaction may be gone.
+            self._look_up({folder_of(file) for file in young if file.modified <= since or activity.is_copy})
         return [file for file in young if folder_of(file) not in self._own]
 
     def _is_written(self, file: Entry, now: float, patience: float) -> bool:

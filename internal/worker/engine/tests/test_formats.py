@@ -93,6 +93,7 @@ def test_the_master_knows_which_formats_this_pylance_accepts(edited):
     measured = {
         "flags": [bit for bit in range(64) if accepts_flag(edited, bit)],
         "data": [version for version in VERSIONS if accepts_data_format(edited, version)],
+        "unstable": [lance.write_dataset(ROW, "memory://next", data_storage_version="next").data_storage_version],
         "indexes": index_versions(edited),
     }
     if os.environ.get("REWRITE"):

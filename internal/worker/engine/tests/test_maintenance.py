@@ -16,7 +16,7 @@ from engine import operations
 from engine.lancelib import errors
 from engine.lancelib.references import References
 from engine.lancelib.table import Table
-from engine.maintenance import cleanup, tiers
+from engine.maintenance import tiers
 from engine.outcome import Outcome, size
 from engine.protocol import Supervisor
 from engine.safety import formats
@@ -165,16 +165,14 @@ def test_cleanup_keeps_what_jobs_need(uri, monkeypatch):
 def test_cleanup_keeps_what_was_the_newest_within_the_time(uri, monkeypatch):
     for _ in range(3):
         append(uri)
-    ds = lance.dataset(uri)
-    written = [v["timestamp"].astimezone() for v in ds.versions()]
-    expired = cleanup.expired_versions
     read = References(Table(uri, None), {}, formats.check_manifest)
-    read.read(ds)
-    assert expired(read, written[2]) == {1, 2}
-    assert expired(read, written[2] - timedelta(microseconds=1)) == {1}
-    assert expired(read, written[0] - timedelta(days=1)) == set()
-    monkeypatch.setattr(cleanup, "expired_versions", lambda found, _: expired(found, written[1]))
-    assert keep(uri, "CLEANUP")["outcome"] == Outcome.DONE
+    read.read(lance.dataset(uri))
+    written, expired = read.stamps, read.dates().replaced_before
+    assert expired(written[3]) == {1, 2}
+    assert expired(written[3] - 1e-6) == {1}
+    assert expired(written[1] - 86_400) == set()
+    monkeypatch.setattr(time, "time", lambda: written[2] + WEEK + 1e-5)
+    assert keep(uri, "CLEANUP", older_than_ms=1000 * WEEK)["outcome"] == Outcome.DONE
     assert versions(uri) == [2, 3, 4]
 
 

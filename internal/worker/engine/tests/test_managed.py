@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import uuid
 from pathlib import Path
 
 import lance
@@ -13,6 +14,7 @@ from lance.fragment import write_fragments
 from engine.lancelib import fields, manifest
 from engine.lancelib.managed import BlobReferences
 from engine.lancelib.table import Table
+from engine.outcome import Outcome
 from engine.tests.test_maintenance import keep, versions
 
 MANAGED = {"lance.blob.managed": "true"}
@@ -116,3 +118,58 @@ def test_a_data_file_is_read_again_only_for_further_rows(tmp_path, monkeypatch, 
     blobs.add(manifest.stored(table, version)[0] for version in versions(ds.uri)[-3:][::order])
     assert [blobs.names(path) for path in table.files.under("_blobs")] == [True] * 3
     assert (len(scans), blobs.unreadable) == (reads, {})
+
+
+def with_mem_wal(folder: Path, legacy: bool = False) -> tuple[lance.LanceDataset, Path]:
+    """Make a table whose MemWAL has a logged row. Return its folder too, which had no id before Lance 15."""
+    key = pa.field("id", pa.int64(), False, {"lance-schema:unenforced-primary-key": "true"})
+    ds = lance.write_dataset(pa.table([[1]], pa.schema([key])), folder / "logged")
+    ds.insert(ds.head(1), mode="overwrite")
+    ds.initialize_mem_wal()
+    with ds.mem_wal_writer(str(uuid.uuid4())) as writer:
+        writer.put(ds.head(1))
+    (log,) = Path(ds.uri).glob("_*_mem_wal")
+    return ds, log.rename(log.with_name("_mem_wal")) if legacy else log
+
+
+@pytest.mark.parametrize("flushed", [False, True])
+@pytest.mark.parametrize("legacy", [False, True])
+def test_the_blobs_that_a_mem_wal_may_need_stay(tmp_path, legacy, flushed):
+    ds, log = with_mem_wal(tmp_path, legacy)
+    for table in [] if flushed else list(log.glob("*/*_gen_*")):
+        shutil.rmtree(table)
+    blob = Path(ds.uri, "_blobs", f"{uuid.uuid4()}.blob")  # where Lance 17 puts it
+    blob.parent.mkdir()
+    blob.write_bytes(b"acknowledged")
+    ended = keep(ds.uri, "CLEANUP", orphan_age_ms=0)
+    assert (blob.exists(), 1 in versions(ds.uri), f"delete {log.name}/" in ended["message"]) == (True, False, True)
+    shutil.rmtree(log)
+    keep(ds.uri, "CLEANUP", orphan_age_ms=0)
+    assert not blob.exists()
+
+
+def test_so_do_those_that_a_removed_version_had(tmp_path):
+    ds = blob_table(tmp_path)
+    shutil.copytree(
+        with_mem_wal(tmp_path)[1], Path(ds.uri, "_c2ba4b67_mem_wal"), ignore=shutil.ignore_patterns("*_gen_*")
+    )
+    ds.delete("id = 1")
+    keep(ds.uri, "CLEANUP")
+    assert (1 in versions(ds.uri), stored_blobs(ds.uri)) == (False, [0, 1, 2])
+
+
+def test_a_manifest_that_a_mem_wal_is_writing_stops_no_cleanup(tmp_path):
+    ds, log = with_mem_wal(tmp_path)
+    next(log.rglob("*.manifest")).write_bytes(b"")
+    assert (keep(ds.uri, "CLEANUP")["outcome"], 1 in versions(ds.uri)) == (Outcome.DONE, False)
+
+
+def test_an_erasure_does_not_take_them_for_orphans(tmp_path):
+    ds, log = with_mem_wal(tmp_path)
+    blob = f"_blobs/{uuid.uuid4()}.blob"
+    Table(ds.uri, None).files.write(blob, b"acknowledged")
+    ds.delete("id = 1")
+    keep(ds.uri, "COMPACT", erasure_json="{}")
+    ended = keep(ds.uri, "CLEANUP", erasure_json="{}", orphan_age_ms=0)
+    (held,) = (notice.detail for notice in ended["notices"] if notice.code == "NOT_ERASED")
+    assert (held.startswith("no cleanup deletes"), blob in held, log.name in held) == (True, True, True)

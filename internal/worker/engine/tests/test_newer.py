@@ -27,6 +27,7 @@ from engine.tests.damages import (
     job,
     manifests,
     plain,
+    rows,
     run,
     undo,
     verify,
@@ -35,6 +36,8 @@ from engine.tests.damages import (
 UNKNOWN = 1 << 40
 FUTURE = 90  # is added to the version of an index's format
 NEWER = protobuf.delimited(1, b"lance") + protobuf.delimited(2, f"{pin.major(pin.PYLANCE) + 1}.0.0".encode())
+OLDER = protobuf.delimited(1, b"lance") + protobuf.delimited(2, f"{pin.major(pin.PYLANCE) - 1}.0.3".encode())
+UNSTABLE = protobuf.delimited(1, b"lance") + protobuf.delimited(2, b"2.3")
 KINDS = ["CREATE", "REPLACE", "DROP", "OPTIMIZE", "COMPACT", "CLEANUP", "CHECK", "VERIFY", "REPAIR"]
 
 
@@ -65,6 +68,7 @@ NOVELTIES = {
     "writer flag": lambda stored: stored.with_flags(Flags(writer=UNKNOWN)),
     "file format": lambda stored: stored.with_fields({manifest.DATA_FORMAT: protobuf.delimited(2, b"9.9")}),
     "column type": with_new_column_type,
+    "unstable format": lambda stored: stored.with_fields({manifest.DATA_FORMAT: UNSTABLE, manifest.WRITER: NEWER}),
 }
 
 
@@ -83,10 +87,10 @@ def ended(uri: str, mutation: str, **more) -> dict:
     return run(job(uri, mutation, index_name=index, **more))
 
 
-def assert_refused(uri: str, mutation: str, **more) -> None:
+def assert_refused(uri: str, mutation: str, reason: Reason = Reason.LANCE_TOO_NEW, **more) -> None:
     before = digests(uri)
     result = ended(uri, mutation, **more)
-    assert (result["outcome"], result.get("reason"), result["retry"]) == (Outcome.REFUSED, Reason.LANCE_TOO_NEW, False)
+    assert (result["outcome"], result.get("reason"), result["retry"]) == (Outcome.REFUSED, reason, False)
     assert digests(uri) == before
 
 
@@ -95,6 +99,34 @@ def test_each_job_is_refused_and_leaves_no_file(indexed, novelty):
     edit(manifests(indexed)[:1], NOVELTIES[novelty])
     for mutation in KINDS:
         assert_refused(indexed, mutation)
+
+
+def unstable(uri: str, writers: list[bytes | None], table_format: str = "2.3") -> None:
+    """Give a table a version for each writer. All but the first add a file in the unstable format."""
+    plain(uri, data_storage_version=table_format)
+    for number in range(1, len(writers)):
+        lance.write_dataset(rows(1000 * number, 10), uri, mode="append", data_storage_version="2.3")
+    for file, writer in zip(reversed(manifests(uri)), writers, strict=True):
+        edit([file] if writer else [], lambda stored, writer=writer: stored.with_fields({manifest.WRITER: writer}))
+
+
+@pytest.mark.parametrize(("writers", "table_format", "reason"), [
+    ([None, NEWER], "2.3", Reason.LANCE_TOO_NEW),
+    ([None, NEWER], "2.2", Reason.LANCE_TOO_NEW),
+    ([NEWER, None], "2.3", Reason.LANCE_TOO_NEW),
+    ([OLDER, OLDER], "2.3", Reason.READER_TOO_OLD),  # Lance 14 cannot read what 15 writes
+])  # fmt: skip
+def test_an_unstable_format_of_another_release_is_refused(tmp_path, writers, table_format, reason):
+    unstable(str(tmp_path), writers, table_format)
+    for mutation in ("CREATE", "COMPACT", "CLEANUP", "VERIFY", "REPAIR"):
+        assert_refused(str(tmp_path), mutation, reason)
+
+
+def test_an_unstable_format_is_maintained_once_the_application_has_our_release(tmp_path):
+    unstable(str(tmp_path), [OLDER, None])
+    assert_refused(str(tmp_path), "COMPACT", Reason.READER_TOO_OLD, oldest_reader="lance-14.0")
+    for mutation in ("COMPACT", "VERIFY", "CLEANUP"):
+        assert ended(str(tmp_path), mutation)["outcome"] == Outcome.DONE
 
 
 def test_no_repair_goes_back_to_a_version_with_an_unknown_writer_flag(indexed):

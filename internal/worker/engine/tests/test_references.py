@@ -33,7 +33,7 @@ def ours(uri: str) -> dict[int, tuple]:
     read = References(table, table.files.inventory(ds), formats.check_manifest)
     read.read(ds)
     found = {}
-    for version, time in read.committed.items():
+    for version, time in read.stamps.items():
         # Lance lists the files of an index, and the fixtures lack some.
         paths = [path for path in read.paths([version]) if not path.startswith("_indices/") or Path(uri, path).exists()]
         found[version] = time, set(map(unit, paths))
@@ -45,7 +45,9 @@ def of_lance(uri: str) -> dict[int, tuple]:
     units = defaultdict(set)
     for row in ds.tracked_files().read_all().to_pylist():
         units[row["version"]].add(unit(row["path"] if "/" in row["path"] else f"data/{row['path']}"))
-    return {v["version"]: (v["timestamp"].astimezone(), units[v["version"]]) for v in ds.versions()}
+    return {
+        v["version"]: (pytest.approx(v["timestamp"].timestamp(), abs=1e-5), units[v["version"]]) for v in ds.versions()
+    }
 
 
 def play(uri: str, seed: int, **layout) -> None:
