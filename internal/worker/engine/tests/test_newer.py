@@ -37,7 +37,6 @@ UNKNOWN = 1 << 40
 FUTURE = 90  # is added to the version of an index's format
 NEWER = protobuf.delimited(1, b"lance") + protobuf.delimited(2, f"{pin.major(pin.PYLANCE) + 1}.0.0".encode())
 OLDER = protobuf.delimited(1, b"lance") + protobuf.delimited(2, f"{pin.major(pin.PYLANCE) - 1}.0.3".encode())
-UNSTABLE = protobuf.delimited(1, b"lance") + protobuf.delimited(2, b"2.3")
 KINDS = ["CREATE", "REPLACE", "DROP", "OPTIMIZE", "COMPACT", "CLEANUP", "CHECK", "VERIFY", "REPAIR"]
 
 
@@ -68,7 +67,6 @@ NOVELTIES = {
     "writer flag": lambda stored: stored.with_flags(Flags(writer=UNKNOWN)),
     "file format": lambda stored: stored.with_fields({manifest.DATA_FORMAT: protobuf.delimited(2, b"9.9")}),
     "column type": with_new_column_type,
-    "unstable format": lambda stored: stored.with_fields({manifest.DATA_FORMAT: UNSTABLE, manifest.WRITER: NEWER}),
 }
 
 

@@ -131,7 +131,9 @@ def test_no_commit_has_the_tables_own_cleanup_remove_a_tagged_version(uri, kind,
     name = tag(uri, kind)
     overwrite(uri)
     lance.dataset(uri).optimize.enable_auto_cleanup({"interval": 5, "older_than_seconds": 0})
-    assert (run(request(uri)).get("reason"), lance.dataset(uri, name).to_table().num_rows) == (reason, ROWS)
+    ended = run(request(uri))
+    assert (ended["outcome"], ended.get("reason")) == (Outcome.REFUSED if reason else Outcome.DONE, reason)
+    assert lance.dataset(uri, name).to_table().num_rows == ROWS
     if reason:
         lance.dataset(uri).tags.update(name, 1)  # as the refusal advises
         assert (run(request(uri))["outcome"], 1 in versions(uri)) == (Outcome.DONE, True)

@@ -101,8 +101,8 @@ def test_a_cleanup_keeps_the_version_that_its_writer_has_read(lake):
     upload(lake, payload(LARGE), 3 * HOUR)
     for value in "12":
         lake.open().update_config({"owner": value})
-    lake.job("CLEANUP")
-    assert 3 in lake.versions()
+    assert "is not committed yet" in lake.job("CLEANUP")["message"]
+    assert lake.versions()[-3:] == [3, 4, 5]
 
 
 def test_a_repair_knows_the_large_file_of_a_lost_commit(lake):
