@@ -216,7 +216,8 @@ def clean(table: Path, reader: str = "") -> None:
     }
     # Lance's own cleanup fails on such a tag, and keeps a version from such a clock.
     is_misread = "accented" in table.name or "clock-ahead" in table.name
-    with contextlib.nullcontext([]) if is_misread else opinion.disputed(table) as disputed:
+    unasked: contextlib.AbstractContextManager[list[str]] = contextlib.nullcontext([])
+    with unasked if is_misread else opinion.disputed(table) as disputed:
         result = operations.run(request, Supervisor())
     assert not disputed, (table, disputed)
     assert result["outcome"] in ("done", "nothing_to_do"), (table, result)
