@@ -1,10 +1,11 @@
 ##@ Robustness of tables
 
 HISTORY_CLIENTS := $(addprefix $(BIN)/twins/lancedb-,$(LANCEDB_PYTHON) 0.41.0 0.33.0 0.30.0)
+OLD_BLOB_CLIENT := $(BIN)/twins/lancedb-0.34.0
 NODE_CLIENT := $(BIN)/twins/node-$(LANCEDB_NODE)
 TWINS := $(addprefix $(BIN)/twins/lancedb-,$(LANCEDB_PYTHON) 0.30.0 $(if $(LONG),0.33.0 0.25.3 0.21.2))
 
-# A mix is played with the releases among its prerequisites. docs/contributing/robustness.md has the options.
+# A mix is played with the releases among its normal prerequisites. docs/contributing/robustness.md has the options.
 MIX = $(call MODULE,$(LANCEMASTER_PYTHON)) robustness $(1) $(patsubst $(BIN)/twins/%/done,%,$(filter %/done,$^))
 MIX_OPTIONS = $(if $(N),--count $(N)) $(if $(MASTERS),--masters $(MASTERS)) $(if $(SEED),--seed $(SEED)) --only '$(ONLY)' \
 	--engine '$(ENGINE)' --replay '$(REPLAY)' $(if $(KEEP_GOING),--keep-going) $(if $(VERBOSE),--verbose)
@@ -14,7 +15,7 @@ PROGRAMS := $(if $(MASTERS)$(REPLAY),build $(BIN)/tools/versitygw)
 histories: pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) $(NODE_CLIENT)/done ## Random writes, jobs, races, damage, repair and erasure against a model; N=200, MASTERS=n, SEED=n, REPLAY=steps (npm)
 	@$(call MIX,histories) $(MIX_OPTIONS)
 
-compactions: pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) $(NODE_CLIENT)/done ## Writes and kills at every stage of a compaction; N=200, MASTERS=n, SEED=n (npm)
+compactions: pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) $(NODE_CLIENT)/done | $(OLD_BLOB_CLIENT)/done ## Writes and kills at every stage of a compaction; N=200, MASTERS=n, SEED=n (npm)
 	@$(call MIX,compactions) $(MIX_OPTIONS)
 
 erasures: pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) ## Erase from every type of column and index, and decode every file; N=200, SEED=n
@@ -26,10 +27,10 @@ twins: build pylance $(TWINS:=/done) ## Maintained tables against untouched copi
 repairs: build pylance $(BIN)/tools/versitygw $(TWINS:=/done) ## Damage and repair each kind of file, in releases of LanceDB; ONLY=regexp, LONG=1
 	@$(call MIX,repairs) $(MIX_OPTIONS) --keep-going
 
-pinned: pylance $(HISTORY_CLIENTS:=/done) ## The histories that have found faults; ENGINE=revision, ONLY=regexp
+pinned: pylance $(HISTORY_CLIENTS:=/done) | $(OLD_BLOB_CLIENT)/done ## The histories that have found faults; ENGINE=revision, ONLY=regexp
 	@$(call MIX,pinned) $(MIX_OPTIONS) --keep-going
 
-pinned-faults: pylance $(HISTORY_CLIENTS:=/done) ## Check that each still fails on the release that had its fault (full git history)
+pinned-faults: pylance $(HISTORY_CLIENTS:=/done) | $(OLD_BLOB_CLIENT)/done ## Check that each still fails on the release that had its fault (full git history)
 	for commit in $$(sed -n 's/^\[.* \(.*\)]$$/\1/p' internal/test/robustness/mixes/pinned.txt); do \
 		output=$$($(call MIX,pinned) --keep-going --only $$commit --engine $$commit 2>&1) || true; \
 		! grep 'the harness meets' <<<"$$output" && grep -E '^pinned: ([0-9]+) played, 0 excused, \1 failed' <<<"$$output" || { echo "$$output"; exit 1; }; \

@@ -20,6 +20,7 @@ from robustness.values import Row
 
 MEASURED = Path(__file__).parents[1] / "compatibility/measured"
 RETRIES_DELETES = (0, 25)  # the first lancedb that does so
+RIGHT_PARTIAL_UPSERTS = (0, 32)  # of a column with a full-text index
 FOLDERS = {
     "data": "data",
     "deletion": "_deletions",

@@ -3,12 +3,19 @@
 import re
 from argparse import Namespace
 from collections import Counter
+from types import SimpleNamespace
+from typing import Any
 
+import lance
 import pytest
 
+from robustness import Failed
+from robustness.checks import omissions
 from robustness.history import Taken
 from robustness.mixes import MIXES
+from robustness.model import Model
 from robustness.runner import untouched
+from robustness.values import Row
 from robustness.verdict import objections
 
 DEMANDS = [(name, outcome) for name, mix in MIXES.items() for outcome in mix.least]
@@ -45,6 +52,28 @@ def test_the_demands_grow_with_the_run():
 
 def test_too_many_excuses_fail_a_run():
     assert "excused" in judged("histories", dict(MIXES["histories"].least), excused=16)
+
+
+def leave_out(code: str, columns: str, indexed: dict[str, str], release: str = "8.0.0") -> None:
+    model = Model(schema={("column", name): "" for name in columns.split()}, indexed=indexed, written={Row(3, 2)})
+    table: Any = SimpleNamespace(model=model, lance=release, outcomes=[])
+    notices = [{"code": code, "severity": "warning"}]
+    omissions.explained(table, {"mutation": "COMPACT", "outcome": "done", "message": "", "notices": notices})
+
+
+@pytest.mark.parametrize(
+    ("code", "cause", "other"),
+    [
+        ("NOT_COMPACTABLE", ("shapes", {}), ("labels", {})),
+        ("NOT_COMPACTABLE", ("shot", {}), ("shot", {}, lance.__version__)),
+        ("PREVIEW_FAILED", ("caption", {"caption": "FM"}), ("shapes text", {"text": "INVERTED"})),
+        ("RECALL_LOW", ("vector", {"vector": "IVF_PQ"}), ("vector", {"vector": "IVF_FLAT"})),
+    ],
+)
+def test_a_job_leaves_something_out_only_for_a_cause(code, cause, other):
+    leave_out(code, *cause)
+    with pytest.raises(Failed, match="without a cause"):
+        leave_out(code, *other)
 
 
 def test_nothing_stands_in_for_our_maintenance_on_the_twin():

@@ -33,6 +33,26 @@ OPTIONAL = {
     "blob": lance.blob_field("blob", inline_size_threshold=1000, dedicated_size_threshold=50_000),
 }
 MARKED = {"text", "vector", *OPTIONAL}  # their values can be recognized in any file
+SHAPE = pa.struct({"rings": pa.list_(pa.list_(pa.int32())), "kind": pa.string()})
+# Lance mishandles the NULLs of these columns when it rewrites or indexes them, in the application too.
+FRAGILE = {
+    "shapes": pa.field("shapes", pa.list_(SHAPE)),
+    "still": lance.blob_field("still"),
+    "shot": pa.field("shot", pa.struct([lance.blob_field("image"), ("score", pa.int64())])),
+    "caption": pa.field("caption", pa.string()),
+}
+# Each write has the next of these among its shapes. A file with one of them is readable, but one with two may not be.
+ODD_SHAPES: tuple[list | None, ...] = (
+    [],
+    [None],
+    None,
+    [{"rings": None, "kind": "open"}],
+    [{"rings": [], "kind": None}],
+    [{"rings": [None], "kind": "open"}],
+    [{"rings": [[]], "kind": "open"}],
+    [{"rings": [[None]], "kind": "open"}],
+)
+UNWANTED = "NOT contains(caption, 'keep')"
 INDEX_TYPES = {"id": "BTREE", "kind": "BITMAP", "text": "INVERTED", "vector": "IVF_FLAT"}  # unless a step names one
 
 
@@ -94,6 +114,34 @@ def blob(row: Row) -> bytes | None:
     return marker(row, "blob") + hashlib.shake_128(row.digest("blob")).digest(size) if size else None
 
 
+def shapes(row: Row) -> list | None:
+    if row.id % 4 == 1:
+        return ODD_SHAPES[(row.seed - 1) % len(ODD_SHAPES)]
+    return [{"rings": [[row.id, row.seed], [row.id]], "kind": word(row, "shapes")}] * (1 + row.id % 2)
+
+
+def picture(row: Row, column: str) -> bytes | None:
+    """Return a small blob. Each third one is NULL, and none is empty."""
+    return marker(row, column) * (1 + row.id % 7) if (row.id + row.seed) % 3 else None
+
+
+def shot(row: Row) -> dict[str, Any] | None:
+    return {"image": picture(row, "shot"), "score": row.id + row.seed} if row.id % 5 else None
+
+
+def caption(row: Row) -> str | None:
+    """The rows of the first write have no NULLs, so an index on them is right."""
+    if row.seed > 1 and row.id % 3 == 0:
+        return None
+    return f"{'keep' if row.id % 4 else 'drop'} {word(row, 'caption')}"
+
+
+def is_unwanted(row: Row) -> bool:
+    """Say whether the filter UNWANTED selects a row. It selects no NULL."""
+    text = caption(row)
+    return text is not None and "keep" not in text
+
+
 MAKERS = {
     "kind": lambda row: (row.id + row.seed) % 2,
     "text": lambda row: f"{TEXTS[(row.id + row.write_of('text')) % len(TEXTS)]} {word(row, 'text')}",
@@ -105,6 +153,14 @@ MAKERS = {
     "meta": lambda row: {"owner": word(row, "meta"), "size": 1},
     "place": lambda row: struct.pack("<BI", 1, 1) + 2 * marker(row, "place"),
     "blob": blob,
+    "shapes": shapes,
+    "caption": caption,
+    "still": lambda row: picture(row, "still"),
+    "shot": shot,
+    # An application's scan has these in place of the last two.
+    "still_size": lambda row: len(picture(row, "still") or b""),
+    "shot_size": lambda row: len((shot(row) or {}).get("image") or b""),
+    "shot_score": lambda row: (shot(row) or {}).get("score"),
 }
 
 
@@ -118,6 +174,11 @@ def array(rows: Collection[Row], field: pa.Field) -> pa.Array:
     if field.name == "vector":
         return pa.array([vector(row, field.type.list_size) for row in rows], field.type)
     values = [value(row, field.name) for row in rows]
+    if field.name == "shot":  # pyarrow makes no extension type within a struct
+        plain = pa.array(values, pa.struct({"image": pa.large_binary(), "score": pa.int64()}))
+        images, scores = plain.flatten()
+        children = [lance.blob_array(images.to_pylist()), scores]
+        return pa.StructArray.from_arrays(children, fields=list(field.type), mask=plain.is_null())
     return lance.blob_array(values) if field.type == OPTIONAL["blob"].type else pa.array(values, field.type)
 
 
@@ -130,7 +191,7 @@ def schema(features: Iterable[str], dimension: int = DIMENSION) -> pa.Schema:
     fields = [pa.field(name, pa.int64()) for name in ("id", "seed", "note", "kind")]
     fields += [pa.field(name, pa.string()) for name in ("patches", "text")]
     fields += [pa.field("vector", pa.list_(pa.float32(), dimension))] if dimension else []
-    fields += [OPTIONAL[name] for name in features if name != "annotated"]
+    fields += [(OPTIONAL | FRAGILE)[name] for name in features if name != "annotated"]
     if "annotated" not in features:
         return pa.schema(fields)
     fields[0] = fields[0].with_metadata({"unit": "key"})

@@ -6,7 +6,7 @@ from pathlib import Path
 import lance
 
 from robustness import require
-from robustness.checks import compactions, decoding, queries
+from robustness.checks import compactions, decoding, omissions, queries
 from robustness.model import Result
 from robustness.table import Table, of_kind, release_of, tag_file
 from robustness.values import MARKED, Row, marker, rows_of, vector
@@ -65,8 +65,13 @@ def may_refuse(table: Table, said: str) -> bool:
     kind = table.model.indexed.get("vector", "")
     postponed = compactions.may_have_leftovers(table) and compactions.POSTPONED in said
     unlucky = kind.endswith("Q") and "it has a recall of" in said  # training is random
-    untrainable = kind.endswith("PQ") and len(table.model.rows) < PQ_ROWS and f"at least {PQ_ROWS} rows" in said
+    fewest = PQ_ROWS if kind.endswith("PQ") else 1
+    untrainable = len(table.model.rows) < fewest and f"at least {fewest} row" in said
     needs_training = release_of(table.lance) < OPENS_EMPTY_VECTOR_INDEXES
+    unwritable = omissions.has_fragile_rows(table) and "cannot be rewritten" in said
+    unindexable = omissions.has_fragile_index(table) and "caption_idx may have removed values" in said
+    if unwritable or unindexable:
+        return True
     return postponed or unlucky or (untrainable and needs_training) or "the table is used with Lance" in said
 
 

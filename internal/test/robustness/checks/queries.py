@@ -2,10 +2,11 @@
 
 from robustness.checks.rows import compare
 from robustness.table import Table, release_of
-from robustness.values import DIMENSION, Row, rows_of, value, vector, word
+from robustness.values import DIMENSION, UNWANTED, WORDS, Row, is_unwanted, rows_of, value, vector, word
 
 NEIGHBOURS = 40
 LONG_STOP_LIST = (9,)  # the first Lance that has it
+OLD_WORDS = 20  # that a text search asks for
 FIRST_KEY = 3  # that the filter on the id selects
 THOROUGH = {"column": "vector", "limit": 1, "nprobes": 10, "refine_factor": 1000, "ef": 1000}
 FILTERS = {  # for the value of one row
@@ -22,6 +23,15 @@ FILTERS = {  # for the value of one row
 def samples(table: Table) -> list[Row]:
     rows = sorted(table.model.rows)
     return rows[:: max(len(rows) // 2, 1)][:2] + rows[-1:]
+
+
+def old_words(table: Table) -> list[str]:
+    """Return words that no text has any more. Those of rows that were rewritten last come first."""
+    model = table.model
+    live = {row.id: row.write_of("text") for row in model.rows}
+    gone = [row for row in model.written - model.rows if live.get(row.id) != row.write_of("text")]
+    gone.sort(key=lambda row: (live.get(row.id, 0), row), reverse=True)
+    return [word(row, "text") for row in gone if row.id < WORDS][:OLD_WORDS]
 
 
 def answers(table: Table) -> None:
@@ -43,7 +53,10 @@ def answers(table: Table) -> None:
             if release_of(table.lance) < LONG_STOP_LIST:
                 compare(symptom, table.search(column=column, near="down", limit=len(rows) + 1000), owls)
             for row in samples(table)[:1]:
-                compare(symptom, table.search(column=column, near=word(row, column), limit=10), [row])
+                words = " ".join([word(row, column), *old_words(table)])
+                compare(symptom, table.search(column=column, near=words, limit=10), [row])
+        elif column == "caption":
+            compare(symptom, table.search(where=UNWANTED), filter(is_unwanted, rows))
         elif kind in ("IVF_PQ", "IVF_SQ", "IVF_RQ"):
             for row in samples(table)[:1]:
                 compare(symptom, table.search(near=vector(row).tolist(), **THOROUGH), [row])

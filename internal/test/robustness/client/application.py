@@ -7,6 +7,7 @@ from typing import Any
 import lancedb
 import lancedb.index
 import pyarrow as pa
+import pyarrow.compute as pc
 
 from robustness import meter
 from robustness.client.protocol import serve
@@ -120,10 +121,24 @@ class Application:
         if version:
             self.table.checkout(version)
         if "blob" not in self.table.schema.names:
-            return self.search()
+            return self.with_leaves(self.search())
         rows = self.search(with_row_id=True)
         blobs = self.table.fetch_blobs("blob", rows["_rowid"].to_pylist())
         return rows.drop_columns(["blob", "_rowid"]).append_column("blob", blobs)
+
+    def with_leaves(self, rows: pa.Table) -> pa.Table:
+        """Replace the columns still and shot by the sizes of their blobs, and by the score.
+
+        Lance 8 fetches no blobs, and shows a NULL one as empty. It misreads a score unless that is read alone.
+        """
+        if "still" in rows.column_names:
+            sizes = pc.struct_field(rows["still"], "size").fill_null(0)
+            rows = rows.drop_columns("still").append_column("still_size", sizes)
+        if "shot" in rows.column_names:
+            sizes = pc.struct_field(rows["shot"], ["image", "size"]).fill_null(0)
+            scores = self.search(select=["shot.score"])["shot.score"]
+            rows = rows.drop_columns("shot").append_column("shot_size", sizes).append_column("shot_score", scores)
+        return rows
 
     def search(
         self, column: str = "", near: Any = None, prefilter: bool = True, plan: bool = False, **clauses: Any

@@ -61,6 +61,7 @@ class Program:
             if job["job_id"] > table.last_job:
                 table.last_job = job["job_id"]
                 result = job["result"] | {"job_id": job["job_id"], "mutation": job["intent"]["mutation"]}
+                result["parts"] = job.get("why")
                 result.setdefault("outcome", "stopped")  # before it reached a worker
                 result["figures"] = {figure["name"]: figure["value"] for figure in result.get("figures", [])}
                 results.append(table.note(result))

@@ -8,6 +8,8 @@ from random import Random
 
 from robustness import Failed
 
+FRAGILE_SHARE = 0.2  # of the compactions
+
 
 def grammar() -> dict[str, list[str]]:
     """Return the choices of each symbol, each as often as its weight says."""
@@ -58,6 +60,9 @@ def erasures(args: Namespace) -> Iterator[tuple[str, str]]:
 def compactions(args: Namespace) -> Iterator[tuple[str, str]]:
     current, *older = args.releases
     for name, dice, driver in seeded(args):
+        if dice.random() < FRAGILE_SHARE:
+            yield name, expand("$FRAGILE; append 20" + "; $MERGING" * 3, dice).replace(";", f" {driver};", 1)
+            continue
         release = dice.choice([current] * (len(older) + 1) + older)
         own = "ANY_" if release == current else ""
         columns = dice.sample(["doc", "meta", "place", "blob"], 2) if own else []

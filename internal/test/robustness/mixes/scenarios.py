@@ -9,12 +9,11 @@ from typing import NamedTuple
 from robustness.checks.twins import QUICK_COSINE
 from robustness.mixes.drawn import expand
 from robustness.steps.life import CURRENT, MAINTAINED
-from robustness.table import release_of
+from robustness.table import RIGHT_PARTIAL_UPSERTS, release_of
 
 ROUNDS = 4  # in an epoch
 WRITES = 30  # in a round
 RIGHT_FILTERS = (0, 34)  # for older releases lancemaster builds no BITMAP and no BTREE
-RIGHT_PARTIAL_UPSERTS = (0, 32)  # of a column with a full-text index
 RIGHT_COSINE = (0, 41)  # for older ones it leaves quantized cosine indexes alone
 INDEX_FILES = {"vector": 2, "id": 2, "text": 4}
 WAYS = ("missing", "empty", "torn", "zeroed")

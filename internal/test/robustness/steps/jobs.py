@@ -9,7 +9,7 @@ from engine.lancelib import descriptions
 from engine.maintenance import tiers
 from engine.safety import compatibility, exposure
 from robustness import present, require
-from robustness.checks import cleanups, compactions, erasure, roots
+from robustness.checks import cleanups, compactions, erasure, omissions, roots
 from robustness.model import CLONE, Result, Undoable
 from robustness.steps import Trait, only_if, step
 from robustness.table import Table, tag_file
@@ -27,6 +27,7 @@ def orderly(table: Table, result: Result) -> Result:
     stranded = WITHOUT_ORIGIN in result["message"] and set(table.model.origins(CLONE)) - table.manifests().keys()
     allowed = result["outcome"] in ORDERLY or postponed or outraced or stranded or table.model.incident
     require(allowed, f"{result['mutation']} fails on a whole table", result["message"])
+    omissions.explained(table, result)
     if result["mutation"] == "COMPACT":
         compactions.landed(table, result)
     return result
@@ -77,6 +78,14 @@ def optimize_named(table: Table, column: str) -> None:
     """Optimize as a rule does that names the index of a column."""
     only_if(not table.driver.master)
     orderly(table, table.driver.job(table, "OPTIMIZE", requested_columns=[column]))
+    roots.indexes(table, set(table.model.indexed))
+
+
+@step(ANY_TIME)
+def add_segment(table: Table) -> None:
+    """Optimize as a rule does whose space budget is spent: the unindexed rows get a segment of their own."""
+    only_if(not table.driver.master)
+    orderly(table, table.driver.job(table, "OPTIMIZE", merge_floor_bytes=0))
     roots.indexes(table, set(table.model.indexed))
 
 

@@ -12,7 +12,7 @@ from robustness import reading, require, values
 from robustness.client import CallFailed
 from robustness.model import BRANCH, Root
 from robustness.steps import Trait, only_if, perform, step
-from robustness.table import Table, tag_file
+from robustness.table import RIGHT_PARTIAL_UPSERTS, Table, tag_file
 from robustness.values import Row, arrow, word
 
 PQ_ROWS = 256  # the fewest on which it trains
@@ -79,6 +79,13 @@ def partial_upsert(table: Table, place: int, count: int, column: str = "") -> No
 
 
 @step(Trait.WRITE)
+def rewrite_texts(table: Table, place: int, count: int) -> None:
+    """Upsert the texts alone, unless the release would then find rows twice by itself."""
+    only_if(table.release >= RIGHT_PARTIAL_UPSERTS)
+    partial_upsert(table, place, count, "text")
+
+
+@step(Trait.WRITE)
 def update(table: Table, place: int, count: int) -> None:
     model = table.model
     keys = keys_at(table, place, count)
@@ -109,6 +116,15 @@ def delete_extremes(table: Table) -> None:
     only_if(rows)
     largest = max(rows[-20:], key=lambda row: word(row, "remark"))
     delete_keys(table, *(row.id for row in rows if row == largest or (row.id + 1) % values.OUTLIERS == 0))
+
+
+@step(Trait.WRITE)
+def delete_unwanted(table: Table) -> None:
+    """Delete by a negated filter on the captions."""
+    model = table.model
+    only_if("caption" in model.columns())
+    table.write("delete", where=values.UNWANTED)
+    model.rewrite("delete", frozenset(row for row in model.rows if not values.is_unwanted(row)))
 
 
 @step(Trait.WRITE)
