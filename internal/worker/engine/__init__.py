@@ -6,10 +6,11 @@ erasure/         where a table has values that were deleted or overwritten
 integrity/       verify, repair and undo
 indexes/         the jobs that create and drop an index
 calls/           tries an index that nobody has named on the application's calls
-keys/            finds the key of a table, and counts its duplicates
-quality/         queries an index, before its commit or in a check
-attempts.py      how a job commits at most once; failures.py, what an error means for it
 commit.py        the one module that changes a table
+readback/        reads an optimize or a compaction before it lands
+quality/         queries an index, before its commit or in a check
+keys/            finds the key of a table, and counts its duplicates
+attempts.py      how a job commits at most once; failures.py, what an error means for it
 damage/          finds damaged files
 safety/          the guards, which keep a change from harming a table or its application
 job.py           a request while it runs; protocol.py and report.py, what the worker and this process say

@@ -1,5 +1,7 @@
 """The one module that changes a table. Each change passes every guard, unless it names an exemption, and is synced.
 
+What changes an index or rewrites rows is also read in a preview first; see readback/.
+
 Where time passes between the guards and the change, a `prepare` function returns the function that makes it.
 The clearance for other writers and the leader's permit come last. Only a change that is exempt from all guards needs
 neither: it takes back a harmful one.
@@ -16,7 +18,7 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 from lance import LanceDataset, LanceOperation, Transaction
 from lance.commit import CommitConflictError
@@ -31,20 +33,27 @@ from engine.lancelib import (
     errors,
     manifest,
     recommit,
+    rehearsal,
     remap,
     successors,
     transactions,
 )
 from engine.lancelib.conflicts import Conflicts
 from engine.lancelib.manifest import Flags, ManifestFile
+from engine.lancelib.optimizing import Optimized
 from engine.lancelib.successors import Successor
 from engine.message import Reason
 from engine.outcome import Failure, Outcome, Refusal
+from engine.quality import vectors
+from engine.readback import indexes, rewrites
 from engine.safety import autocleanup, flags, formats, memwal, owner, readers, store, writers
-from engine.safety.discard import ERRORS, discard, named
+from engine.safety.discard import ERRORS, NEVER_OFFERED, discard, named
 from engine.safety.liveness import Liveness
 from engine.safety.permit import Permit
 from engine.safety.writers import Clearance
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription
 
 COMPACTION_COMMITS = 2  # the first reserves the ids of the new fragments
 RACES = 100  # that one commit runs
@@ -178,15 +187,27 @@ def transaction(
     return prepare(job, ds, tx, exempt=exempt, indexes_of=indexes_of)()
 
 
-def optimize(job: Job, ds: LanceDataset, index: str, merged: int | None, size: int) -> None:
-    """Index new rows, and merge so many segments, or as many as Lance likes. `ds` moves to the new version."""
-    change = Change(size=size, added_flags=lambda: flags.of_optimize(job, ds, index))
+def optimize(job: Job, ds: LanceDataset, index: IndexDescription, merged: int | None, size: int) -> None:
+    """Index new rows, and merge so many segments, or as many as Lance likes. `ds` moves to the new version.
+
+    Raise WrongAnswersError if the index fails its queries in a preview.
+    """
+    change = Change(size=size, added_flags=lambda: flags.of_optimize(job, ds, index.name))
     check(job, ds, change)
-    options: dict[str, Any] = {} if merged is None else {"num_indices_to_merge": merged}
+    with writers.unnamed_indexes(job):
+        made = Optimized.of(ds, index.name, merged)
+    job.own.update(made.folders)
+    try:
+        if made.results:
+            with made.previewed(job.table, ds, vectors.cache_for(ds, index)) as preview:
+                indexes.check(job, ds, preview, [index.name])
+    except BaseException:
+        discard(job.table, made.folders, NEVER_OFFERED)
+        raise
     with job.table.synced():
-        Permit(job, lambda: check(job, job.table.open(), change)).require()
+        Permit(job, lambda: check(job, job.table.open(), replace(change, size=0))).require()
         with writers.unnamed_indexes(job):
-            ds.optimize.optimize_indices(index_names=[index], **options)
+            made.commit(ds)
 
 
 def any_compaction(job: Job, ds: LanceDataset) -> Change:
@@ -200,6 +221,9 @@ def prepare_compaction(job: Job, ds: LanceDataset, results: list[RewriteResult])
     size = remap.Affected(ds).size({f.id for result in results for f in result.original_fragments})
     change = replace(any_compaction(job, ds), commits=COMPACTION_COMMITS + large, size=size)
     check(job, ds, change)
+    if rewrites.over(ds, results):  # the commit shows nothing beforehand, so the indexes are remapped twice
+        with rewrites.blaming_indexes(job, ds, results), rehearsal.previewed_remap(table, ds, results) as preview:
+            rewrites.check_indexes(job, ds, results, preview)
 
     def send() -> LanceDataset:
         with cleared(job, lambda: check(job, table.open(), change)), table.synced():
@@ -350,7 +374,11 @@ class Race:
 
     def _require(self, path: str) -> None:
         if not self._table.files.contains(path):
-            raise Failure(Outcome.CONFLICT, f"another program's cleanup has deleted the new file {path}", retry=True)
+            raise taken(path)
+
+
+def taken(path: str) -> Failure:
+    return Failure(Outcome.CONFLICT, f"another program's cleanup has deleted the new file {path}", retry=True)
 
 
 def barrier(job: Job, needed: Conflicts) -> bool:

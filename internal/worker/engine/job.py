@@ -15,7 +15,7 @@ from engine.lancelib.partitions import Partitions
 from engine.lancelib.private import serialized_manifest
 from engine.lancelib.table import Table
 from engine.message import Message
-from engine.protocol import Erasure, Measurement, Others, Request, Supervisor
+from engine.protocol import Erasure, Measurement, Others, Recalls, Request, Supervisor
 
 if TYPE_CHECKING:
     from engine.indexes.assembly import Assembly
@@ -43,6 +43,7 @@ class Job:
         self.index, self.admitted = request["index_name"], request["admitted_dataset_version"]
         self.erasure: Erasure | None = json.loads(request.get("erasure_json") or "null")
         self.others: Others = json.loads(request.get("others_json") or "{}")
+        self.recalls: Recalls = json.loads(request.get("recalls_json") or "{}")
         self.figures: dict[str, int] = {}
         self.warnings: list[Message] = []  # for the measurement of the index that is being built
         self.measurements: list[Measurement] = []

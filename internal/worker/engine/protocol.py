@@ -80,6 +80,7 @@ class Request(TypedDict, total=False):
     calls_json: str
     mark_json: str
     others_json: str
+    recalls_json: str
     guards_keys: bool
     requested_columns: list[str]
     rechecks_clones: bool
@@ -109,6 +110,23 @@ class Others(TypedDict, total=False):
     unattended: bool
     default_retention: bool
     held_ms: tuple[int, int]
+
+
+class PastRecall(TypedDict):
+    version: int
+    recall: float
+
+
+class KnownRecall(TypedDict, total=False):
+    target: float
+    measured: list[PastRecall]  # the oldest first, also of the indexes that it has replaced
+
+
+class Recalls(TypedDict, total=False):
+    """What the master knows of a table's vector indexes; see internal/job/backendapi/recalls.go."""
+
+    indexes: dict[str, KnownRecall]
+    never_rebuild: bool
 
 
 class Interruption(TypedDict):

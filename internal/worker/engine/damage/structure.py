@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 import pyarrow as pa
 
 from engine.lancelib import protobuf, transactions
-from engine.lancelib.errors import NO_DAMAGE, brief, proves_damage
+from engine.lancelib.errors import NO_DAMAGE, READER_BUGS, brief, proves_damage
 from engine.lancelib.files import Store
 from engine.lancelib.manifest import FOOTER, MAGIC, format_of
 from engine.lancelib.private import bitmap
@@ -55,6 +55,9 @@ class CorruptError(Exception):
 
 
 def unchecked(name: str, why: str) -> Failure:
+    if re.search(READER_BUGS, why):
+        what = f"{name} is whole, but a bug of our Lance keeps it from being read: {why}"
+        return Refusal(Reason.WORKER_OUTDATED, what, "keep the file, and read its rows with a Lance after 15")
     return Refusal(
         Reason.WORKER_OUTDATED,
         f"{name} could not be checked: {why}",

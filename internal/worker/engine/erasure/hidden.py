@@ -25,7 +25,6 @@ from engine.lancelib.table import Table
 from engine.message import Reason
 from engine.outcome import Failure, Outcome, Refusal
 
-PACKED = ("packed", "lance-encoding:packed")  # keys in the metadata of a struct
 COPYING = ("", "Merge", "DataReplacement", "Overwrite", "Restore")  # commits that may copy whole columns
 
 
@@ -38,7 +37,7 @@ class Hidden:
         self.dead: set[Any] = set()  # entries of dictionaries
         self._live = live_entries(ds)
         self._packed = {
-            field.id(): field for field in all_fields(ds.lance_schema.fields()) if is_packed(field.metadata)
+            field.id(): field for field in all_fields(ds.lance_schema.fields()) if fields.is_packed(field.metadata)
         }
         self._successors: dict[str, set[str]] = {}  # of each file that was rewritten
         stored = (file for fragment in ds.get_fragments() for file in fragment.data_files())
@@ -158,10 +157,6 @@ def all_fields(some: list[Any]) -> Iterator[Any]:  # the stub of LanceField is i
         yield from all_fields(field.children())
 
 
-def is_packed(metadata: dict[str, str]) -> bool:
-    return any(metadata.get(key, "").lower() == "true" for key in PACKED)
-
-
 def children_of(field: pa.Field) -> list[pa.Field]:
     return [field.type.field(i) for i in range(field.type.num_fields)]
 
@@ -169,7 +164,7 @@ def children_of(field: pa.Field) -> list[pa.Field]:
 def packed_children(field: pa.Field) -> int:
     if holds_blobs(field):
         return 0
-    if is_packed({key.decode(): value.decode() for key, value in (field.metadata or {}).items()}):
+    if fields.is_packed({key.decode(): value.decode() for key, value in (field.metadata or {}).items()}):
         return int(field.type.num_fields)
     return sum(map(packed_children, children_of(field)))
 

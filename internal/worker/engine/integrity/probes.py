@@ -62,7 +62,7 @@ def ask(ds: LanceDataset, index: IndexDescription) -> None:
         return
     with decoding():
         if operands:
-            compare(ds, index, predicates.FILTERS[kind](operands[0], values.combine_chunks()))
+            compare(ds, index, predicates.for_values(kind, operands[0], values.combine_chunks()))
         elif vectors.is_vector(index):
             for vector in values[:QUERIES].to_pylist():
                 search(ds, nearest={"column": index.field_names[0], "q": vector, "k": HITS})

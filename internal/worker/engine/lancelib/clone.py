@@ -21,24 +21,38 @@ def cloned(table: Table, ds: LanceDataset, cache: int, folder: str = "") -> Iter
 
     A clone in a given folder may lack the indexes of old writers.
     """
-    name = uuid.uuid4()
+    clone = shallow(table, ds, folder or f"memory://{uuid.uuid4()}", {}, cache)
+    if folder or not lacks_indexes(clone, ds):
+        yield without_cleanup(clone)
+        return
+    with clone_beside(table, ds, cache) as clone:
+        yield clone
+
+
+@contextlib.contextmanager
+def clone_beside(table: Table, ds: LanceDataset, cache: int) -> Iterator[LanceDataset]:
+    """Clone into what looks like an uncommitted index of the table."""
+    folder = f"_indices/{uuid.uuid4()}"
+    try:
+        clone = shallow(table, ds, f"{table.uri}/{folder}", access.current(table.options), cache)
+        if access.is_vended(table.options):  # that handle renews no key
+            clone = access.dataset(f"{table.uri}/{folder}", table.options, session=new_session(cache))
+        yield without_cleanup(clone)
+    finally:
+        table.files.remove_folder(folder)
+
+
+def shallow(table: Table, ds: LanceDataset, uri: str, options: access.Options, cache: int) -> LanceDataset:
     if table.address != table.uri:  # the clone would commit through the table's DynamoDB, too
         ds = access.dataset(table.uri, table.options, ds.version)
+    return ds.shallow_clone(uri, ds.version, options, session=new_session(cache))
 
-    def clone_to(uri: str, options: dict[str, str] | None) -> LanceDataset:
-        return ds.shallow_clone(uri, ds.version, options, session=new_session(cache))
 
-    with contextlib.ExitStack() as stack:
-        clone = clone_to(folder or f"memory://{name}", {})
-        if not folder and lacks_indexes(clone, ds):
-            stack.callback(table.files.remove_folder, f"_indices/{name}")
-            beside = f"{table.uri}/_indices/{name}"
-            clone = clone_to(beside, access.current(table.options))
-            if access.is_vended(table.options):  # that handle renews no key
-                clone = access.dataset(beside, table.options, session=new_session(cache))
-        if inherited := [key for key in clone.config() if key.startswith("lance.auto_cleanup.")]:
-            clone.delete_config_keys(inherited)  # its commits must not set off a cleanup
-        yield clone
+def without_cleanup(clone: LanceDataset) -> LanceDataset:
+    """The commits of a clone must not set off a cleanup."""
+    if inherited := [key for key in clone.config() if key.startswith("lance.auto_cleanup.")]:
+        clone.delete_config_keys(inherited)
+    return clone
 
 
 def lacks_indexes(clone: LanceDataset, ds: LanceDataset) -> bool:

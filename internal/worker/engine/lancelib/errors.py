@@ -91,13 +91,19 @@ UNKNOWN_ENCODING = (
     r"(?i)unsupported|not (yet )?(supported|implemented)|unrecognized|unexpected type URL"
     r"|(unknown|missing)( \w+){0,3} (encoding|layout|compression|variant)"
 )
+# What Lance 15 says of some nested NULLs that it has written correctly.
+READER_BUGS = "Incorrect number of nulls for StructArray"
 
 
 def proves_damage(error: BaseException) -> bool:
     """Say whether an error while decoding is evidence against the bytes. A mistake in our own code is none."""
-    if isinstance(error, TypeError | AttributeError | NameError | LookupError):
+    if is_our_mistake(error):
         return False
     return says(error, MALFORMED) and not says(error, UNKNOWN_ENCODING)
+
+
+def is_our_mistake(error: BaseException) -> bool:
+    return isinstance(error, TypeError | AttributeError | NameError | LookupError)
 
 
 def says(error: BaseException, *patterns: str) -> bool:

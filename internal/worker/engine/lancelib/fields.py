@@ -11,6 +11,7 @@ from lance import LanceDataset, LanceFragment
 from engine.lancelib.fieldpaths import quoted_name
 
 BLOB = "lance.blob.v2"  # the name of the extension type
+PACKED = ("packed", "lance-encoding:packed")  # keys in the metadata of a struct
 DESCRIPTOR = {"kind", "position", "size", "blob_uri"}  # fields of the struct that a scan returns for a blob
 
 
@@ -20,6 +21,10 @@ def leaves(field: Any) -> set[int]:  # the stub of LanceField is incomplete
 
 def ids(field: Any) -> set[int]:
     return {field.id()}.union(*map(ids, field.children()))
+
+
+def is_packed(metadata: dict[str, str]) -> bool:
+    return any(metadata.get(key, "").lower() == "true" for key in PACKED)
 
 
 def is_blob(field: Any) -> bool:

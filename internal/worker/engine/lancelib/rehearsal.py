@@ -6,6 +6,7 @@ Lance remaps the indexes within its commit, which is then too long to win agains
 from __future__ import annotations
 
 import contextlib
+import json
 import shutil
 import uuid
 from collections.abc import Callable, Collection, Iterator
@@ -15,6 +16,7 @@ from pathlib import Path
 from lance import LanceDataset
 from lance.optimize import Compaction, RewriteResult
 
+from engine import budget
 from engine.lancelib import (
     access,
     deletions,
@@ -28,7 +30,7 @@ from engine.lancelib import (
     successors,
     transactions,
 )
-from engine.lancelib.clone import lacks_indexes, previewed
+from engine.lancelib.clone import clone_beside, fragment_in, lacks_indexes, previewed
 from engine.lancelib.conflicts import fragment_id
 from engine.lancelib.derived import ObstacleError
 from engine.lancelib.manifest import Flags, ManifestFile, StoredSegment
@@ -37,7 +39,7 @@ from engine.lancelib.protobuf import delimited, repeated
 from engine.lancelib.sources import Sources, fragments_in, rows_in
 from engine.lancelib.staging import Staged, last_fragment
 from engine.lancelib.successors import Successor
-from engine.lancelib.table import Table
+from engine.lancelib.table import Table, new_session
 from engine.lancelib.transactions import Operation
 
 # Fields of Rewrite, and of both its groups and its indexes.
@@ -89,7 +91,7 @@ class Rehearsal:
         _, operation = transactions.operation_of(transaction)
         if dict(protobuf.fields(operation)).keys() - {GROUPS, REWRITTEN_INDEXES}:
             raise ObstacleError("Lance's transaction has more than fragments and indexes")
-        fragments = fragments_in(made.message)
+        fragments = {number: in_own_folder(fragment) for number, fragment in fragments_in(made.message).items()}
         self.groups = [
             Group([*map(fragment_id, repeated(group, OLD))], [fragments[fragment_id(f)] for f in repeated(group, NEW)])
             for group in repeated(operation, GROUPS)
@@ -179,9 +181,16 @@ def segment_id(rewritten: bytes, field: int) -> str:
 
 
 def rehearse(
-    table: Table, plan: Plan, results: list[RewriteResult], announce: Callable[[list[str]], None]
+    table: Table,
+    plan: Plan,
+    results: list[RewriteResult],
+    announce: Callable[[list[str]], None],
+    read: Callable[[LanceDataset], None],
 ) -> Rehearsal:
-    """Write the remapped segments into the table. `announce` hears of each folder before it is made."""
+    """Write the remapped segments into the table. `announce` hears of each folder before it is made.
+
+    If the fragments are indexed, `read` gets a preview before that, and raises if the segments must not be used.
+    """
     ds, sources, first = plan.ds, plan.sources, plan.first_id
     old = {f.id for result in results for f in result.original_fragments}
     stored = as_read(plan, old, compact=remap.is_large(ds, results))
@@ -195,7 +204,7 @@ def rehearse(
     with index_folder(table, Path(staged.address, "_indices"), remap.Affected(ds).segments(old), announce) as folder:
         fetch_legacy_segments(table, sources.planned, old, folder)
         try:
-            Compaction.commit(clone, results, {"defer_index_remap": False})
+            Compaction.commit(clone, for_clone(results, clone, staged.ds), {"defer_index_remap": False})
         except OSError as error:
             if errors.says(error, errors.NO_FILE) and staged.address.lstrip("/") in str(error):
                 raise ObstacleError("Lance cannot remap one of the indexes in a clone") from error
@@ -205,6 +214,8 @@ def rehearse(
         if rehearsal.new != set(range(first, first + len(rehearsal.new))):
             raise ValueError("Lance has given the new fragments other ids than the reserved ones")
         derived.check_rewrite(stored, made, rehearsal.old, rehearsal.new)
+        if remap.Affected(ds).segments(old):
+            read(access.dataset(staged.address, options_of(table), session=new_session(budget.current().cache)))
         announce([f"_indices/{segment.id}" for segment in rehearsal.remapped.values()])
         for segment in rehearsal.remapped.values():
             table.files.adopt(f"_indices/{segment.id}", folder / segment.id)
@@ -225,8 +236,39 @@ def fetch_legacy_segments(table: Table, stored: ManifestFile, old: set[int], fol
 def cloned(table: Table, stored: ManifestFile) -> tuple[Staged, LanceDataset]:
     """The clone's own files are thrown away, and its segments are synced as the table adopts them."""
     staged = Staged(table, stored, b"")
-    options = table.options and {name: value for name, value in table.options.items() if name != durability.OPTION}
-    return staged, access.dataset(staged.address, options, session=remap.session())
+    return staged, access.dataset(staged.address, options_of(table), session=remap.session())
+
+
+def options_of(table: Table) -> access.Options:
+    return table.options and {name: value for name, value in table.options.items() if name != durability.OPTION}
+
+
+@contextlib.contextmanager
+def previewed_remap(table: Table, ds: LanceDataset, results: list[RewriteResult]) -> Iterator[LanceDataset]:
+    """Yield a clone that is as Lance's own commit will leave the table. It lies in the table's store."""
+    with clone_beside(table, ds, budget.current().cache) as clone:
+        if remap.is_large(ds, results):
+            clone.update_config({remap.MODE: "compact"})
+        Compaction.commit(clone, for_clone(results, clone, ds), {"defer_index_remap": False})
+        yield clone
+
+
+def for_clone(results: list[RewriteResult], clone: LanceDataset, origin: LanceDataset) -> list[RewriteResult]:
+    """Return results as if they had read a clone, and written into its origin."""
+    (source,) = clone.base_paths().keys() - origin.base_paths().keys()
+
+    def moved(result: RewriteResult) -> RewriteResult:
+        content = json.loads(result.json()) | {"read_version": clone.version}
+        content["original_fragments"] = [fragment_in(f, source).to_json() for f in result.original_fragments]
+        content["new_fragments"] = [fragment_in(f, source).to_json() for f in result.new_fragments]
+        return RewriteResult.from_json(json.dumps(content))
+
+    return [*map(moved, results)]
+
+
+def in_own_folder(fragment: bytes) -> bytes:
+    """Return a new fragment of a clone as its origin has it."""
+    return protobuf.mapped(fragment, manifest.FILES, lambda file: protobuf.replaced(file, {manifest.FILE_BASE: None}))
 
 
 def with_details(table: Table, ds: LanceDataset, stored: ManifestFile) -> ManifestFile:

@@ -14,12 +14,12 @@ from collections.abc import Set as AbstractSet
 
 from lance import LanceDataset
 
-from engine.lancelib import manifest, protobuf, reuse, transactions
+from engine.lancelib import access, manifest, protobuf, reuse, transactions
 from engine.lancelib.conflicts import fragment_id, listed_ids
 from engine.lancelib.deletions import Deletions
 from engine.lancelib.manifest import ManifestFile, StoredSegment
 from engine.lancelib.private import serialized_manifest
-from engine.lancelib.table import Table
+from engine.lancelib.table import Table, new_session
 from engine.lancelib.transactions import Operation
 
 REMOVED_IDS: dict[int, int] = {Operation.DELETE: 2, Operation.UPDATE: 1}  # their fields
@@ -33,6 +33,14 @@ def fragments_in(message: bytes) -> dict[int, bytes]:
 
 def fragments_of(ds: LanceDataset) -> dict[int, bytes]:
     return fragments_in(serialized_manifest(ds))
+
+
+def handle_with(table: Table, ds: LanceDataset, fragments: dict[int, bytes], index_cache: int = 0) -> LanceDataset:
+    """Return a handle of a version that has other fragments. It must not commit."""
+    changed = manifest.stored(table, ds.version)[1].with_fragments(fragments)
+    options = access.arguments(table.options)
+    session = new_session(index_cache)
+    return LanceDataset(table.address, ds.version, **options, serialized_manifest=changed.message, session=session)
 
 
 def rows_in(fragment: bytes) -> int:

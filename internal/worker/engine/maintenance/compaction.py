@@ -26,8 +26,7 @@ from lance.optimize import (
 
 from engine import budget, commit, figures
 from engine.commit import Change
-from engine.damage import gates
-from engine.damage.archive import Archive, in_the_way
+from engine.damage.archive import in_the_way
 from engine.job import Job
 from engine.lancelib import disk, errors, pages, partitions, remap, reuse, sources, widths
 from engine.lancelib.errors import is_conflict
@@ -43,6 +42,8 @@ from engine.maintenance.report import report
 from engine.message import Message, Reason, Severity, note
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
+from engine.readback import rewrites
+from engine.readback.rewrites import WrongRowsError
 from engine.report import counted
 from engine.safety import links, partial_upserts, readers, writers
 from engine.safety.writers import Postponed
@@ -94,6 +95,8 @@ def compact(job: Job, choice: Choice = what_pays, finish: Finish | None = None) 
         if is_missing and is_gone(job.table.open(), ds.version):
             why = "another program's cleanup has removed the version that the compaction read"
             raise Failure(Outcome.CONFLICT, why, retry=True) from error
+        if is_missing and (path := next((path for path in job.own if path in str(error)), None)):
+            raise commit.taken(path) from error
         raise
 
 
@@ -126,30 +129,24 @@ def compact_from(job: Job, ds: LanceDataset, choice: Choice, finish: Finish | No
     held = spared.union(*stale.values())
     if caught_up or held != spared:
         groups = choose(job, ds, fragments, held, choice)
-    archive = Archive()
-    while archived := gates.check_compaction(job, ds, set().union(*groups), archive) - held:
-        held |= archived
+    while blocked := tally.obstacles.unreadable(job, ds, set().union(*groups)) - held:
+        held |= blocked
         groups = choose(job, ds, fragments, held, choice)
     chosen = set().union(*groups)
     run = Run(job, blobs, groups, finish, tally)
     run.leave_out(changed_since(ds, job.admitted, carrying=not tally.caution) & chosen)
     partial_upserts.remember(job, ds)
     newest = run.rewrite(ds, purge, fixed)
-    if run.postponed and not tally.removed:
-        raise Failure(Outcome.CONFLICT, run.postponed).after(caught_up)
-    if tally.busy and not tally.removed:
-        why = f"others were changing {counted(len(tally.busy), 'fragment')}{run.cause()}"
-        raise Failure(Outcome.CONFLICT, why).then("try again while those writes pause").after(caught_up)
+    if lost := run.lost():
+        raise lost.after(caught_up)
     notices = run.notices(waiting=sum(tiers.sparse(f) and f.id not in chosen | held for f in fragments))
     if tally.removed:
         notices += readers.warnings(job.request, ds, {d.name for d in ds.describe_indices()} - unsafe.keys())
     notices += why_some_stay(fragments, sorted(name for name, ids in stale.items() if ids & wanted), sorted(unsafe))
-    notices += archive.notes("some fragments stay, since ")
-    if run.bloating:
-        notices.append(note(Reason.NOT_WORTHWHILE, f"{stay(run.bloating)}, since a rewrite would take more space"))
     done = caught_up + run.summary()
-    if archive.paths and not done:  # so that a rule tries again, although the fragments stay the same
-        raise Failure(Outcome.REFUSED, in_the_way(archive.paths))
+    archived = tally.obstacles.archive.paths
+    if archived and not done:  # so that a rule tries again, although the fragments stay the same
+        raise Failure(Outcome.REFUSED, in_the_way(archived))
     idle = APART if partitions.declares(ds) else IDLE
     result = report(job, newest, done, notices if done or notices else [idle], tally.written)
     return result if done else result | {"message": f"nothing to compact: {result['message']}"}
@@ -210,6 +207,8 @@ class Run:
         self.blobs = blobs
         self.tally = tally
         self.postponed: Message | None = None  # why the rest is
+        self.encoded: set[int] = set()  # fragments whose pages must not be copied
+        self.retried: set[int] = set()  # those whose rewrite has failed once
         self.bloating = 0  # fragments that a reclaim has given up
 
     def summary(self) -> list[str]:
@@ -219,6 +218,16 @@ class Run:
         if (paused := writers.of(self.job).paused) >= NOTICED:
             done += f", after {paused:.0f} s of waiting for a writer's pause, which lancemaster hold would avoid"
         return [done] if tally.removed else []
+
+    def lost(self) -> Failure | None:
+        """Return the failure of a run that others have kept from every commit."""
+        tally = self.tally
+        if tally.removed or not (self.postponed or tally.busy):
+            return None
+        if self.postponed:
+            return Failure(Outcome.CONFLICT, self.postponed)
+        why = f"others were changing {counted(len(tally.busy), 'fragment')}{self.cause()}"
+        return Failure(Outcome.CONFLICT, why).then("try again while those writes pause")
 
     def cause(self) -> str:
         """Go on a sentence about the fragments that others were changing."""
@@ -233,6 +242,9 @@ class Run:
         busy = len(self.tally.busy)
         left_out = f"left out {busy:,} that others were changing{self.cause()}" if busy else ""
         notices = [note(Reason.TABLE_BUSY, left_out)] if left_out else []
+        notices += self.tally.obstacles.notices()
+        if self.bloating:
+            notices.append(note(Reason.NOT_WORTHWHILE, f"{stay(self.bloating)}, since a rewrite would take more space"))
         if self.postponed:
             notices.append(replace(self.postponed, severity=Severity.NOTE))
         if self.tally.removed and waiting and not self.job.request.get("merge_only"):
@@ -262,7 +274,7 @@ class Run:
         return ds
 
     def step(self, ds: LanceDataset, rows_of: int) -> None:
-        """Rewrite and commit some fragments. Whether that lands or not, fewer remain."""
+        """Rewrite and commit some fragments. Whether that lands or not, less remains to be tried."""
         tally = self.tally
         affected = remap.Affected(ds)
         tasks = self.tasks(ds, self.reach(affected))
@@ -283,7 +295,7 @@ class Run:
                 landing.commit()
         finally:
             landing.close()
-        self.take(tally.removed | tally.busy | tally.gone)
+        self.take(tally.removed | tally.busy | tally.gone | tally.stuck)
         if tally.outraced:  # so would the other commits be
             self.leave_out(set().union(*self.groups))
 
@@ -300,6 +312,8 @@ class Run:
         wasteful = self.wasteful(ds) | moved.hidden_in(reach)
         for group in [group for group in self.groups if group & reach]:
             options = self.options(ds, [stored[number] for number in group & stored.keys()])
+            if group & self.encoded:
+                options |= {"compaction_mode": "reencode"}
             if group & wasteful:  # a copy of pages could keep dead values
                 options |= {"compaction_mode": "reencode", "scope": "rewrite_fragments"}
             plan = Compaction.plan(ds, options | {"excluded_fragment_ids": list(stored.keys() - group)})
@@ -376,29 +390,63 @@ class Run:
                 return
 
     def execute(self, landing: Landing, task: CompactionTask) -> None:
-        job, ds, ids = self.job, landing.ds, {f.id for f in task.fragments}
+        job, ids = self.job, {f.id for f in task.fragments}
         done = len(self.tally.removed)
         total = done + sum(map(len, self.groups))
         job.supervisor.progress("compacting", done + len(ids_of(landing.results)), total, "fragments")
         try:
             if not self.tally.obstacle:
                 landing.sources.remember(ids)
-            with landing.drafts.watching():
-                result = pages.compact(job.table, ds, task)
+            result = self.write(landing, task)
+        except WrongRowsError as error:
+            self.go_around(landing, task, str(error))
+            return
         except BaseException as error:
             if not is_conflict(error):
                 raise
             self.leave_out(ids)
             return
-        if self.finish:
-            landing.drafts.add(figures.data(result.new_fragments))
-            with landing.drafts.watching():
-                result = self.finish(result)
-        landing.add(result)
         if job.request.get("reclaim") and job.erasure is None and self.grows(landing, result):
             self.bloating += len(ids)
             self.take(ids)
             landing.discard([result])
+
+    def write(self, landing: Landing, task: CompactionTask) -> RewriteResult:
+        """Write the new files of a task, and give them to the landing, which reads them. Raise WrongRowsError."""
+        with rewrites.blaming_rows(self.job, "the rewrite fails"), landing.drafts.watching():
+            result = pages.compact(self.job.table, landing.ds, task)
+        if self.finish:
+            landing.drafts.add(figures.data(result.new_fragments))
+            with landing.drafts.watching():
+                result = self.finish(result)
+        landing.add(result, self.widest(landing.ds, task.fragments))
+        return result
+
+    def widest(self, ds: LanceDataset, fragments: list[FragmentMetadata]) -> int:
+        """Return the bytes of a row, as far as they bound a batch that is read."""
+        mean = sum(map(self.blobs.live_bytes, fragments)) // max(1, sum(f.num_rows for f in fragments))
+        return max(mean, self.row_bytes(ds, fragments))
+
+    def go_around(self, landing: Landing, task: CompactionTask, why: str) -> None:
+        """Plan a failed task again: with its rows encoded anew, or else without the fragments that are in the way."""
+        ids = [f.id for f in task.fragments]
+        if json.loads(task.json())["options"]["compaction_mode"] != "Reencode" and not self.encoded.issuperset(ids):
+            self.encoded.update(ids)
+            return
+
+        def trial(some: list[int]) -> str:
+            self.job.supervisor.progress("looking for fragments that cannot be rewritten")
+            try:
+                landing.discard([self.write(landing, part_of(task, set(some)))])
+            except WrongRowsError as error:
+                return str(error)
+            return ""
+
+        if len(ids) == 1 and ids[0] not in self.retried:  # a larger group is tried again in its halves
+            self.retried.add(ids[0])
+            return
+        self.take(set(ids))
+        self.groups += [set(run) for run in self.tally.obstacles.divide(ids, why, trial) if run]
 
     def grows(self, landing: Landing, result: RewriteResult) -> bool:
         """Say whether the new files are larger. A column that was added as NULLs had no files, for example."""
@@ -418,6 +466,12 @@ def task_of(plan: CompactionPlan, fragments: list[FragmentMetadata]) -> Compacti
     return CompactionTask.from_json(
         json.dumps({"task": task, "read_version": planned["read_version"], "options": planned["options"]})
     )
+
+
+def part_of(task: CompactionTask, ids: set[int]) -> CompactionTask:
+    planned = json.loads(task.json())
+    planned["task"]["fragments"] = [fragment for fragment in planned["task"]["fragments"] if fragment["id"] in ids]
+    return CompactionTask.from_json(json.dumps(planned))
 
 
 def metadata(ds: LanceDataset) -> dict[int, FragmentMetadata]:

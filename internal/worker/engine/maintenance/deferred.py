@@ -97,6 +97,8 @@ class CatchUp:
         count = len(described(ds, name).segments)
         try:
             segments.Index(self.job, ds, name).optimize(count)
+        except segments.UnindexableError:
+            return False
         except OSError as error:
             if not errors.says(error, errors.TRAINED_APART):
                 raise

@@ -6,6 +6,7 @@ The data and the indexes are written once. A lost race repeats only the mapping 
 from __future__ import annotations
 
 import contextlib
+import functools
 from dataclasses import dataclass, field, replace
 
 from lance import LanceDataset
@@ -24,8 +25,12 @@ from engine.lancelib.rehearsal import OutdatedError, Plan, Rehearsal
 from engine.lancelib.sources import Sources
 from engine.lancelib.successors import Successor
 from engine.maintenance.blobs import Blobs
+from engine.maintenance.obstacles import Obstacles
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
+from engine.readback import rewrites
+from engine.readback.indexes import WrongAnswersError
+from engine.readback.rewrites import WrongRowsError
 from engine.safety import compatibility, drafts, readers
 from engine.safety.discard import ERRORS, named
 from engine.safety.drafts import Drafts
@@ -44,6 +49,8 @@ class Tally:
     written: set[str] = field(default_factory=set)  # index segments
     busy: set[int] = field(default_factory=set)  # fragments that others were changing
     gone: set[int] = field(default_factory=set)  # those that others have emptied
+    stuck: set[int] = field(default_factory=set)  # those of an index whose remap has failed its test
+    obstacles: Obstacles = field(default_factory=Obstacles)
     outraced: bool = False  # a commit has found no gap
 
     @classmethod
@@ -68,9 +75,15 @@ class Landing:
         self.drafts = Drafts(job)
         self._first_id = 0  # of those that are reserved
 
-    def add(self, result: RewriteResult) -> None:
-        self.results.append(result)
+    def add(self, result: RewriteResult, width: int) -> None:
+        """Take a result whose rows have about so many bytes, or raise WrongRowsError."""
         self.drafts.add(own_files(result))
+        try:
+            rewrites.check_rows(self.job, self.ds, result, width)
+        except WrongRowsError:
+            self.discard([result])
+            raise
+        self.results.append(result)
 
     def close(self) -> None:
         self.discard(self.results)
@@ -112,6 +125,8 @@ class Landing:
                     self._rehearsed(newest)
             except ObstacleError as error:
                 self.tally.obstacle = self.tally.caution = str(error)
+            except WrongAnswersError as error:
+                self._leave_out(error)
             except OutdatedError as error:
                 self.sift()
                 self.give_up(error.ids - self.tally.gone)
@@ -119,13 +134,25 @@ class Landing:
                 return
         self.give_up(ids_of(self.results))
 
+    def _leave_out(self, error: WrongAnswersError) -> None:
+        """Give up the fragments of an index that its remap would break."""
+        indexes = [index for index in self.ds.describe_indices() if error.index in ("", index.name)]
+        covered = {number for index in indexes for segment in index.segments for number in segment.fragment_ids}
+        results = [result for result in self.results if ids_of([result]) & covered] or self.results
+        self.tally.obstacles.add_index(error, ids_of(results))
+        self.tally.stuck |= covered | ids_of(results)
+        self.discard(results)
+
     def _rehearsed(self, newest: LanceDataset) -> None:
         job, results = self.job, self.results
         self._first_id = self._first_id or self._reserve()
         job.supervisor.progress("updating indexes")
         budget.release()
         plan = Plan(self.ds, self.sources, newest, self._first_id)
-        made = rehearsal.rehearse(job.table, plan, self._for_reader(), self.drafts.add)
+        read = functools.partial(rewrites.check_indexes, job, self.ds, results)
+        for_reader = self._for_reader()
+        with rewrites.blaming_indexes(job, self.ds, results):
+            made = rehearsal.rehearse(job.table, plan, for_reader, self.drafts.add, read)
         race = Race(job, lambda ds: self._guard(ds, plan, made), self._new_files(made), self.drafts.claim)
         self._offer(newest)
         try:

@@ -14,7 +14,7 @@ from engine.keys import faults
 from engine.lancelib import errors
 from engine.lancelib.descriptions import spoiled
 from engine.lancelib.errors import is_conflict
-from engine.maintenance.segments import Index
+from engine.maintenance.segments import Index, UnindexableError
 from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result, Skipped, done_result, line_of
@@ -22,6 +22,7 @@ from engine.report import counted
 from engine.safety import exposure, formats, partial_upserts, readers
 
 SYSTEM = "__lance"  # begins the names of Lance's own indexes
+FAILING_NO_RUN = (Reason.EXPOSES_BUG, Reason.PREVIEW_FAILED, Reason.RECALL_LOW)  # the answers stay right
 
 
 class ExposedError(Exception):
@@ -49,10 +50,12 @@ def optimize(job: Job) -> Result:
     for i, name in enumerate(names):
         job.supervisor.progress(f"optimizing {name}", i, len(names), "indexes")
         try:
-            ds, did = update(job, ds, name, harms)
-            done += did
+            ds = update(job, ds, name, harms, done)
         except ExposedError as refusal:
             skipped.append(refusal.why)
+        except UnindexableError as refusal:
+            skipped.append(replace(refusal.message, subject=name))
+            ds = job.table.open()
         except BaseException as error:  # a panic in Lance is no Exception
             if errors.is_full(str(error)):  # diskwatch.py has to see it
                 raise
@@ -75,11 +78,12 @@ def optimize(job: Job) -> Result:
 
 
 def unchanged(job: Job, skipped: list[Message]) -> Result:
-    """End a job that has changed nothing. A failure has one reason, so a rule gets several exposures as a list."""
+    """End a job that has changed nothing. A failure has one reason and no index, so a rule may get a list instead."""
     if not skipped:
         return {"outcome": Outcome.NOTHING_TO_DO, "message": "no index has unindexed rows"}
-    first, *more = sorted(skipped, key=lambda why: why.code == Reason.EXPOSES_BUG)  # that one fails no run
-    if more and first.code == Reason.EXPOSES_BUG and not job.request.get("by_name"):
+    first, *more = sorted(skipped, key=lambda why: why.code in FAILING_NO_RUN)
+    of_all = not job.index and "merge_floor_bytes" in job.request and first.code != Reason.EXPOSES_BUG
+    if (more or of_all) and first.code in FAILING_NO_RUN and not job.request.get("by_name"):
         return with_skipped(done_result(["indexed no rows"], skipped) | {"outcome": Outcome.NOTHING_TO_DO}, skipped)
     raise Failure(Outcome.REFUSED, first).within(f"skipped {first.subject}").after([*map(line_of, more)])
 
@@ -90,15 +94,15 @@ def with_skipped(result: Result, skipped: list[Message]) -> Result:
     return result
 
 
-def update(job: Job, ds: LanceDataset, name: str, harms: list[Message]) -> tuple[LanceDataset, list[str]]:
-    """Optimize one index, again if others win the commit. Return the newest version, and what was done.
+def update(job: Job, ds: LanceDataset, name: str, harms: list[Message], done: list[str]) -> LanceDataset:
+    """Optimize one index, again if others win the commit. Return the newest version, and add to `done`.
 
     Rows that make the index unsafe are added to `harms`, and indexed: they do the same harm outside of it.
     """
     diagnosis.check_indexes(job.table, ds, name)
     for _ in range(ROUNDS):
         if not any(d.name == name for d in ds.describe_indices()):
-            return ds, []
+            return ds
         try:
             index = Index(job, ds, name)
             exposed = exposure.of_optimize(job, ds, index.description)
@@ -106,7 +110,7 @@ def update(job: Job, ds: LanceDataset, name: str, harms: list[Message]) -> tuple
                 raise ExposedError(replace(exposed, subject=name))
             found = faults.harms(job, ds, index.description, index.unindexed)
             harms += [replace(why, subject=name) for why in found] + ([exposed] if exposed else [])
-            return ds, optimized(index)
+            return optimized(index, done)
         except BaseException as error:
             if not is_conflict(error):
                 raise
@@ -122,12 +126,22 @@ def recurring(job: Job, ds: LanceDataset, name: str) -> int:
         return 0
 
 
-def optimized(index: Index) -> list[str]:
+def optimized(index: Index, done: list[str]) -> LanceDataset:
     before = {s.uuid for s in index.description.segments}
-    index.update()
+    try:
+        index.update()
+    except UnindexableError:  # it may have taken some of the rows
+        done += outcome(index, before)
+        raise
+    done += outcome(index, before)
+    return index.ds
+
+
+def outcome(index: Index, before: set[str]) -> list[str]:
     after = {s.uuid for s in index.description.segments}
+    rebuilt = [index.rebuilt] if index.rebuilt else []
     if index.indexed:
-        return [f"indexed {counted(index.indexed, 'row')} in {index.name}"]
-    if after != before:
+        return [f"indexed {counted(index.indexed, 'row')} in {index.name}", *rebuilt]
+    if after != before and not rebuilt:
         return [f"rewrote {index.name}, which had {counted(len(before), 'segment')} and has {len(after)}"]
-    return []
+    return rebuilt

@@ -18,10 +18,10 @@ from lance import LanceDataset, LanceFragment
 from lance.fragment import RowIdSequence
 
 from engine.job import Job
-from engine.lancelib import access, descriptions, entries, errors, history, manifest, sources
-from engine.lancelib.table import Table, new_session
+from engine.lancelib import descriptions, entries, errors, history, sources
+from engine.lancelib.table import Table
 from engine.maintenance import rebuilds
-from engine.maintenance.segments import Index
+from engine.maintenance.segments import Index, UnindexableError
 from engine.safety import compatibility, exposure, readers
 from engine.safety.features import Features
 
@@ -110,6 +110,8 @@ def drop_deleted_rows(index: Index) -> None:
         return
     try:
         index.optimize(len(index.segments))
+    except UnindexableError:  # its fragments stay
+        return
     except OSError as error:
         if not errors.is_conflict(error) and not errors.says(error, errors.TRAINED_APART):
             raise
@@ -124,15 +126,7 @@ def with_rows_of(table: Table, ds: LanceDataset, earlier: LanceDataset | None) -
         return ds, ds.version
     if earlier.lance_schema != ds.lance_schema or history.is_gone(ds, earlier.version):
         return ds, ds.version
-    mixed = manifest.stored(table, ds.version)[1].with_fragments(sources.fragments_of(earlier))
-    handle = LanceDataset(
-        table.address,
-        ds.version,
-        **access.arguments(table.options),
-        serialized_manifest=mixed.message,
-        session=new_session(),
-    )
-    return handle, earlier.version
+    return sources.handle_with(table, ds, sources.fragments_of(earlier)), earlier.version
 
 
 def cache_key(segment: IndexSegmentDescription, fragment: LanceFragment) -> tuple[str, int, int]:

@@ -1,4 +1,4 @@
-"""Rebuilds an index as it is, within a compaction."""
+"""Rebuilds an index as it is, within an optimize or a compaction."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from engine.lancelib import descriptions, transactions
 from engine.lancelib.clone import cloned
 from engine.lancelib.kinds import KINDS
 from engine.outcome import Failure, Outcome
-from engine.safety import readers
+from engine.safety import exposure, readers
 
 
 class ObstacleError(Exception):
@@ -57,11 +57,17 @@ def builder(job: Job, ds: LanceDataset, name: str) -> Job:
     return build
 
 
-def run(job: Job, name: str) -> int:
-    """Rebuild and verify an index, and return the version that has it."""
+def run(job: Job, name: str, recall: float = 0) -> int:
+    """Rebuild and verify an index, and return the version that has it.
+
+    With a `recall` to reach, it is trained as in any rebuild: on all rows, and with partitions that follow the table.
+    """
     ds = job.table.open()
     commit.check(job, ds, Change())
     build = builder(job, ds, name)
+    if recall:
+        build.damaged = set(job.damaged)
+        build.request |= {"min_recall": recall, "no_worse": False}
     try:
         version = create(build)["version"]
     except Failure as failure:
@@ -72,6 +78,12 @@ def run(job: Job, name: str) -> int:
     job.supervisor.again()  # the compaction may be stopped again, as at its memory limit
     job.count(indexes_rebuilt=1, **{key: n for key, n in build.figures.items() if key.startswith("bytes_")})
     return version
+
+
+def coverage(job: Job, ds: LanceDataset, name: str) -> set[int]:
+    """Return the fragments that a rebuild would index."""
+    index = describe(job, ds, name)
+    return set(exposure.fragments_to_index(rebuild.builder(job, index), ds, index.type, {}))
 
 
 def empty(job: Job, ds: LanceDataset, name: str) -> int:

@@ -20,8 +20,11 @@ from engine.lancelib.descriptions import parameters_of, stored_type, type_of
 from engine.lancelib.kinds import KINDS, SPLIT_FACTOR
 from engine.lancelib.sizes import of_index
 from engine.maintenance import rebuilds, tiers
-from engine.message import Reason
+from engine.message import TABLE, Message, Reason, lancemaster
 from engine.outcome import Failure, Outcome, Refusal
+from engine.quality.vectors import DEFAULT_TARGET
+from engine.readback import text
+from engine.readback.indexes import WrongAnswersError
 from engine.safety import readers
 from engine.safety.features import Features
 
@@ -32,9 +35,32 @@ if TYPE_CHECKING:
 # a scalar index they miss text hits and duplicate rows in upserts. The measured table rules out more.
 VECTOR_SEGMENTS_SINCE, SCALAR_SEGMENTS_SINCE = 3, 8
 IGNORES_STALE_VECTORS_SINCE = 7  # older ones return such rows twice, and find them by their old vectors
+LEAST_RECALL = 0.01  # that a rebuild can be asked for
 SEGMENTED_SCALARS = {"BTree", "Bitmap", "LabelList", "Inverted", "NGram"}
 
 os.environ.setdefault("LANCE_INCLUDE_VECTOR_CENTROIDS", "false")  # in index statistics
+
+
+class UnindexableError(Failure):
+    """No way of changing an index has passed its test."""
+
+    def __init__(self, why: Message) -> None:
+        super().__init__(Outcome.REFUSED, why)
+
+
+def unindexable(index: IndexDescription, error: WrongAnswersError, obstacle: rebuilds.ObstacleError) -> Message:
+    column, short = index.field_names[0], error.shortfall
+    what = f"with the new rows, {error}"
+    if isinstance(obstacle, rebuilds.RejectedError):
+        what += ", and a rebuild does not help"
+    else:
+        what += f", and it cannot be rebuilt: {obstacle}"
+    rebuild = lancemaster("index", "create", TABLE, column, "--name", index.name, "--replace")
+    if short:
+        cure = "they stay unindexed until you give the rule --recall, or let the worker choose an index with"
+        return Message(Reason.RECALL_LOW, what, cure, (*rebuild, "--recall", f"{short.target or DEFAULT_TARGET:g}"))
+    cure = "they stay unindexed until you drop the index, or choose another type with"
+    return Message(Reason.PREVIEW_FAILED, what, cure, (*rebuild, "--type", "TYPE"))
 
 
 class Index:
@@ -44,6 +70,7 @@ class Index:
         self.job, self.ds, self.name = job, ds, name
         self.read()
         self.indexed = 0  # new rows, by its own commits
+        self.rebuilt = ""  # says so, if an optimize has failed its test
 
     def read(self) -> None:
         self.description: IndexDescription = next(d for d in self.ds.describe_indices() if d.name == self.name)
@@ -58,7 +85,7 @@ class Index:
 
     def update(self) -> None:
         """Only new rows lead to a split: a partition of equal vectors stays overgrown, and would be tried forever."""
-        if not self.segmented():
+        if not self.segmented() or self.has_stale_words():
             grown = bool(self.new_rows)
             self.merge(len(self.segments))
             if grown and not self.new_rows and self.overgrown():  # with new rows Lance might add a segment
@@ -116,6 +143,10 @@ class Index:
         known = self.description.index_type in SEGMENTED_SCALARS and not self.ds.has_stable_row_ids
         return known and major >= SCALAR_SEGMENTS_SINCE
 
+    def has_stale_words(self) -> bool:
+        is_text = type_of(self.description) == "INVERTED"
+        return is_text and text.stale_rows(self.job.table, self.ds, self.description) > 0
+
     def may_have_stale_vectors(self) -> bool:
         """A partial upsert takes its fragments out of a segment, but only a merge removes their old vectors."""
         if Features.of(self.ds, self.description).rewritten_columns:
@@ -166,15 +197,53 @@ class Index:
                 ) from error
 
     def optimize(self, count: int | None) -> None:
+        """Merge so many segments, or do what is safe instead. Raise UnindexableError if nothing is."""
         if self.new_rows and stop_words.would_be_lost(self.job, self.ds, self.description):
-            self.rebuild()
+            self.restore_stop_words()
             if not self.new_rows:
                 return
             count = len(self.segments)
+        try:
+            self.commit(count)
+        except WrongAnswersError as error:
+            if error.shortfall or not self.has_merged_all(count):
+                self.rebuild_after(error)
+
+    def has_merged_all(self, tried: int | None) -> bool:
+        """Take the first of the safe ways, unless that is what has failed. Say whether it has worked."""
+        if tried == len(self.segments):
+            return False
+        try:
+            self.commit(len(self.segments))
+        except WrongAnswersError:
+            return False
+        except OSError as error:
+            if not errors.says(error, errors.TRAINED_APART):
+                raise
+            return False
+        return True
+
+    def rebuild_after(self, error: WrongAnswersError) -> None:
+        """Take the last safe way: the same index, from the rows."""
+        short = error.shortfall
+        unindexed = {fragment.fragment_id for fragment in self.unindexed}
+        try:
+            if self.job.recalls.get("never_rebuild"):
+                raise rebuilds.ObstacleError("the rule forbids it")
+            left = set() if short else unindexed - rebuilds.coverage(self.job, self.ds, self.name)
+            if not left or left < unindexed:
+                self.rebuild(max(short.least, LEAST_RECALL) if short else 0)
+                self.rebuilt = f"{'trained' if short else 'built'} {self.name} again, since otherwise {error}"
+            if left:
+                raise rebuilds.RejectedError
+        except rebuilds.ObstacleError as obstacle:
+            raise UnindexableError(unindexable(self.description, error, obstacle)) from obstacle
+
+    def commit(self, count: int | None) -> None:
         size = self.need(len(self.segments) if count is None else count)
         read, before, rows = self.ds.version, figures.segments(self.ds), self.description.num_rows_indexed
         with budget.batches(self.row_bytes()):
-            commit.optimize(self.job, self.ds, self.name, count, size)
+            commit.optimize(self.job, self.ds, self.description, count, size)
         self.read()
         if self.ds.version > read + 1:
             before = figures.segments_before(self.ds, before)
@@ -184,15 +253,19 @@ class Index:
             self.ds.checkout_latest()
             self.read()
 
-    def rebuild(self) -> None:
+    def restore_stop_words(self) -> None:
         """Give a full-text index the application's stop words. No optimize can change its parameters."""
-        rows = self.description.num_rows_indexed
         try:
-            rebuilds.run(self.job, self.name)
+            self.rebuild()
         except rebuilds.ObstacleError as error:
             used = readers.used_with(self.job.request)
             why = f"{used}, whose stop words only a rebuild can give to {self.name}, but {error}"
             raise Refusal(Reason.READER_TOO_OLD, why, readers.UPGRADE) from error
+
+    def rebuild(self, recall: float = 0) -> None:
+        rows = self.description.num_rows_indexed
+        try:
+            rebuilds.run(self.job, self.name, recall)
         except rebuilds.OvertakenError as error:
             raise Failure(Outcome.CONFLICT, f"others were changing {self.name}", retry=True) from error
         self.ds.checkout_latest()

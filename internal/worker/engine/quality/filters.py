@@ -131,10 +131,7 @@ def measure(ds: LanceDataset, index: IndexDescription) -> Measurement:
             raise
         return untested(f"{sampled} cannot be evaluated: {brief(error)}")
     part.batch = BATCHES * budget.current().rows(BATCHES * values.nbytes / max(1, len(values)))
-    filters = predicates.FILTERS[kind](column, values) if len(values) else []
-    if kind in predicates.KNOW_NULLS:
-        filters.append(f"{column} IS NULL")
-    filters = list(filter(part.understands, filters))
+    filters = list(filter(part.understands, predicates.for_values(kind, column, values)))
     return compare(part, filters) if filters else untested("the column has no values to search for")
 
 

@@ -123,6 +123,13 @@ def places(column: str, values: pa.Array) -> list[str]:
     return [f"st_intersects({column}, st_geomfromtext({string(shape)}))" for shape in spaced(shapes, 2 * EACH)]
 
 
+def for_values(kind: str, column: str, values: pa.Array) -> list[str]:
+    """Return the filters that a type of index serves. A negation shows whether it tells a NULL from another value."""
+    filters = FILTERS[kind](column, values) if len(values) else []
+    filters += [f"NOT ({where})" for where in filters[:1]]
+    return [*filters, f"{column} IS NULL"] if kind in KNOW_NULLS else filters
+
+
 def operands(kind: str, column: str, details: dict[str, Any]) -> tuple[str, str] | None:
     """Return what filters compare, and what to sample for it. Return None if Lance uses the index for no filter."""
     if kind == "RTREE":

@@ -48,6 +48,7 @@ class Space:
     graph: bool = False  # the index links each stored vector to its neighbours, so that is too easy a query
     batched: bool = False  # queries share searches, since the job has no room to cache the index
     threads: int = THREADS  # searches at a time
+    indexed_only: bool = False  # searches leave out the unindexed rows
 
     @property
     def type(self) -> pa.DataType:
@@ -82,6 +83,8 @@ class Space:
             nearest.setdefault("ef", query.k * nearest.get("refine_factor", 1) * 3 // 2)
         if self.segments and nearest.get("use_index", True):
             more["index_segments"] = self.segments
+        if self.indexed_only:
+            more["fast_search"] = True
         if query.among:
             more["row_addr_allowlist"] = query.among.encoded
         if query.hidden:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import lance
 import pyarrow as pa
 from lance import LanceDataset, LanceScanner
-from lance.query import DocumentGranularity, FullTextOperator, MatchQuery, MinHashQuery
+from lance.query import DocumentGranularity, FullTextOperator, FullTextQuery, MatchQuery, MinHashQuery
 
 from engine.lancelib import errors, fieldpaths, tokenizers
 from engine.lancelib.errors import brief
@@ -49,7 +49,8 @@ def words(ds: LanceDataset, index: IndexDescription) -> Measurement:
             return untested(brief(error))
         return failed("opening it", error)
     tokenizer = Tokenizer(settings)
-    rows, key = in_documents(ds, index) if settings.get("lance_tokenizer") == "json" else (sampled(ds, index), "")
+    is_json = settings.get("lance_tokenizer") == "json"
+    rows, key = in_documents(drawn(ds, index)) if is_json else (sampled(ds, index), "")
     found = compare(Sample(ds, index, rows, tokenizer, key))
     if warning := tokenizers.misfit(tokenizer, [text for texts in rows.values() for text in texts]):
         found.setdefault("notices", []).append(warning)
@@ -58,17 +59,26 @@ def words(ds: LanceDataset, index: IndexDescription) -> Measurement:
 
 def sampled(ds: LanceDataset, index: IndexDescription) -> Texts:
     """Return the texts of some indexed rows."""
-    column = fieldpaths.quoted(index.field_names[0])
+    return texts_of(index, drawn(ds, index)) if has_texts(ds, fieldpaths.quoted(index.field_names[0])) else {}
+
+
+def drawn(ds: LanceDataset, index: IndexDescription) -> pa.Table:
+    return columns.sample(ds, fieldpaths.quoted(index.field_names[0]), SAMPLE, columns.covered(ds, index))
+
+
+def has_texts(ds: LanceDataset, column: str) -> bool:
     try:
-        if not tokenizers.is_text(ds.scanner({"value": column}).projected_schema.field(0)):
-            return {}
+        return tokenizers.is_text(ds.scanner({"value": column}).projected_schema.field(0))
     except ValueError:  # a path through a list has no spelling in SQL
-        return {}
-    table = columns.sample(ds, column, SAMPLE, columns.covered(ds, index))
+        return False
+
+
+def texts_of(index: IndexDescription, table: pa.Table, column: str = "value") -> Texts:
+    """Return the texts of sampled rows, or of some if they are long."""
     table = table[:: table.nbytes // SAMPLE_BYTES + 1]
     rows = {}
-    for row, value in zip(table["id"].to_pylist(), table["value"].to_pylist(), strict=True):
-        texts = [value] if isinstance(value, str) else [text for text in value if text is not None]
+    for row, value in zip(table["id"].to_pylist(), table[column].to_pylist(), strict=True):
+        texts = [value] if isinstance(value, str) else [text for text in value or [] if text is not None]
         # Lance joins the strings of a list, unless each is a document.
         rows[row] = texts if by_element(index) else [" ".join(texts)]
     return rows
@@ -78,9 +88,8 @@ def by_element(index: IndexDescription) -> bool:
     return (index.details or {}).get("document_granularity", "row") != "row"
 
 
-def in_documents(ds: LanceDataset, index: IndexDescription) -> tuple[Texts, str]:
-    """Return sampled texts of a JSON column, and their key. It is one that holds only strings."""
-    table = columns.sample(ds, fieldpaths.quoted(index.field_names[0]), SAMPLE, columns.covered(ds, index))
+def in_documents(table: pa.Table) -> tuple[Texts, str]:
+    """Return the texts of sampled rows of a JSON column, and their key. It is one that holds only strings."""
     parsed = zip(table["id"].to_pylist(), map(json.loads, table["value"].to_pylist()), strict=True)
     documents = {row: document for row, document in parsed if isinstance(document, dict)}
     keys = Counter(key for document in documents.values() for key in document if key.isidentifier())
@@ -106,9 +115,9 @@ class Sample:
         usable = [word for word in usable if word.isalnum() or not self.key]
         return sorted(usable, key=lambda word: min(self.frequency[token] for token in found[word]))
 
-    def queries(self) -> list[str]:
+    def queries(self, count: int = QUERIES) -> list[str]:
         """Pick a common word, and the rarest one of some rows, which tells them from the others."""
-        rows = predicates.spaced([row for row, tokens in self.tokens.items() if tokens], QUERIES)
+        rows = predicates.spaced([row for row, tokens in self.tokens.items() if tokens], count)
         ranked = list(filter(None, map(self.words, rows)))
         return list(dict.fromkeys([words[0] for words in ranked] + [words[-1] for words in ranked[:1]]))
 
@@ -122,16 +131,21 @@ class Sample:
         text = f"{self.key},str,{word}" if self.key else word
         return MatchQuery(text, self.index.field_names[0], operator=operator, document_granularity=documents)
 
-    def scanner(self, word: str, **options: Any) -> LanceScanner:
-        return self.ds.scanner(["_score"], full_text_query=self.query(word), with_row_id=True, **options)
+    def scanner(self, query: FullTextQuery, **options: Any) -> LanceScanner:
+        return self.ds.scanner(["_score"], full_text_query=query, with_row_id=True, **options)
 
     def search(self, word: str) -> LanceScanner:
         """Search as an application does."""
         return self.ds.scanner(full_text_query=self.query(word), limit=K)
 
     def found(self, word: str) -> set[int]:
+        return set(self.hits(self.query(word)))
+
+    def hits(self, query: FullTextQuery) -> list[int]:
         among = f"_rowid IN ({', '.join(map(str, self.rows))})"
-        return set(self.scanner(word, filter=among, prefilter=True, fast_search=True).to_table()["_rowid"].to_pylist())
+        return list(
+            self.scanner(query, filter=among, prefilter=True, fast_search=True).to_table()["_rowid"].to_pylist()
+        )
 
     def lost(self, row: int) -> bool:
         """Say whether a row has several words, and none of them finds it."""
@@ -145,7 +159,7 @@ def compare(sample: Sample) -> Measurement:
         return untested("the sampled texts have no words")
     differences, what = [], f"a search for {queries[0][:SHOWN]!r}"
     try:
-        if not re.search(r"\bMatchQuery:", sample.scanner(queries[0]).explain_plan()):
+        if not re.search(r"\bMatchQuery:", sample.scanner(sample.query(queries[0])).explain_plan()):
             return {"queries": 1, "wrong": f"{what} does not use the index"}
         for word in queries:
             what, expected = f"a search for {word[:SHOWN]!r}", sample.expected(word)
@@ -171,10 +185,15 @@ def compare(sample: Sample) -> Measurement:
 
 
 def duplicates(ds: LanceDataset, index: IndexDescription) -> Measurement:
+    found = own_duplicates(ds, index, sampled(ds, index))
+    return found | {"scan_ms": scan_time(ds, index)} if "query_ms" in found else found
+
+
+def own_duplicates(ds: LanceDataset, index: IndexDescription, sample: Texts) -> Measurement:
     """Test a MinHash index: a text is its own nearest duplicate."""
     details, times = index.details or {}, []
     tokenizer = Tokenizer(details.get("tokenizer", {}))
-    rows = {row: texts[0] for row, texts in sampled(ds, index).items()}
+    rows = {row: texts[0] for row, texts in sample.items()}
     usable = [row for row, text in rows.items() if len(tokenizer(text)) >= details.get("shingle_size", 1)]
     # This search wants quotes around exactly the names that need them.
     column = re.sub(r"`(\w+)`", r"\1", fieldpaths.quoted(index.field_names[0]))
@@ -190,7 +209,7 @@ def duplicates(ds: LanceDataset, index: IndexDescription) -> Measurement:
             return {"queries": len(times), "wrong": f"{what} does not find the row that has this text"}
     if not times:
         return untested("the sampled texts are too short")
-    return {"queries": len(times), "query_ms": statistics.median(times), "scan_ms": scan_time(ds, index)}
+    return {"queries": len(times), "query_ms": statistics.median(times)}
 
 
 def search_time(ds: LanceDataset, index: IndexDescription, word: str) -> float:

@@ -49,6 +49,12 @@ def stored(space: Space, times: int = 1) -> list[Query]:
     """Draw different vectors from the rows. They are spread as the data is, so no query traffic is needed."""
     count = times * (QUERIES if space.batches or shortlist.possible(space) else FEW_QUERIES)
     rows = columns.sample(space.ds, fieldpaths.quoted(space.column), 4 * count)
+    queries = queries_of(space, rows, count)
+    return moves.moved(space, queries) if moves.needed(space) else queries
+
+
+def queries_of(space: Space, rows: pa.Table, count: int) -> list[Query]:
+    """Pick different vectors from sampled rows, in a random order."""
     drawn = sorted(zip(rows["id"].to_pylist(), range(len(rows)), strict=True), key=lambda row: scrambled(row[0]))
     queries: dict[object, Query] = {}
     for row, place in drawn:
@@ -59,7 +65,7 @@ def stored(space: Space, times: int = 1) -> list[Query]:
             queries.setdefault(repr(vector) if space.multivector else tuple(vector), Query(vector, row))
         if len(queries) == count:
             break
-    return moves.moved(space, list(queries.values())) if moves.needed(space) else list(queries.values())
+    return list(queries.values())
 
 
 def given(space: Space, encoded: str) -> list[Query]:

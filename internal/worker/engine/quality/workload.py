@@ -83,6 +83,14 @@ def draw(space: Space, request: Request, progress: Progress = lambda _: None, fe
     )
 
 
+def recall(space: Space) -> truth.Recall | None:
+    """Measure only the recall of plain queries, unless the column has too few different vectors."""
+    drawn = truth.stored(space)
+    found = shortlist.find(space, [replace(query, k=DEPTH) for query in drawn])
+    queries = unfiltered(space, dict(zip(drawn, found, strict=True)), K, LEAST_SPARE)
+    return truth.recall(truth.hardest(truth.graded_lists(space, queries.plain_lists))) if queries.plain else None
+
+
 def further(space: Space, drawn: Sequence[Query], limit: int) -> list[Query]:
     """Draw the queries that a small limit needs beside the usual ones, if they can share a pass."""
     if limit >= K or not shortlist.possible(space):

@@ -140,6 +140,9 @@ def fragments_to_index(job: Job, ds: LanceDataset, index_type: str, settings: Pa
     """Return the fragments for a build: all, or those of the old index, or the largest if those are too few."""
     fragments = ds.get_fragments()
     ids = [f.fragment_id for f in fragments]
+    if job.damaged and index_type == "FM":  # through it, a negated filter finds each NULL
+        is_null = f"{fieldpaths.path(ds, job.request['column_name'])} IS NULL"
+        return [f.fragment_id for f in fragments if not f.count_rows(is_null)] or ids
     kept = kept_coverage(job, ds, job.index, index_type) if job.damaged and len(ids) > 1 else None
     if kept is None or len(kept) == len(ids):
         return ids

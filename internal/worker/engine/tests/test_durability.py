@@ -13,10 +13,11 @@ from pathlib import Path
 import lance
 import pyarrow as pa
 import pytest
-from lance.optimize import Compaction
+from lance.optimize import Compaction, OptimizeIndices
 
 from engine.lancelib import durability
 from engine.lancelib.files import LocalStore
+from engine.lancelib.optimizing import Optimized
 from engine.lancelib.table import Table
 from engine.outcome import Outcome
 from engine.tests.conftest import COMMIT, intercept_commits, rows
@@ -62,15 +63,16 @@ def around_changes(monkeypatch, before) -> None:
 
     def preceded(call):
         def both(*args, **kwargs):
-            before(kwargs.get("storage_options") or getattr(args[0], "_dataset", args[0]).initial_storage_options)
+            if "/_indices/" not in getattr(args[0], "uri", ""):  # that is a preview
+                before(kwargs.get("storage_options") or args[0].initial_storage_options)
             return call(*args, **kwargs)
 
         return both
 
-    optimizer = type(lance.write_dataset(rows(1), "memory://").optimize)
     intercept_commits(monkeypatch, preceded(COMMIT))
     monkeypatch.setattr(Compaction, "commit", preceded(Compaction.commit))
-    monkeypatch.setattr(optimizer, "optimize_indices", preceded(optimizer.optimize_indices))
+    optimize = preceded(lambda ds, made: OptimizeIndices.commit(ds, made.results))
+    monkeypatch.setattr(Optimized, "commit", lambda made, ds: optimize(ds, made))
     remove_all = LocalStore.remove_all
 
     def delete(store, paths):

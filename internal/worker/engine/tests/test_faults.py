@@ -18,6 +18,7 @@ import pytest
 
 from engine import attempts, failures
 from engine.lancelib import table
+from engine.lancelib.optimizing import Optimized
 from engine.outcome import Outcome
 from engine.tests.conftest import ROWS, intercept_commits, rows
 from engine.tests.test_engine import append, compact, coverage, request, run
@@ -133,7 +134,7 @@ def test_what_a_store_says_in_the_middle_of_a_job(uri, monkeypatch, mutation, te
     build(uri)
     append(uri)
     monkeypatch.setattr(lance.LanceDataset, "create_index_uncommitted", fail)
-    monkeypatch.setattr(type(lance.dataset(uri).optimize), "optimize_indices", fail)
+    monkeypatch.setattr(Optimized, "of", fail)
     ended = run(request(uri, mutation))
     assert (ended["outcome"], ended["retry"]) == (outcome, outcome == Outcome.UNREACHABLE), ended
     assert uri in ended["message"]

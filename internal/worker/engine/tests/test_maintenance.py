@@ -14,6 +14,7 @@ from lance.optimize import Compaction
 
 from engine import operations
 from engine.lancelib import errors
+from engine.lancelib.optimizing import Optimized
 from engine.lancelib.references import References
 from engine.lancelib.table import Table
 from engine.maintenance import tiers
@@ -79,15 +80,15 @@ def test_optimize_merges_many_segments(uri):
 def test_optimize_goes_on_after_a_lost_commit(uri, monkeypatch):
     build(uri)
     append(uri)
-    optimizer, losses = type(lance.dataset(uri).optimize), [OSError("Retryable commit conflict for version 5")]
-    real = optimizer.optimize_indices
+    losses = [OSError("Retryable commit conflict for version 5")]
+    real = Optimized.commit
 
     def loses_once(*args, **kwargs):
         if losses:
             raise losses.pop()
         return real(*args, **kwargs)
 
-    monkeypatch.setattr(optimizer, "optimize_indices", loses_once)
+    monkeypatch.setattr(Optimized, "commit", loses_once)
     assert (keep(uri, "OPTIMIZE")["outcome"], coverage(uri)) == (Outcome.DONE, [ROWS + 50])
     append(uri)
     losses += [OSError("403 Forbidden")]

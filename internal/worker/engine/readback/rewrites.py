@@ -1,0 +1,78 @@
+"""Reads what a compaction has written: its data files, and the index segments that it has remapped."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from dataclasses import replace
+
+from lance import LanceDataset, LanceOperation
+from lance.optimize import RewriteResult
+
+from engine import failures
+from engine.job import Job
+from engine.lancelib import errors
+from engine.lancelib.clone import previewed
+from engine.lancelib.derived import ObstacleError
+from engine.message import Reason
+from engine.outcome import Failure
+from engine.readback import indexes, rows
+from engine.readback.indexes import WrongAnswersError
+from engine.readback.rows import Rows
+
+
+class WrongRowsError(Exception):
+    """Says why some fragments cannot be rewritten together. Trying again would not help."""
+
+
+@contextlib.contextmanager
+def blaming_rows(job: Job, what: str) -> Iterator[None]:
+    """Take an error that neither the store, other writers nor damage explain for one of Lance with these rows."""
+    try:
+        yield
+    except (Failure, ObstacleError, WrongAnswersError, WrongRowsError):
+        raise
+    except BaseException as error:  # a panic in Lance is no Exception
+        if errors.is_conflict(error) or not errors.blames_index(error) or errors.says(error, errors.NO_FILE):
+            raise
+        if errors.is_our_mistake(error) or failures.classify(error, job.table, "").message.code != Reason.FAILED:
+            raise
+        raise WrongRowsError(f"{what}: {errors.brief(error)}") from error
+
+
+@contextlib.contextmanager
+def blaming_indexes(job: Job, ds: LanceDataset, results: list[RewriteResult]) -> Iterator[None]:
+    """Take such an error of a remap for one of the indexes. Lance does not say which."""
+    names = over(ds, results)
+    try:
+        with blaming_rows(job, "the remap fails") if names else contextlib.nullcontext():
+            yield
+    except WrongRowsError as error:
+        raise WrongAnswersError(names[0] if len(names) == 1 else "", str(error)) from error
+
+
+def check_rows(job: Job, ds: LanceDataset, result: RewriteResult, width: int) -> None:
+    """Raise WrongRowsError unless the new fragments have the rows that `ds` has in their sources."""
+    job.supervisor.progress("reading the change")
+    old = [fragment.id for fragment in result.original_fragments]
+    # Lance numbers them. Its commit of a compaction would also remap the indexes, which comes later.
+    swap = LanceOperation.Update(old, [], [replace(fragment, id=0) for fragment in result.new_fragments])
+    paths = [fragment.files[0].path for fragment in result.new_fragments]
+    with previewed(job.table, ds, swap) as preview, blaming_rows(job, "the copy cannot be read"):
+        new = {fragment.data_files()[0].path: fragment for fragment in preview.get_fragments()[-len(paths) :]}
+        sources, copies = Rows.of(ds, old, width), Rows(preview, [new[path] for path in paths], width)
+        sampled = sources.count > rows.SAMPLE and rows.has_copied_pages(job.table, sources, copies)
+        if difference := rows.difference(sources, copies, ds.lance_schema.fields(), sampled=sampled):
+            raise WrongRowsError(f"in the copy, {difference}")
+
+
+def check_indexes(job: Job, ds: LanceDataset, results: list[RewriteResult], preview: LanceDataset) -> None:
+    """Raise WrongAnswersError unless the indexes over the rewritten fragments answer in a preview as before."""
+    indexes.check(job, ds, preview, over(ds, results))
+
+
+def over(ds: LanceDataset, results: list[RewriteResult]) -> list[str]:
+    """Name the indexes that cover some of the rewritten fragments."""
+    fragments = {fragment.id for result in results for fragment in result.original_fragments}
+    found = [index for index in ds.describe_indices() if index.fields and not index.name.startswith("__lance")]
+    return [index.name for index in found if any(fragments.intersection(s.fragment_ids) for s in index.segments)]
