@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import bisect
 import contextlib
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -10,7 +11,8 @@ from lance.fragment import FragmentMetadata
 
 from engine.damage.structure import CorruptError, deleted_rows
 from engine.damage.versions import Version
-from engine.lancelib import transactions
+from engine.lancelib import manifest, transactions
+from engine.lancelib.staging import last_fragment
 
 SHARED, NEW = b"\1", b"\0"
 
@@ -93,6 +95,22 @@ class Marks:
             return bytes(mark for offset, mark in zip(offsets, marks, strict=False) if offset not in deleted)
         sure = max(marks.count(SHARED) - since, 0)
         return SHARED * sure + NEW * (fragment.num_rows - sure)
+
+
+def doubt_of(rewrite: Version, fragment: int) -> str:
+    """Check that Lance's own compaction wrote a fragment. That reserves its id in a commit before."""
+    history = rewrite.history
+
+    def has_id(number: int) -> bool:
+        version = history.at(number)
+        return version is not None and last_fragment(version.manifest) >= fragment
+
+    older = bisect.bisect_left(history.whole, rewrite.number)
+    first = history.at(history.whole[bisect.bisect_left(history.whole, True, hi=older, key=has_id)])
+    is_ours = transactions.is_our_compaction(manifest.transaction(history.table.files, rewrite.manifest))
+    if is_ours or (first and transactions.kind(first.transaction()) == "BaseOperation"):
+        return ""
+    return f"the rewrite in version {rewrite.number} may have sorted or changed them, and later deletes then hit others"
 
 
 def paths(fragment: FragmentMetadata) -> set[str]:

@@ -119,7 +119,7 @@ class Plan:
         """Give up at a file that may be whole although it does not decode here. A backup that differs settles it."""
         for file, damage in self.survey.damages.items():
             newer = damage.decoded and self.survey.newer_writer and file.kind != "manifest"
-            if (newer or not damage.proven) and file not in self.replacements:
+            if (newer or not damage.proven) and file not in self.replacements and not self.survey.is_miscopied(file):
                 raise unchecked(self.survey.roots.name(file), damage.detail)
 
     def _restores(self) -> list[Step]:
@@ -284,7 +284,7 @@ class Plan:
         """Plan the commit that makes a version readable. Return the version whose indexes it then has."""
         rows = Rows(self.survey, head, set(self.replacements))
         wanted = self.survey.options.get("strategy")
-        if not rows.damage:
+        if not rows.damage and not rows.miscopies:
             return head
         if head.history.uncounted & rows.damage.keys():
             why = "this early Lance noted no row counts, so the loss is unknown"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import bisect
 import contextlib
 import re
 import secrets
@@ -17,12 +16,11 @@ from engine.damage import reading
 from engine.damage.structure import CorruptError, File, decoding
 from engine.damage.versions import History, Version
 from engine.integrity import carried
-from engine.integrity.lineage import deletions
+from engine.integrity.lineage import deletions, doubt_of
 from engine.integrity.survey import Survey
 from engine.lancelib import access, disk, transactions
 from engine.lancelib.fields import leaves
 from engine.lancelib.private import encoded_bitmap
-from engine.lancelib.staging import last_fragment
 from engine.outcome import Failure, Outcome
 
 VOLATILE = r"(?i)\b(now|today|random|uuid|current_\w+)\b"  # in a predicate that may select other rows next time
@@ -108,21 +106,6 @@ def layout(file: DataFile) -> tuple[object, ...]:
     """The first format finds a column by its field id, the others by its position."""
     columns = file.column_indices if file.file_major_version else file.fields
     return file.file_major_version, file.file_minor_version, list(columns)
-
-
-def doubt_of(rewrite: Version, fragment: int) -> str:
-    """Check that Lance's own compaction wrote a fragment. That reserves its id in a commit before."""
-    history = rewrite.history
-
-    def has_id(number: int) -> bool:
-        version = history.at(number)
-        return version is not None and last_fragment(version.manifest) >= fragment
-
-    older = bisect.bisect_left(history.whole, rewrite.number)
-    first = history.at(history.whole[bisect.bisect_left(history.whole, True, hi=older, key=has_id)])
-    if carried.rows_of(rewrite) or (first and transactions.kind(first.transaction()) == "BaseOperation"):
-        return ""
-    return f"the rewrite in version {rewrite.number} may have sorted or changed them, and later deletes then hit others"
 
 
 def compacted_rows(

@@ -11,7 +11,7 @@ from lance.fragment import FragmentMetadata
 
 from engine.damage.structure import File
 from engine.damage.versions import Version
-from engine.integrity import crash, recovery, takeback
+from engine.integrity import crash, miscopies, recovery, takeback
 from engine.integrity.lineage import shared_rows
 from engine.integrity.recovery import Recovery
 from engine.integrity.survey import Survey, of
@@ -53,6 +53,7 @@ class Way:
 class Rows:
     def __init__(self, survey: Survey, head: Version, mended: set[File]) -> None:
         self.survey, self.head, self.mended = survey, head, mended
+        self.miscopies = [] if head.history.branch or any(map(survey.is_miscopied, mended)) else survey.miscopies
         found = {f.id: self._damaged(f) for f in head.fragments.values()}
         self.damage = {number: files for number, files in found.items() if files}
         self.recoveries: dict[int, list[Recovery]] = {}
@@ -65,7 +66,8 @@ class Rows:
         self.crashed = all(file.path in survey.past.crashed for file in self.lost_files) or self._looks_crashed()
 
     def _damaged(self, fragment: FragmentMetadata) -> list[File]:
-        return [f for f in self.survey.damaged(self.survey.files_of(self.head, fragment)) if f not in self.mended]
+        damaged = self.survey.damaged(self.survey.files_of(self.head, fragment))
+        return [file for file in damaged if file not in self.mended and not self.survey.is_miscopied(file)]
 
     def ways(self) -> list[Way]:
         """Return the possible repairs, the one that loses least first."""
@@ -208,6 +210,12 @@ class Rows:
         """Drop the lost fragments, but for those of some writes, which are taken back."""
         lost = [f for f in self.lost if not any(f.id in write.removed for write in writes)]
         way = Way(DROP if lost else "", lambda: self._without(lost, writes), [])
+        for miscopy in self.miscopies:
+            text = f"take {counted(miscopy.rows, 'row')} back from version {miscopy.source.number}"
+            way.steps.append(
+                ("recover_rows", f"{text}; they move to the end of the table, and are indexed again later")
+            )
+            way.removed += sorted(miscopy.copies)
         if self.recoveries:
             sources = sorted({found.source.number for ways in self.recoveries.values() for found in ways})
             what = f"{fragments(list(self.recoveries))}{of(self.head.history)}"
@@ -235,6 +243,7 @@ class Rows:
 
     def _without(self, lost: list[FragmentMetadata], writes: Sequence[Write]) -> LanceOperation.BaseOperation:
         swap = Swap()
+        miscopies.put_back(self.miscopies, self.head, swap)
         for number, ways in self.recoveries.items():
             fragment = self.head.fragments[number]
             for found in ways:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Container, Iterable
 from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 
 from lance.fragment import FragmentMetadata
 
@@ -13,26 +15,32 @@ from engine.damage.archive import Archive
 from engine.damage.reading import Reader, check_file
 from engine.damage.structure import CorruptError, Damage, File, inspect, unlisted_files
 from engine.damage.versions import History, Roots, Segment, Version, is_newer
-from engine.integrity import layouts, lockout
+from engine.integrity import harms, layouts, lockout, miscopies
 from engine.integrity.backups import Backups
 from engine.integrity.manifests import Manifests
+from engine.integrity.miscopies import Miscopy
 from engine.integrity.probes import probe
 from engine.integrity.record import Past
 from engine.integrity.relatives import Relatives
 from engine.integrity.window import Window
 from engine.job import Job
 from engine.lancelib import disk, late, manifest
+from engine.lancelib.descriptions import type_of
 from engine.lancelib.fields import holds_blobs
 from engine.lancelib.files import LocalStore
 from engine.lancelib.staging import is_placeholder
 from engine.message import Message, Reason, note
 from engine.outcome import Failure, Outcome
-from engine.report import Options, counted, reads_data
+from engine.report import Options, counted, reads_data, some
 from engine.safety.diskwatch import open_elsewhere
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription
 
 # Each manifest lists all fragments, so the history grows with the square of the commits. It is followed until so many
 # fragments were seen, where each version counts for some more.
 HISTORY, PER_VERSION = 150_000, 100
+COMPARED = 256 << 20  # bytes of compacted fragments, unless all data is read
 HINTED = 1000  # missing manifests that a version hint can stand for
 QUIET = 2.0  # seconds that a damaged file must have been left alone
 
@@ -71,6 +79,8 @@ class Survey:
         self.newer_writer = False  # it may have used encodings that this pylance lacks
         self.late: list[late.Delete] = []  # of the main branch
         self.late_marks = set(self.roots.own.under(late.FOLDER))
+        self.miscopies: list[Miscopy] = []  # of the main branch, whose sources can return
+        self._replacing: list[int] = []  # the versions of the main branch that have replaced fragments
         self._finder = late.Finder(self.roots.own)
         self._fragment_ids: dict[int, frozenset[int]] = {}  # by version of the main branch
         self.bytes_read = self.bytes_in_all = self.read_next = self._wanted = 0
@@ -99,15 +109,18 @@ class Survey:
         self._check_refs()
         self._check(self.uses, "checking files")
         for head in self.heads.values():
+            self._check_compactions(head)
             with self.archive.skipping():
                 self._check_layouts(head)
             self._check_blobs(head)
             self._note_emptied(head)
             self._query_doubtful(head)
+            self._check_optimized(head)
             self._spare_ignored(head)
             if any(segment.name == "__lance_mem_wal" for segment in head.segments):
                 self._leave_out(f"the files of the MemWAL{of(head.history)} were not checked")
         self._read()
+        self._check_recall()
         self.notes[:0] = self.archive.notes("not all was checked, since ")
         self._settle(QUIET if any(file not in known for file in self.damages) else 0)
         return self
@@ -242,8 +255,10 @@ class Survey:
             self.job.supervisor.progress("reading versions", done, len(history.whole), "versions")
             if version := self._open(history, number):
                 self._note_uses(version, known)
+                replaced = known.keys() - version.fragments.keys() and version.fragments.keys() - known.keys()
                 known = version.fragments
                 if not history.branch:
+                    self._replacing += [number + 1] if replaced else []
                     self._finder.see(version.manifest)
                     self._fragment_ids[number] = frozenset(known)
                 seen += len(known) + PER_VERSION
@@ -297,6 +312,55 @@ class Survey:
             self._inspected.add(ref.file)
             if damage:
                 self.damages[ref.file] = damage
+
+    def _check_compactions(self, head: Version) -> None:
+        """Releases up to 0.8.0 did not read a compaction before its commit, and Lance itself does not."""
+        if head.history.branch or head.history.staged or not miscopies.fields_at_risk(head.ds):
+            return
+        if any(file.kind in ("data", "deletion") for file in self.damages if self.uses[file].current):
+            return  # their repair comes first
+        self.job.supervisor.progress("comparing compactions")
+        most = math.inf if self.options.get("read_share") == 1 else COMPARED
+        search = miscopies.Search(head, most, self.archive).run(self._replacing)
+        if search.unchecked:
+            versions = some([str(number) for number in dict.fromkeys(search.unchecked)])
+            self._leave_out(f"without --read-data, the compactions of version {versions} were not compared")
+        for miscopy in search.found:
+            if miscopy.patched:
+                what = (
+                    f"{miscopy}. Columns were written beside those rows since, so no repair can put their sources back"
+                )
+                cure = f"write them again from version {miscopy.source.number}, before a cleanup removes that"
+                self.notes.append(Message(Reason.ROWS_RECOVERABLE, what, cure))
+                continue
+            self.miscopies.append(miscopy)
+            for number in miscopy.copies:
+                self.damages[head.data_files(head.fragments[number])[0]] = Damage("corrupt", str(miscopy), decoded=True)
+
+    def is_miscopied(self, file: File) -> bool:
+        name = file.path.rpartition("/")[2]
+        return any(name in copies.files for miscopy in self.miscopies for copies in miscopy.copies.values())
+
+    def _whole_indexes(self, head: Version) -> list[IndexDescription]:
+        broken = {s.name for s in head.segments if self.damaged(self.files_in(s))}
+        return [index for index in harms.described(head) if index.name not in broken]
+
+    def _check_optimized(self, head: Version) -> None:
+        """Look for the two kinds of wrong rows that an optimize of those releases could add to an index."""
+        changed = {use.index for use in self.uses.values() if use.history is head.history and not use.current}
+        indexes = [] if head.history.staged else self._whole_indexes(head)
+        for index in indexes:
+            with self.archive.skipping():
+                if damage := harms.stale_words(head, index):
+                    self.damages[next(s for s in head.segments if s.name == index.name).folder] = damage
+        self._probe(head, {index.name for index in indexes if type_of(index) == "FM"} & changed)
+
+    def _check_recall(self) -> None:
+        head = self.heads.get(self.histories[0])
+        if head and self.options.get("read_share") == 1 and not self.damages:
+            for index in self._whole_indexes(head):
+                with self.archive.skipping():
+                    self.notes += harms.lost_recall(self.job, head, index)
 
     def _check_layouts(self, head: Version) -> None:
         if head.number in head.history.staged:

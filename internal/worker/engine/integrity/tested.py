@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
-from lance import LanceOperation, Transaction
+from lance import LanceDataset, LanceOperation, Transaction
+from lance.fragment import FragmentMetadata
 
 from engine import commit
 from engine.commit import Guard
@@ -18,6 +19,7 @@ from engine.lancelib.clone import previewed
 from engine.lancelib.transactions import derive
 from engine.message import TABLE, Command, Reason, lancemaster
 from engine.outcome import Failure, Outcome, Refusal
+from engine.readback.rows import Rows, named, quoted
 from engine.report import counted
 
 
@@ -44,8 +46,12 @@ def wrong_indexes(planned: Planned) -> dict[str, str]:
                 raise CorruptError(f"the table would have {counted(rows, 'row')} instead of {planned.rows:,}")
             if not planned.readable:
                 return {}
+            had = {file.path for fragment in head.fragments.values() for file in fragment.files}
+            restores = isinstance(planned.operation, LanceOperation.Restore)
             for fragment in clone.get_fragments():
                 fragment.head(1)
+                if not restores and any(file.path not in had for file in fragment.data_files()):
+                    decode_all(clone, fragment.metadata)
             for name in planned.queried:
                 try:
                     probes.check(clone, name)
@@ -56,6 +62,13 @@ def wrong_indexes(planned: Planned) -> dict[str, str]:
             Reason.PREVIEW_FAILED, f"the commit was not made, since it failed in a preview: {error}"
         ) from error
     return wrong
+
+
+def decode_all(ds: LanceDataset, fragment: FragmentMetadata) -> None:
+    """Read a fragment that the commit adds. Lance may write a file that it cannot read."""
+    width = sum(file.file_size_bytes or 0 for file in fragment.files) // max(1, fragment.physical_rows)
+    for _ in Rows.of(ds, [fragment.id], width).scan(named(map(quoted, ds.lance_schema.fields()))):
+        pass
 
 
 def build(index: str) -> Command:

@@ -1,0 +1,134 @@
+"""Verify and repair, on tables that an unread optimize or compaction has harmed."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import lance
+import pyarrow as pa
+import pytest
+
+from engine.message import Reason
+from engine.outcome import Outcome
+from engine.tests import traps
+from engine.tests.damages import actions, found, job, repair, run, undo, verify
+from engine.tests.test_maintenance import keep
+from engine.tests.traps import NAME, hits, values
+
+
+@pytest.fixture
+def path(tmp_path) -> str:
+    return str(tmp_path / "table")
+
+
+def compact(uri: str) -> None:
+    lance.dataset(uri).optimize.compact_files()
+
+
+def details(report: dict) -> str:
+    return "; ".join(finding["detail"] for finding in report["findings"])
+
+
+@pytest.mark.parametrize("stable", [False, True])
+@pytest.mark.sandboxed
+def test_an_unreadable_copy_gives_way_to_its_sources(path, stable):
+    traps.nested_nulls(path, enable_stable_row_ids=stable)
+    ds = lance.dataset(path)
+    ds.create_scalar_index("id", "BTREE")
+    ds.delete("id = 1")
+    before = values(path)
+    compact(path)
+    lance.dataset(path).delete("id IN (2, 3, 4, 5, 30)")
+    report = verify(path)
+    assert "has copied rows wrongly: the copy cannot be read" in details(report)
+    assert (actions(report), report["plan"]["automatic"]) == (["recover_rows"], True)
+    repair(path)
+    assert values(path) == {row: value for row, value in before.items() if row not in (2, 3, 4, 5, 30)}
+    assert values(path, filter="id IN (0, 1, 2, 7)").keys() == {0, 7}
+    assert lance.dataset(path).count_rows() == len(before) - 5
+
+
+@pytest.mark.parametrize("again", [False, True])
+def test_lost_scores_come_back(path, again):
+    traps.old_blobs(path)
+    compact(path)
+    ds = lance.dataset(path)
+    ds.delete("id = 2")
+    if again:  # the wrong rows now share a fragment with a right one
+        blob = lance.blob_array([b"new"])
+        rated = pa.StructArray.from_arrays([blob, pa.array([24])], fields=list(ds.schema.field("rated").type))
+        ds.insert(pa.Table.from_arrays([pa.array([24]), rated, blob], schema=ds.schema))
+        compact(path)
+        lance.dataset(path).delete("id = 5")
+    expected = {row: row for row in values(path, "id")}
+    assert values(path, "rated.score") != expected
+    assert "has misread NULL blobs" in details(verify(path))
+    ended = repair(path)
+    assert (values(path, "rated.score"), lance.dataset(path).count_rows()) == (expected, len(expected))
+    assert undo(ended)["outcome"] == Outcome.DONE
+    assert values(path, "rated.score")[1] is None
+
+
+def test_rows_with_a_later_column_are_named_and_left(path):
+    traps.old_blobs(path)
+    compact(path)
+    lance.dataset(path).add_columns({"twice": "id * 2"})
+    report = verify(path)
+    assert not found(report)
+    assert any("write them again from version 7" in notice["action"] for notice in report["notices"])
+
+
+def test_an_unreadable_copy_without_its_sources_is_not_given_up(path):
+    traps.nested_nulls(path)
+    compact(path)
+    lance.dataset(path).cleanup_old_versions(timedelta(0))
+    ended = run(job(path, "VERIFY", integrity_json='{"read_share": 1}'))
+    assert (ended["outcome"], ended["parts"]["action"]) == (
+        Outcome.REFUSED,
+        "keep the file, and read its rows with a Lance after 15",
+    )
+
+
+def test_a_right_compaction_and_a_sorted_rewrite_are_no_damage(path):
+    ds = traps.appends(path, pa.list_(pa.int32()), [[[i], None, []] for i in range(4)])
+    ds.delete("id = 4")
+    compact(path)
+    ds = lance.dataset(path)
+    written = lance.fragment.write_fragments(ds.to_table().sort_by([("id", "descending")]), path)
+    group = lance.LanceOperation.RewriteGroup([f.metadata for f in ds.get_fragments()], written)
+    lance.LanceDataset.commit(path, lance.LanceOperation.Rewrite([group], []), read_version=ds.version)
+    assert not found(verify(path, read_share=1))
+
+
+def test_stale_words_are_found_and_cured(path):
+    traps.renamed_texts(path)
+    before = hits(path, NAME)
+    lance.dataset(path).optimize.optimize_indices(num_indices_to_merge=0)
+    assert details(verify(path)) == "searches find 200 rows twice, or by words that they no longer have"
+    repair(path)
+    assert hits(path, NAME) == before
+
+
+def test_an_fm_index_with_nulls_is_found_and_cured(path):
+    traps.fm_with_nulls(path)
+    lance.dataset(path).optimize.optimize_indices()
+    assert "the filter NOT (contains(" in details(verify(path))
+    repair(path)
+    ds = lance.dataset(path)
+    assert (ds.count_rows("NOT contains(c, 'word')"), ds.describe_indices()[0].num_rows_indexed) == (0, 300)
+
+
+@pytest.mark.parametrize(("centres", "named"), [(range(32, 64), True), (range(32), False)])
+def test_lost_recall_is_named(path, centres, named):
+    traps.grown(path, "IVF_SQ", 1000, centres)
+    lance.dataset(path).optimize.optimize_indices()
+    report = verify(path, read_share=1)
+    assert (found(report), Reason.RECALL_LOW in [notice["code"] for notice in report["notices"]]) == ([], named)
+
+
+def test_the_sources_stay_as_they_are_after_a_repair(path):
+    traps.old_blobs(path)
+    compact(path)
+    repair(path)
+    keep(path, "COMPACT")
+    assert values(path, "rated.score") == {row: row for row in range(24)}
