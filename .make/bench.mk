@@ -44,6 +44,7 @@ bench-sample: ## Check that the benchmarks run, and the recall on one real data 
 	$(MAKE) bench SCALE=0.02 ONLY='Tables|CPU|Syncing|Jobs|Event|Day|Admissions'
 	$(MAKE) bench-recall ONLY=fashion
 	$(MAKE) bench-large ROWS=50000 ONLY='key|verify|deletes'
+	$(MAKE) bench-reading ROWS=20000 ONLY='three'
 	$(MAKE) bench-learn ROWS=50000 ONLY=calls
 	$(MAKE) bench-busy ROWS=10000 RATES=3 ONLY='local|s3 up'
 
@@ -56,6 +57,10 @@ $(BIN)/recall/data/multilingual.npy: | $(BIN)/recall/$(LANCEDB_PYTHON)
 bench-large: build pylance $(TOKENS) $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done ## Large tables in 1.5 GB, beside pylance and LanceDB; ROWS=1000000, ALONE=1, ONLY=regexp (Linux, Hugging Face, 45 GB in TMPDIR)
 	LANCE_LOG=error $(call MODULE,$(LANCEMASTER_PYTHON)) large.bench '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)' \
 		$(if $(ROWS),--rows '$(ROWS)') $(if $(ALONE),--no-baselines) $(if $(TOKENS),--tokens '$(TOKENS)') --only '$(ONLY)'
+
+.PHONY: bench-reading
+bench-reading: pylance ## The share of large jobs that goes to the reading before their commit; ROWS=500000, ONLY=regexp
+	LANCE_LOG=error $(call MODULE,$(LANCEMASTER_PYTHON)) reading.bench $(if $(ROWS),--rows '$(ROWS)') --only '$(ONLY)'
 
 .PHONY: bench-build
 bench-build: build pylance ## Overhead of a job over bare pylance
