@@ -172,6 +172,11 @@ struct TLanceIndexJobDispatch {
    * says that a search has had a prefilter on columns that are not known.
    */
   20045: optional string unfiltered
+  /**
+   * OPTIMIZE and COMPACT: a JSON object. "indexes" has for each vector index the "target" that it must keep, and
+   * what was "measured" of it so far. With "never_rebuild", an index whose optimize fails its test stays as it is.
+   */
+  20046: optional string recalls_json
 }
 
 /**

@@ -123,6 +123,9 @@ var _ = shared.GoUnusedProtection__
 //
 // not hold its recall under one. "so_far" only overrules what the table's columns suggest, and "refuted"
 // says that a search has had a prefilter on columns that are not known.
+//   - RecallsJSON: OPTIMIZE and COMPACT: a JSON object. "indexes" has for each vector index the "target" that it must keep, and
+//
+// what was "measured" of it so far. With "never_rebuild", an index whose optimize fails its test stays as it is.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -188,6 +191,7 @@ type TLanceIndexJobDispatch struct {
 	RequestedColumns []string `thrift:"requested_columns,20043" db:"requested_columns" json:"requested_columns,omitempty"`
 	OthersJSON       *string  `thrift:"others_json,20044" db:"others_json" json:"others_json,omitempty"`
 	Unfiltered       *string  `thrift:"unfiltered,20045" db:"unfiltered" json:"unfiltered,omitempty"`
+	RecallsJSON      *string  `thrift:"recalls_json,20046" db:"recalls_json" json:"recalls_json,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -673,6 +677,15 @@ func (p *TLanceIndexJobDispatch) GetUnfiltered() string {
 	}
 	return *p.Unfiltered
 }
+
+var TLanceIndexJobDispatch_RecallsJSON_DEFAULT string
+
+func (p *TLanceIndexJobDispatch) GetRecallsJSON() string {
+	if !p.IsSetRecallsJSON() {
+		return TLanceIndexJobDispatch_RecallsJSON_DEFAULT
+	}
+	return *p.RecallsJSON
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -871,6 +884,10 @@ func (p *TLanceIndexJobDispatch) IsSetOthersJSON() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetUnfiltered() bool {
 	return p.Unfiltered != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetRecallsJSON() bool {
+	return p.RecallsJSON != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1525,6 +1542,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20045:
 			if fieldTypeId == thrift.STRING {
 				if err := p.ReadField20045(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20046:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20046(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -2232,6 +2259,15 @@ func (p *TLanceIndexJobDispatch) ReadField20045(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20046(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20046: ", err)
+	} else {
+		p.RecallsJSON = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -2421,6 +2457,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20045(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20046(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -3393,6 +3432,21 @@ func (p *TLanceIndexJobDispatch) writeField20045(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20046(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetRecallsJSON() {
+		if err := oprot.WriteFieldBegin(ctx, "recalls_json", thrift.STRING, 20046); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20046:recalls_json: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.RecallsJSON)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.recalls_json (20046) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20046:recalls_json: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -3838,6 +3892,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.Unfiltered) != (*other.Unfiltered) {
+			return false
+		}
+	}
+	if p.RecallsJSON != other.RecallsJSON {
+		if p.RecallsJSON == nil || other.RecallsJSON == nil {
+			return false
+		}
+		if (*p.RecallsJSON) != (*other.RecallsJSON) {
 			return false
 		}
 	}

@@ -27,13 +27,16 @@ import (
 	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
 	"github.com/lancemaster/lancemaster/internal/leader/leases"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 	"github.com/lancemaster/lancemaster/internal/leader/release"
 	"github.com/lancemaster/lancemaster/internal/leader/retention"
@@ -261,7 +264,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		Membership: a.members, ClockAgreement: a.members, Resolver: references, Unauthorized: a.unauthorized,
 		Refreshers: registry, Sends: sends, Logger: a.log.With("part", "dispatch"), Registerer: a.registry,
 		Clock: a.bootClock(), WallOffset: a.wallOffset, Spare: a.spare, Referenced: guard.Referenced, ForWorker: a.tables.ForWorker,
-		Access: a.tables.Access, Unmarked: a.standsIn, LastHeld: a.leases.LastHeld,
+		Access: a.tables.Access, Unmarked: a.standsIn, LastHeld: a.leases.LastHeld, Recalls: a.recalls,
 	})
 	if err != nil {
 		return err
@@ -350,6 +353,14 @@ func (a *App) startLeading(context.Context) error {
 // unauthorized says why a worker must get no job. The state machine cannot tell: it does not see the tokens file.
 func (a *App) unauthorized(b *job.Backend) string {
 	return b.Unauthorized(a.auth.Tokens(), a.header().At)
+}
+
+// recalls tells a worker what the indexes of a job's table must keep. Without a status, each keeps what it has.
+func (a *App) recalls(rec *job.Record) *backendapi.Recalls {
+	stored, _ := a.machine.TableRecord(rec.Target.TableKey())
+	var inForce *rule.Rule
+	a.machine.Read(func(l *job.Live) { inForce = l.RuleInForce(rec.Target) })
+	return planner.Recalls(inForce, stored.PlannerStatus(), rec.Spec.OfRule())
 }
 
 // forgetWorker removes a worker that is unauthorized or gone for good.

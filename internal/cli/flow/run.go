@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -227,14 +228,14 @@ func (r *runner) countUnruled(ctx context.Context) int {
 // does any job that has given way to a writer or a hold.
 func FailsRun(j api.Job) bool {
 	mayLose := j.Spec.Mutation == mutation.Compact || j.Why.Code == reason.TableBusy
-	return j.Failed() && !AwaitsUpgrade(j) && (!mayLose || j.Result.Outcome != job.OutcomeConflict)
+	return j.Failed() && !LeftAsItIs(j) && (!mayLose || j.Result.Outcome != job.OutcomeConflict)
 }
 
-// AwaitsUpgrade reports whether a worker has refused every type of a new index, or left an index as it is, for the sake of
-// an older application. The run lists that with the refused work.
-func AwaitsUpgrade(j api.Job) bool {
+// LeftAsItIs reports whether a worker has refused every type of a new index, or left an index as it is, for the sake of an
+// older application or of the index's answers. The run lists that with the refused work.
+func LeftAsItIs(j api.Job) bool {
 	noSafeType := j.Spec.Mutation == mutation.Create && j.Spec.Goal.Choose && j.Why.Code == reason.ReaderTooOld
-	return j.Failed() && (noSafeType || j.Why.Code == reason.ExposesBug)
+	return j.Failed() && (noSafeType || j.Why.Code == reason.ExposesBug || planner.FailedItsTest(j.Spec.Mutation, j.Why.Code))
 }
 
 // countFailed leaves out the jobs that met damage which a later one has repaired.

@@ -74,7 +74,7 @@ func (r *Run) Finished(j api.Job) error {
 		switch {
 		case flow.FailsRun(j):
 			out.Notice(failureNotice(j))
-		case flow.AwaitsUpgrade(j):
+		case flow.LeftAsItIs(j):
 		case r.Session.Quiet && !found.Repairable() && (found == nil || !found.Repaired):
 		case out.Wide:
 			out.Printf("%s: %s (job %d, %s)\n", table, text.Happened(j), j.ID, text.Duration(text.Took(j, out.Now)))

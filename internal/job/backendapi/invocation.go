@@ -26,6 +26,7 @@ type Invocation struct {
 	Spared           job.Spared      // by a CLEANUP; a VERIFY and a REPAIR have only Versions
 	Mark             *job.AuthorMark // nil: the job leaves none
 	Others           Others
+	Recalls          *Recalls // nil: nothing is known, or the job changes no index
 	AsksForPermits   bool     // also if the job has no mandate
 	RequestedColumns []string // see rule.Rule.RequestedColumns
 }

@@ -30,7 +30,7 @@ var (
 		"upgrade the application, or drop the index")
 	SearchesScan = define("SEARCHES_SCAN", "the application's searches scan the table, although it has an index",
 		"restart your application, or see the cause with", "table", "show", remedy.Table)
-	RecallLow = define("RECALL_LOW", "an index is below its recall target, or has lost recall",
+	RecallLow = define("RECALL_LOW", "an index is below its recall target or has lost recall, or would with its new rows",
 		"see why it is not rebuilt with", "table", "show", remedy.Table)
 	RecallPoor = define("RECALL_POOR", "an index without a target has a recall below 0.9",
 		"name its column in the rule with --index, and add --recall 0.95")

@@ -102,6 +102,9 @@ type Config struct {
 	// LastHeld returns [backendapi.Others.Held] for a table with any of some locators; nil: none is known.
 	LastHeld func(locators ...string) [2]times.Millis
 
+	// Recalls returns what a job's table must keep of its recall, or nil; nil: nothing is known.
+	Recalls func(*job.Record) *backendapi.Recalls
+
 	// Unmarked is for a temporary copy of a journal. The marks of its jobs would show the original to be behind.
 	Unmarked bool
 

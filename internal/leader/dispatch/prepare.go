@@ -192,7 +192,7 @@ func (a *attempt) build() (*backendapi.Invocation, error) {
 		Record: a.rec, DispatchRevision: a.rec.Revision + 1, InvocationID: job.UUID([16]byte(random[16:])), ProcessEpoch: a.epoch,
 		DeadlineAt:     times.Millis(nowMillis(a.run.d.wall(time.Now())) + a.time.Milliseconds()),
 		StorageOptions: options, Secret: hex.EncodeToString(random[:16]), Spared: a.spared, Mark: a.mark(),
-		RequestedColumns: a.requestedColumns(), Others: a.others(),
+		RequestedColumns: a.requestedColumns(), Others: a.others(), Recalls: a.recalls(),
 	}, nil
 }
 
@@ -202,6 +202,15 @@ func (a *attempt) requestedColumns() (columns []string) {
 		a.run.d.cfg.Reader.Read(func(l *job.Live) { columns = l.RuleInForce(a.rec.Target).RequestedColumns() })
 	}
 	return columns
+}
+
+// recalls is for the jobs that change an index without building it.
+func (a *attempt) recalls() *backendapi.Recalls {
+	m, known := a.rec.Spec.Mutation, a.run.d.cfg.Recalls
+	if !a.backend.Worker || known == nil || m != mutation.Optimize && m != mutation.Compact {
+		return nil
+	}
+	return known(a.rec)
 }
 
 // others is for the jobs whose commits could fail another's write.

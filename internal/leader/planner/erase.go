@@ -141,6 +141,9 @@ func (p *planner) waitedForErasure(c Chore) bool {
 // retryAt is when a backoff ends for a task. A failed erasure does not sit out a deadline that it can still meet.
 func (p *planner) retryAt(b job.Backoff, c Chore) time.Time {
 	tried := b.TriedAt.Time()
+	if FailedItsTest(b.Mutation, b.Code) && b.Index != "" { // each try includes a rebuild
+		return tried.Add(job.LongestBackoff)
+	}
 	if b.Postponed() { // to look again costs little, and a long backoff would miss the writer's pauses
 		b.RetryAt = min(b.RetryAt, times.MillisOf(tried.Add(time.Duration(min(b.Failures, postponements))*p.interval())))
 	}

@@ -86,7 +86,10 @@ func (p *planner) optimizeOf(x health.IndexHealth) (c Chore, needed bool) {
 	case x.Coverage != nil && x.Coverage.Fragments > 0 && x.Segments > health.Segments:
 		c.Text, c.Reason = fmt.Sprintf("merge the %d segments of %s", x.Segments, x.Name), p.excess(x)
 	default:
-		return p.mergeSegments(x)
+		if merge, pays := p.mergeSegments(x); pays && merge.Due(p.Now) || !p.mayHaveStaleWords(x) {
+			return merge, pays
+		}
+		return p.dropStaleWords(x), true
 	}
 	if at.After(p.Now) && p.catchesUp(st) {
 		at, c.Reason = p.Now, "a run indexes all new rows"

@@ -288,7 +288,7 @@ func (p *planner) schedule(c *Chore) {
 			continue
 		}
 		c.notBefore(p.retryAt(b, *c), b.Why())
-		if c.noTypeIsSafe(b) || b.Code == reason.ExposesBug {
+		if c.noTypeIsSafe(b) || b.Code == reason.ExposesBug || FailedItsTest(b.Mutation, b.Code) {
 			c.Refused = !c.Due(p.Now)
 			c.WaitFor(b.Why()) // the interval may end later, but is not the reason
 		} else if needsPerson(b) {
@@ -314,7 +314,8 @@ func (p *planner) schedule(c *Chore) {
 // worthRetrying reports whether a catch-up ignores a backoff, since its cause may be gone. A refusal costs little to repeat,
 // except that of a build, which may come at its end. Each run may have another --job-memory.
 func worthRetrying(b job.Backoff) bool {
-	if b.Code == reason.ExposesBug && b.Index != "" { // it lasts for days; that of a job on all indexes holds back others, too
+	lasts := b.Code == reason.ExposesBug || FailedItsTest(b.Mutation, b.Code)
+	if lasts && b.Index != "" { // it lasts for days; that of a job on all indexes holds back others, too
 		return false
 	}
 	cheap := b.Outcome == job.OutcomeRefused && !b.Mutation.Builds() || b.Postponed()

@@ -28,6 +28,8 @@ func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
 	expected := p.expectsFilters(q, st)
 	switch {
 	case p.report.Rows < health.FewRows:
+	case p.outgrewTarget(st):
+		return "it cannot take new rows", "with the new rows, the index would miss its recall target"
 	case p.estimatesDespiteRule(q, st):
 		return "its distances are estimates", "the application's queries need exact distances, and " + st.Quality.Baseline.Type + " estimates distances"
 	case expected != "":

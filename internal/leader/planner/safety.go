@@ -63,7 +63,9 @@ func (p *planner) despiteDamage(tasks []Chore) []Chore {
 		return nil
 	}
 	return slices.DeleteFunc(tasks, func(c Chore) bool {
-		return c.Mutation != mutation.Optimize || slices.Contains(p.Loss.Indexes, c.Index) || slices.Contains(found.Indexes, c.Index)
+		x, _ := p.health(c.Index)
+		isFound := slices.Contains(found.Indexes, c.Index) && !p.mayHaveStaleWords(x) // an optimize cures those
+		return c.Mutation != mutation.Optimize || slices.Contains(p.Loss.Indexes, c.Index) || isFound
 	})
 }
 

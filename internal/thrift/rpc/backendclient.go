@@ -363,6 +363,9 @@ func dispatchOf(inv *backendapi.Invocation) *backend.TLanceIndexJobDispatch {
 	if inv.Others != (backendapi.Others{}) {
 		d.OthersJSON = encoded(inv.Others)
 	}
+	if inv.Recalls != nil {
+		d.RecallsJSON = encoded(inv.Recalls)
+	}
 	if inv.Mark != nil {
 		d.MarkJSON = encoded(inv.Mark)
 	}
