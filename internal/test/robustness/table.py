@@ -21,6 +21,7 @@ from robustness.values import Row
 MEASURED = Path(__file__).parents[1] / "compatibility/measured"
 RETRIES_DELETES = (0, 25)  # the first lancedb that does so
 RIGHT_PARTIAL_UPSERTS = (0, 32)  # of a column with a full-text index
+FORGETS_OLD_VALUES = (8,)  # the first Lance that does so with stable row ids
 FOLDERS = {
     "data": "data",
     "deletion": "_deletions",
@@ -129,6 +130,10 @@ class Table:
     def suits_pylance(self) -> bool:
         """With stable row ids, any commit of pylance can add a feature flag that locks an older application out."""
         return not self.stable or self.lance == lance.__version__
+
+    def finds_old_values(self) -> bool:
+        """Say whether the application finds an upserted row by its old values, without any job of ours."""
+        return self.stable and release_of(self.lance) < FORGETS_OLD_VALUES
 
     def address(self, fork: Fork) -> str:
         if fork.kind == BRANCH:

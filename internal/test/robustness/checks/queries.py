@@ -6,7 +6,6 @@ from robustness.values import DIMENSION, UNWANTED, WORDS, Row, is_unwanted, rows
 
 NEIGHBOURS = 40
 LONG_STOP_LIST = (9,)  # the first Lance that has it
-FORGETS_OLD_WORDS = (8,)  # the first Lance that does so after its own upsert with stable row ids
 OLD_WORDS = 20  # that a text search asks for
 FIRST_KEY = 3  # that the filter on the id selects
 THOROUGH = {"column": "vector", "limit": 1, "nprobes": 10, "refine_factor": 1000, "ef": 1000}
@@ -29,7 +28,7 @@ def samples(table: Table) -> list[Row]:
 def old_words(table: Table) -> list[str]:
     """Return words that no text has any more. Those of rows that were rewritten last come first."""
     model = table.model
-    if table.stable and release_of(table.lance) < FORGETS_OLD_WORDS:
+    if table.finds_old_values():
         return []
     live = {row.id: row.write_of("text") for row in model.rows}
     gone = [row for row in model.written - model.rows if live.get(row.id) != row.write_of("text")]

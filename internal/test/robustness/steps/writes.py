@@ -80,8 +80,8 @@ def partial_upsert(table: Table, place: int, count: int, column: str = "") -> No
 
 @step(Trait.WRITE)
 def rewrite_texts(table: Table, place: int, count: int) -> None:
-    """Upsert the texts alone, unless the release would then find rows twice by itself."""
-    only_if(table.release >= RIGHT_PARTIAL_UPSERTS)
+    """Upsert the texts alone, unless the release would then find wrong rows by itself."""
+    only_if(table.release >= RIGHT_PARTIAL_UPSERTS and not table.finds_old_values())
     partial_upsert(table, place, count, "text")
 
 
