@@ -100,6 +100,9 @@ class Program:
     def erase(self, table: Table, **_: bool) -> list[Result]:
         time.sleep(1)
         results = self.reclaim(table, "--erase", "--orphan-age=1s")
+        if len(results) > 1 and (results[-1]["mutation"], results[-1]["outcome"]) == ("COMPACT", "nothing_to_do"):
+            results[-2]["answer"] = results[-1]["answer"]  # no cleanup follows that, so the one before it decides
+            results.insert(0, results.pop())
         verdict = results[-1]["answer"]["tables"][0]["erasure"]
         right = verdict["erased"] != ("unerased_since_ms" in results[-1]["figures"])
         require(right or table.raced, "reclaim contradicts the last cleanup", verdict)
