@@ -59,7 +59,7 @@ bench-large: build pylance $(TOKENS) $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done
 		$(if $(ROWS),--rows '$(ROWS)') $(if $(ALONE),--no-baselines) $(if $(TOKENS),--tokens '$(TOKENS)') --only '$(ONLY)'
 
 .PHONY: bench-reading
-bench-reading: pylance ## The share of large jobs that goes to the reading before their commit; ROWS=500000, ONLY=regexp
+bench-reading: pylance ## The share of large jobs that goes to the reading before their commit; ROWS=1000000, ONLY=regexp
 	LANCE_LOG=error $(call MODULE,$(LANCEMASTER_PYTHON)) reading.bench $(if $(ROWS),--rows '$(ROWS)') --only '$(ONLY)'
 
 .PHONY: bench-build

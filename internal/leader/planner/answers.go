@@ -26,11 +26,13 @@ const (
 
 // Recalls returns what a job must keep of a table's vector indexes. The rule and the status may be nil.
 func Recalls(r *rule.Rule, status *job.PlannerStatus, ofRule bool) *backendapi.Recalls {
+	status = status.Clone()
+	undone := slices.ContainsFunc(status.Indexes, func(st job.IndexStatus) bool { return status.HoldOn(st.Name) != nil })
 	found := backendapi.Recalls{
 		Indexes:      map[string]backendapi.KnownRecall{},
-		NeverRebuild: ofRule && r != nil && !r.Allows(mutation.Replace),
+		NeverRebuild: ofRule && (undone || r != nil && !r.Allows(mutation.Replace)),
 	}
-	for _, st := range status.Clone().Indexes {
+	for _, st := range status.Indexes {
 		known := backendapi.KnownRecall{Target: Target(r, st), Measured: pastRecalls(st.Quality)}
 		if known.Target != 0 || len(known.Measured) > 0 {
 			found.Indexes[st.Name] = known

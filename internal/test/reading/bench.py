@@ -110,7 +110,7 @@ def request(table: Path, mutation: str) -> Request:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rows", type=int, default=500_000)
+    parser.add_argument("--rows", type=int, default=1_000_000)
     parser.add_argument("--only", default="")
     arguments = parser.parse_args()
     print("| job | seconds | the reading's share | CPU seconds | the reading's share |\n|---|---|---|---|---|")

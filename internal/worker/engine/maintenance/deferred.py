@@ -16,12 +16,14 @@ from engine import commit
 from engine.damage import diagnosis
 from engine.job import Job
 from engine.lancelib import descriptions, errors, reuse
+from engine.lancelib.clone import previewed
 from engine.lancelib.descriptions import spoiled
 from engine.lancelib.errors import is_conflict
 from engine.maintenance import rebuilds, segments
 from engine.maintenance.rebuilds import ObstacleError, OvertakenError
 from engine.message import Reason
 from engine.outcome import Failure, Outcome, Refusal
+from engine.readback import indexes as readback
 from engine.safety import compatibility, readers, writers
 from engine.safety.features import Features
 
@@ -134,7 +136,9 @@ class CatchUp:
         ds = table.open()
         if self.dependents(ds):
             raise overtaken()
-        drop = commit.prepare(self.job, ds, Transaction(ds.version, LanceOperation.CreateIndex([], [self.record])))
+        operation = LanceOperation.CreateIndex([], [self.record])
+        self.read(ds, operation)
+        drop = commit.prepare(self.job, ds, Transaction(ds.version, operation))
         with table.synced():  # the slow sync comes before the last check
             if self.has_unknown_segments(table.open()):
                 raise overtaken()
@@ -145,6 +149,16 @@ class CatchUp:
                 back = Transaction(ds.version, LanceOperation.CreateIndex([self.record], []))
                 commit.transaction(self.job, ds, back, exempt=set(commit.Guard))  # until then, queries miss rows
                 raise overtaken()
+
+    def read(self, ds: LanceDataset, drop: LanceOperation.CreateIndex) -> None:
+        """Query all indexes as they will be without the reuse index."""
+        names = [index.name for index in ds.describe_indices() if index.fields and index.name != reuse.NAME]
+        try:
+            with previewed(self.job.table, ds, drop) as preview:
+                readback.check(self.job, ds, preview, names)
+        except readback.WrongAnswersError as error:
+            why = f"{CAUSE}, and {error.index} still needs that: {error}"
+            raise Refusal(Reason.DEFERRED_REMAP, why, "rebuild that index with --replace") from error
 
     def has_unknown_segments(self, ds: LanceDataset) -> bool:
         return any(s.uuid not in self.cleared for d in reuse.indexes(ds) for s in d.segments)

@@ -29,7 +29,7 @@ LOSS = 0.05  # of recall, that an index without a target may have
 DOUBT, DOUBT_AT_TARGET = LOSS / 2, 0.005  # estimated losses from which the recall is measured
 STEPS = (8, 16, 32, 64)  # queries of an estimate, until it is clear
 LEAST = 4  # of the old rows and of the gained ones
-WIDE, WIDE_PROBES = 5 * K, 3 * FIXED_PROBES  # the limit and the least partitions of the wider search
+WIDE = 5 * K  # the limit of the wider search, which also probes twice as many partitions
 
 
 @dataclass(frozen=True)
@@ -140,7 +140,7 @@ def estimated(space: Space, asked: list[Vector]) -> list[float]:
     space = replace(space, indexed_only=True)
     queries = [Query(vector) for vector in asked]
     answers = truth.ask(space, queries)
-    options = {"nprobes": max(WIDE_PROBES, *(2 * answer.partitions for answer in answers))}
+    options = {"nprobes": 2 * max(answer.partitions or FIXED_PROBES for answer in answers)}
     wide = truth.ask(space, [replace(query, k=WIDE) for query in queries], options)
     rows = [{*narrow.rows, *more.rows} for narrow, more in zip(answers, wide, strict=True)]
     solved = [
