@@ -36,10 +36,10 @@ from engine.lancelib.derived import ObstacleError
 from engine.lancelib.manifest import Flags, ManifestFile, StoredSegment
 from engine.lancelib.private import encoded_bitmap, serialized_manifest
 from engine.lancelib.protobuf import delimited, repeated
-from engine.lancelib.sources import Sources, fragments_in, rows_in
+from engine.lancelib.sources import Sources, fragments_in, handle_with, rows_in
 from engine.lancelib.staging import Staged, last_fragment
 from engine.lancelib.successors import Successor
-from engine.lancelib.table import Table, new_session
+from engine.lancelib.table import Table
 from engine.lancelib.transactions import Operation
 
 # Fields of Rewrite, and of both its groups and its indexes.
@@ -215,7 +215,9 @@ def rehearse(
             raise ValueError("Lance has given the new fragments other ids than the reserved ones")
         derived.check_rewrite(stored, made, rehearsal.old, rehearsal.new)
         if remap.Affected(ds).segments(old):
-            read(access.dataset(staged.address, options_of(table), session=new_session(budget.current().cache)))
+            # The rows may be those of an earlier version. A later update's fragment would have some of them again.
+            known = {n: f for n, f in fragments_in(made.message).items() if n in sources.read or n in rehearsal.new}
+            read(handle_with(Table(staged.address, options_of(table)), clone, known, budget.current().cache))
         announce([f"_indices/{segment.id}" for segment in rehearsal.remapped.values()])
         for segment in rehearsal.remapped.values():
             table.files.adopt(f"_indices/{segment.id}", folder / segment.id)

@@ -169,7 +169,8 @@ class Erasure:
         }
         for code, cure in cures.items():
             if why := next((notice for notice in self.notices if notice.code == code), None):
-                return Failure(Outcome.REFUSED, why).within(lead).then(cure)
+                failure = Failure(Outcome.REFUSED, why).within(lead)
+                return failure if why.action else failure.then(cure)
         return Failure(Outcome.CONFLICT, f"{lead} that others were changing").then(AGAIN)
 
     def leave_predicate(self) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import math
 import os
+import shlex
 from itertools import zip_longest
 from typing import TYPE_CHECKING
 
@@ -48,19 +49,19 @@ class UnindexableError(Failure):
         super().__init__(Outcome.REFUSED, why)
 
 
-def unindexable(index: IndexDescription, error: WrongAnswersError, obstacle: rebuilds.ObstacleError) -> Message:
+def unindexable(index: IndexDescription, unindexed: bool, error: WrongAnswersError, obstacle: Exception) -> Message:
     column, short = index.field_names[0], error.shortfall
-    what = f"with the new rows, {error}"
-    if isinstance(obstacle, rebuilds.RejectedError):
-        what += ", and a rebuild does not help"
-    else:
-        what += f", and it cannot be rebuilt: {obstacle}"
+    lead = "its new rows stay unindexed: with them," if unindexed else "its segments stay as they are: otherwise"
+    is_futile = isinstance(obstacle, rebuilds.RejectedError)
+    what = f"{lead} {error}, and " + ("a rebuild does not help" if is_futile else f"it cannot be rebuilt: {obstacle}")
     rebuild = lancemaster("index", "create", TABLE, column, "--name", index.name, "--replace")
     if short:
-        cure = "they stay unindexed until you give the rule --recall, or let the worker choose an index with"
-        return Message(Reason.RECALL_LOW, what, cure, (*rebuild, "--recall", f"{short.target or DEFAULT_TARGET:g}"))
-    cure = "they stay unindexed until you drop the index, or choose another type with"
-    return Message(Reason.PREVIEW_FAILED, what, cure, (*rebuild, "--type", "TYPE"))
+        target = f"{short.target or DEFAULT_TARGET:g}"
+        cure = f"give the rule --index {shlex.quote(column)} --recall {target}, or let the worker choose an index with"
+        return Message(Reason.RECALL_LOW, what, cure, (*rebuild, "--recall", target))
+    return Message(
+        Reason.PREVIEW_FAILED, what, "drop the index, or choose another type with", (*rebuild, "--type", "TYPE")
+    )
 
 
 class Index:
@@ -237,7 +238,7 @@ class Index:
             if left:
                 raise rebuilds.RejectedError
         except rebuilds.ObstacleError as obstacle:
-            raise UnindexableError(unindexable(self.description, error, obstacle)) from obstacle
+            raise UnindexableError(unindexable(self.description, bool(unindexed), error, obstacle)) from obstacle
 
     def commit(self, count: int | None) -> None:
         size = self.need(len(self.segments) if count is None else count)

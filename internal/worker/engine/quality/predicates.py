@@ -126,7 +126,10 @@ def places(column: str, values: pa.Array) -> list[str]:
 def for_values(kind: str, column: str, values: pa.Array) -> list[str]:
     """Return the filters that a type of index serves. A negation shows whether it tells a NULL from another value."""
     filters = FILTERS[kind](column, values) if len(values) else []
-    filters += [f"NOT ({where})" for where in filters[:1]]
+    if kind == "FM":  # Lance negates only some of its searches through the index
+        filters.append(f"NOT (contains({column}, 'word'))")
+    else:
+        filters += [f"NOT ({where})" for where in filters[:1]]
     return [*filters, f"{column} IS NULL"] if kind in KNOW_NULLS else filters
 
 

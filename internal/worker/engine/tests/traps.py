@@ -93,7 +93,7 @@ def hits(uri: str, word: str) -> list[int]:
 
 
 def fm_with_nulls(uri: str) -> None:
-    ds = appends(uri, pa.string(), [[f"word{i}" for i in range(300)]])
+    ds = appends(uri, pa.string(), [[f"a b word {i} c d" for i in range(300)]])
     ds.create_scalar_index("c", "FM")
     ds.insert(pa.table({"id": range(300, 310), "c": [None if i % 2 else "word" for i in range(10)]}))
 
