@@ -24,6 +24,7 @@ from lance import LanceDataset, LanceOperation, Transaction
 from lance.commit import CommitConflictError
 from lance.optimize import Compaction, RewriteResult
 
+from engine import failures
 from engine.job import ROUNDS, Job
 from engine.lancelib import (
     access,
@@ -46,6 +47,7 @@ from engine.message import Reason
 from engine.outcome import Failure, Outcome, Refusal
 from engine.quality import vectors
 from engine.readback import indexes, rewrites
+from engine.readback.indexes import WrongAnswersError
 from engine.safety import autocleanup, flags, formats, memwal, owner, readers, store, writers
 from engine.safety.discard import ERRORS, NEVER_OFFERED, discard, named
 from engine.safety.liveness import Liveness
@@ -190,12 +192,17 @@ def transaction(
 def optimize(job: Job, ds: LanceDataset, index: IndexDescription, merged: int | None, size: int) -> None:
     """Index new rows, and merge so many segments, or as many as Lance likes. `ds` moves to the new version.
 
-    Raise WrongAnswersError if the index fails its queries in a preview.
+    Raise WrongAnswersError if Lance cannot change the index, or if that fails its queries in a preview.
     """
     change = Change(size=size, added_flags=lambda: flags.of_optimize(job, ds, index.name))
     check(job, ds, change)
-    with writers.unnamed_indexes(job):
-        made = Optimized.of(ds, index.name, merged)
+    try:
+        with writers.unnamed_indexes(job):
+            made = Optimized.of(ds, index.name, merged)
+    except BaseException as error:  # a panic in Lance is no Exception
+        if errors.says(error, errors.TRAINED_APART) or not failures.is_fault_of_lance(error, job.table):
+            raise
+        raise WrongAnswersError(index.name, f"the optimize fails: {errors.brief(error)}") from error
     job.own.update(made.folders)
     try:
         if made.results:

@@ -26,6 +26,14 @@ def classify(error: BaseException, table: Table, index: str | None) -> Failure:
     return Failure(Outcome.FAILED, unexplained(error, table), retry=True)
 
 
+def is_fault_of_lance(error: BaseException, table: Table) -> bool:
+    """Say whether neither the store, other writers, damage nor our own code explain an error."""
+    if isinstance(error, Failure) or errors.is_conflict(error) or errors.is_our_mistake(error):
+        return False
+    is_suspect = errors.blames_index(error) and not errors.says(error, errors.NO_FILE)
+    return is_suspect and classify(error, table, "").message.code == Reason.FAILED
+
+
 def unexplained(error: BaseException, table: Table) -> Message:
     """Add the table's version to an error. The master does not retry a job that says the same twice."""
     try:

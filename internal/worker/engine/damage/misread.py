@@ -22,11 +22,11 @@ def is_possible(ds: LanceDataset) -> bool:
     return any(holds_blobs(field) or packed_list(field) for field in ds.lance_schema.fields())
 
 
-def fragments(version: Version, among: Iterable[FragmentMetadata]) -> tuple[set[int], str]:
-    """Return the ids of the fragments that are misread, and what in them is."""
-    if name := next(filter(None, map(packed_list, version.ds.lance_schema.fields())), None):
+def fragments(version: Version, among: Iterable[FragmentMetadata], fields: list[Any]) -> tuple[set[int], str]:
+    """Return the ids of the fragments in which one of some top-level fields is misread, and what is."""
+    if name := next(filter(None, map(packed_list, fields)), None):
         return {fragment.id for fragment in among}, f"the list {name}, whose metadata calls it packed"
-    return with_old_null_blobs(version, among), "NULL blobs that a Lance before 9 has written"
+    return with_old_null_blobs(version, among, fields), "NULL blobs that a Lance before 9 has written"
 
 
 def packed_list(field: Any) -> str:  # the stub of LanceField is incomplete
@@ -37,12 +37,12 @@ def packed_list(field: Any) -> str:  # the stub of LanceField is incomplete
     return next(filter(None, map(packed_list, field.children())), "")
 
 
-def with_old_null_blobs(version: Version, among: Iterable[FragmentMetadata]) -> set[int]:
+def with_old_null_blobs(version: Version, among: Iterable[FragmentMetadata], fields: list[Any]) -> set[int]:
     """Up to Lance 8, a page of blobs has one more layer of NULLs than its column.
 
     Lance 9 to 15 then take a NULL blob for an empty one, or for a NULL in the struct around it.
     """
-    depths = dict(blob_fields(version.ds.lance_schema.fields(), 1))
+    depths = dict(blob_fields(fields, 1))
     roots = version.history.roots
 
     def is_misread(file: File, columns: dict[int, int]) -> bool:

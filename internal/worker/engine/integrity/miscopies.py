@@ -9,25 +9,22 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import Any
 
 import numpy as np
-import pyarrow as pa
-from lance import LanceDataset, LanceOperation
+from lance import LanceOperation
 
-from engine.damage import misread, sandbox
+from engine.damage import misread
 from engine.damage.archive import Archive
 from engine.damage.reading import Reader
-from engine.damage.structure import CorruptError, decoding
-from engine.damage.versions import History, Location, Version
+from engine.damage.structure import CorruptError
+from engine.damage.versions import History, Version
 from engine.integrity import carried, lineage, trail
+from engine.integrity.comparison import Part, compared, field_ids, fields_at_risk
 from engine.integrity.swap import Swap
 from engine.integrity.trail import Offsets, Step
-from engine.lancelib import manifest, protobuf, sources, transactions
+from engine.lancelib import transactions
 from engine.lancelib.deletions import OFFSET
-from engine.lancelib.table import Table
-from engine.readback import rows
-from engine.readback.rows import Rows
+from engine.message import Message, Reason
 
 MISREADING = range(9, 16)  # the major versions of Lance that have the bugs of damage/misread.py
 
@@ -48,6 +45,8 @@ class Miscopy:
     source: Version
     version: int  # of the compaction
     why: str
+    proven: bool  # else a file may have changed on its disk, and that may be a source
+    columns: set[int]  # the ids of the fields that the rows have kept through each compaction
     copies: dict[int, Copies] = field(default_factory=dict)  # by the fragment that has them now
     patched: bool = False  # columns were written beside some of them since, which the sources lack
 
@@ -56,7 +55,19 @@ class Miscopy:
         return sum(len(copies.offsets) for copies in self.copies.values())
 
     def __str__(self) -> str:
-        return f"the compaction of version {self.version} has copied rows wrongly: {self.why}"
+        what = "has copied rows wrongly" if self.proven else "differs from its sources"
+        return f"the compaction of version {self.version} {what}: {self.why}"
+
+    def obstacle(self) -> Message | None:
+        """Say why no repair can put the sources back."""
+        source = f"version {self.source.number}, before a cleanup removes that"
+        if not self.proven:
+            what = f"{self}. Lance does not repeat that, so one of the two may have changed on its disk"
+            return Message(Reason.ROWS_RECOVERABLE, what, f"compare those rows with {source}")
+        if self.patched:
+            what = f"{self}. Columns were written beside those rows since, so no repair can put their sources back"
+            return Message(Reason.ROWS_RECOVERABLE, what, f"write them again from {source}")
+        return None
 
 
 @dataclass(frozen=True)
@@ -77,29 +88,20 @@ class Move:
             addresses = addresses[count:]
 
 
-def fields_at_risk(ds: LanceDataset) -> list[Any]:  # the stub of LanceField is incomplete
-    """Lance's known bugs are in nested columns, in blobs, in vectors with NULLs, and in the legacy format."""
-
-    def is_at_risk(column: Any) -> bool:
-        is_vector = pa.types.is_fixed_size_list(column.to_arrow().type)
-        return bool(column.children()) or (is_vector and ds.data_storage_version == "2.3")
-
-    return [column for column in ds.lance_schema.fields() if is_at_risk(column) or ds.data_storage_version == "0.1"]
-
-
 class Search:
     """Compares the compactions of a branch with their sources, until it has read so many bytes."""
 
     def __init__(self, head: Version, most_bytes: float, archive: Archive) -> None:
         self._archive = archive
         self._head = head
+        self._columns = field_ids(head.ds)  # the others no longer matter
         self._left = most_bytes
         self.found: list[Miscopy] = []
         self.unchecked: list[int] = []  # versions
 
     def run(self, versions: list[int]) -> Search:
         """`versions` are those that have replaced fragments. The oldest come first, since a cleanup takes those."""
-        for number in sorted(versions):
+        for number in sorted(versions) if fields_at_risk(self._head.ds, self._columns) else ():
             for move in moves_of(self._head.history, number):
                 with contextlib.suppress(CorruptError), self._archive.skipping():  # the way of its rows is not known
                     self._follow(move)
@@ -113,22 +115,25 @@ class Search:
         """Rows that are known to be wrong stay with their first compaction, whose sources are the right ones."""
         made = move.after.version
         source = made.history.at(carried.rows_of(made) or move.before.number)
-        fields = fields_at_risk(source.ds) if source else []
+        fields = fields_at_risk(source.ds, self._columns) if source else []
         if not source or not fields or not is_in_order(made, move.group):
             return
         old = [source.fragments[number] for number, _, _ in trail.sources(move.before, move.after, move.group)]
         new = [number for number, _ in trail.new_fragments(move.before, move.after, move.group)]
-        wrong, what = misread.fragments(source, old)
+        wrong, what = misread.fragments(source, old, fields)
         why = f"it has misread {what}" if wrong and made.manifest.writer_major in MISREADING else ""
+        proven = True
         sizes = [Reader(source).size(fragment) for fragment in old]
         if not why and self._left <= 0:
             self.unchecked.append(made.number)
         elif not why:
             self._left -= sum(sizes)
             width = max(size // max(1, fragment.physical_rows) for size, fragment in zip(sizes, old, strict=True))
-            why = compared(source, [fragment.id for fragment in old], made, new, width)
+            part = Part(source.history.locate(source.number), [fragment.id for fragment in old], self._columns, width)
+            why, proven = compared(part, made.history.locate(made.number), new)
         if why:
-            self.found.append(Miscopy(source, made.number, why, dict(self._unclaimed(move))))
+            columns = field_ids(source.ds) & field_ids(made.ds)
+            self.found.append(Miscopy(source, made.number, why, proven, columns, dict(self._unclaimed(move))))
 
     def _unclaimed(self, move: Move) -> Iterator[tuple[int, Copies]]:
         for number, origins in move.origins():
@@ -148,6 +153,7 @@ class Search:
                 ):
                     continue
                 miscopy.patched |= copies.files != lineage.paths(old)
+                miscopy.columns &= field_ids(move.after.version.ds)
                 del miscopy.copies[old.id]
                 addresses = trail.addresses(old.id, copies.offsets)
                 for number, origins in move.origins():
@@ -167,6 +173,9 @@ class Search:
                 miscopy.patched |= copies.files != lineage.paths(fragment)
                 alive[number] = Copies(copies.files, copies.offsets[kept], copies.origins[kept])
         miscopy.copies = alive
+        # A compaction frees the ids of dropped columns. A new one that has taken such an id would get their values.
+        stored = {n for fragment in miscopy.source.fragments.values() for file in fragment.files for n in file.fields}
+        miscopy.patched |= bool(stored & self._columns - miscopy.columns)
 
 
 def add(found: dict[int, Copies], number: int, more: Copies) -> None:
@@ -188,27 +197,6 @@ def is_in_order(made: Version, group: LanceOperation.RewriteGroup) -> bool:
     number = next((f.id for f in made.fragments.values() if new & lineage.paths(f)), None)
     is_sorted = any(fragment.clustering_id is not None for fragment in group.new_fragments)
     return number is not None and not is_sorted and not lineage.doubt_of(made, number)
-
-
-def compared(source: Version, old: list[int], made: Version, new: list[int], width: int) -> str:
-    """Say how some fragments differ from their sources. Sources that cannot be read prove nothing."""
-    before, after = (version.history.locate(version.number) for version in (source, made))
-    try:
-        return sandbox.call(difference, before, old, after, new, width)
-    except CorruptError as error:
-        sandbox.call(difference, before, old, None, old, width)
-        return f"the copy cannot be read: {error}"
-
-
-def difference(before: Location, old: list[int], after: Location | None, new: list[int], width: int) -> str:
-    """Without a later version, only read the sources. The copies count with the rows that were deleted meanwhile."""
-    source = copy = before.open()
-    if after:
-        stored = sources.fragments_of(copy := after.open())
-        whole = {number: protobuf.replaced(stored[number], {manifest.DELETIONS: None}) for number in new}
-        copy = sources.handle_with(Table(after.address, after.options), copy, whole)
-    with decoding():
-        return rows.difference(Rows.of(source, old, width), Rows.of(copy, new, width), fields_at_risk(source))
 
 
 def put_back(miscopies: list[Miscopy], head: Version, swap: Swap) -> None:

@@ -315,7 +315,7 @@ class Survey:
 
     def _check_compactions(self, head: Version) -> None:
         """Releases up to 0.8.0 did not read a compaction before its commit, and Lance itself does not."""
-        if head.history.branch or head.history.staged or not miscopies.fields_at_risk(head.ds):
+        if head.history.branch or head.history.staged or not self._replacing:
             return
         if any(file.kind in ("data", "deletion") for file in self.damages if self.uses[file].current):
             return  # their repair comes first
@@ -326,12 +326,8 @@ class Survey:
             versions = some([str(number) for number in dict.fromkeys(search.unchecked)])
             self._leave_out(f"without --read-data, the compactions of version {versions} were not compared")
         for miscopy in search.found:
-            if miscopy.patched:
-                what = (
-                    f"{miscopy}. Columns were written beside those rows since, so no repair can put their sources back"
-                )
-                cure = f"write them again from version {miscopy.source.number}, before a cleanup removes that"
-                self.notes.append(Message(Reason.ROWS_RECOVERABLE, what, cure))
+            if obstacle := miscopy.obstacle():
+                self.notes.append(obstacle)
                 continue
             self.miscopies.append(miscopy)
             for number in miscopy.copies:

@@ -30,9 +30,9 @@ def cloned(table: Table, ds: LanceDataset, cache: int, folder: str = "") -> Iter
 
 
 @contextlib.contextmanager
-def clone_beside(table: Table, ds: LanceDataset, cache: int) -> Iterator[LanceDataset]:
+def clone_beside(table: Table, ds: LanceDataset, cache: int, folder: str = "") -> Iterator[LanceDataset]:
     """Clone into what looks like an uncommitted index of the table."""
-    folder = f"_indices/{uuid.uuid4()}"
+    folder = folder or f"_indices/{uuid.uuid4()}"
     try:
         clone = shallow(table, ds, f"{table.uri}/{folder}", access.current(table.options), cache)
         if access.is_vended(table.options):  # that handle renews no key

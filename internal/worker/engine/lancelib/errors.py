@@ -65,6 +65,7 @@ SIGNS = rf"{UNDECODABLE}|Not found: |failed to fill whole buffer|invalid seek|41
 
 
 CUT_OFF = r"failed to fill whole buffer|invalid seek|416 Range Not Satisfiable|Invalid range|too small|exceeds buffer"
+PANICKED = r"task \d+ panicked"  # Lance reports that as an error of I/O
 PASSING = rf"{DENIED}|{UNREACHABLE}|Not found: |Resources exhausted|os error"
 
 
@@ -156,4 +157,4 @@ def blames_index(error: BaseException) -> bool:
         return True
     if isinstance(error, KeyboardInterrupt | SystemExit | MemoryError) or re.search(PASSING, text):
         return False
-    return "LanceError(IO)" not in text or re.search(f"{UNDECODABLE}|{CUT_OFF}", text) is not None
+    return "LanceError(IO)" not in text or re.search(f"{UNDECODABLE}|{CUT_OFF}|{PANICKED}", text) is not None

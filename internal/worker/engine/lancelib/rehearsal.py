@@ -202,7 +202,10 @@ def rehearse(
         raise ObstacleError(OLD_WRITER)
     scratch = Table(staged.address, None)
     with index_folder(table, Path(staged.address, "_indices"), remap.Affected(ds).segments(old), announce) as folder:
-        fetch_legacy_segments(table, sources.planned, old, folder)
+        for path in legacy_files(table, sources.planned, old):
+            (folder / path).parent.mkdir(parents=True)
+            with table.files.fetched(f"_indices/{path}") as file:
+                shutil.copyfile(file, folder / path)
         try:
             Compaction.commit(clone, for_clone(results, clone, staged.ds), {"defer_index_remap": False})
         except OSError as error:
@@ -224,15 +227,13 @@ def rehearse(
     return rehearsal
 
 
-def fetch_legacy_segments(table: Table, stored: ManifestFile, old: set[int], folder: Path) -> None:
-    """Lance looks for an IVF_PQ of the first format, which has one file, in the clone itself."""
+def legacy_files(table: Table, stored: ManifestFile, old: set[int]) -> Iterator[str]:
+    """Yield the file of each IVF_PQ of the first format over some fragments. Lance looks for it in the clone itself."""
     for segment in stored.segments():
         if segment.fragments & old and segment.base is None:
             names = segment.files or [Path(path).name for path in table.files.under(f"_indices/{segment.id}")]
             if list(names) == [LEGACY_FILE]:
-                (folder / segment.id).mkdir(parents=True)
-                with table.files.fetched(f"_indices/{segment.id}/{LEGACY_FILE}") as file:
-                    shutil.copyfile(file, folder / segment.id / LEGACY_FILE)
+                yield f"{segment.id}/{LEGACY_FILE}"
 
 
 def cloned(table: Table, stored: ManifestFile) -> tuple[Staged, LanceDataset]:
@@ -248,7 +249,11 @@ def options_of(table: Table) -> access.Options:
 @contextlib.contextmanager
 def previewed_remap(table: Table, ds: LanceDataset, results: list[RewriteResult]) -> Iterator[LanceDataset]:
     """Yield a clone that is as Lance's own commit will leave the table. It lies in the table's store."""
-    with clone_beside(table, ds, budget.current().cache) as clone:
+    folder = f"_indices/{uuid.uuid4()}"
+    old = {f.id for result in results for f in result.original_fragments}
+    with clone_beside(table, ds, budget.current().cache, folder) as clone:
+        for path in legacy_files(table, manifest.stored(table, ds.version)[1], old):
+            table.files.duplicate(f"_indices/{path}", f"{folder}/_indices/{path}")
         if remap.is_large(ds, results):
             clone.update_config({remap.MODE: "compact"})
         Compaction.commit(clone, for_clone(results, clone, ds), {"defer_index_remap": False})

@@ -33,7 +33,8 @@ class Obstacles:
         version = History(Roots(job.table)).at(ds.version) if misread.is_possible(ds) else None
         if not version:
             return archived
-        wrong, what = misread.fragments(version, [f for f in version.fragments.values() if f.id in chosen - archived])
+        online = [f for f in version.fragments.values() if f.id in chosen - archived]
+        wrong, what = misread.fragments(version, online, ds.lance_schema.fields())
         self._add(
             wrong, Message(Reason.NOT_COMPACTABLE, f"cannot be rewritten: our Lance misreads {what}", NEWER_LANCE)
         )

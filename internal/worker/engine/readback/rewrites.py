@@ -14,8 +14,6 @@ from engine.job import Job
 from engine.lancelib import errors
 from engine.lancelib.clone import previewed
 from engine.lancelib.derived import ObstacleError
-from engine.message import Reason
-from engine.outcome import Failure
 from engine.readback import indexes, rows
 from engine.readback.indexes import WrongAnswersError
 from engine.readback.rows import Rows
@@ -27,15 +25,13 @@ class WrongRowsError(Exception):
 
 @contextlib.contextmanager
 def blaming_rows(job: Job, what: str) -> Iterator[None]:
-    """Take an error that neither the store, other writers nor damage explain for one of Lance with these rows."""
+    """Take an unexplained error for one of Lance with these rows."""
     try:
         yield
-    except (Failure, ObstacleError, WrongAnswersError, WrongRowsError):
+    except (ObstacleError, WrongAnswersError, WrongRowsError):
         raise
     except BaseException as error:  # a panic in Lance is no Exception
-        if errors.is_conflict(error) or not errors.blames_index(error) or errors.says(error, errors.NO_FILE):
-            raise
-        if errors.is_our_mistake(error) or failures.classify(error, job.table, "").message.code != Reason.FAILED:
+        if not failures.is_fault_of_lance(error, job.table):
             raise
         raise WrongRowsError(f"{what}: {errors.brief(error)}") from error
 

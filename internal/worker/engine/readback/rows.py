@@ -17,7 +17,7 @@ from lance import LanceDataset, LanceFragment
 from engine import budget
 from engine.damage.reading import has_external_blob
 from engine.lancelib import fieldpaths, pages
-from engine.lancelib.fields import is_blob
+from engine.lancelib.fields import is_blob, is_packed
 from engine.lancelib.table import Table
 from engine.quality import predicates
 from engine.readback import arrays
@@ -80,7 +80,7 @@ def difference(sources: Rows, copies: Rows, fields: list[Any], *, sampled: bool 
     if sources.count != copies.count:
         return f"it has {copies.count:,} rows instead of {sources.count:,}"
     blobs = {quoted(field) for field in fields if is_blob(field)}
-    for columns in projections(fields, row_ids=sources.ds.has_stable_row_ids and not sampled):
+    for columns in projections(fields, row_ids=copies.ds.has_stable_row_ids and not sampled):
         if sampled:
             positions = sample(sources)
             column = first_differing(sources.take(columns, positions), copies.take(columns, positions), columns, blobs)
@@ -93,11 +93,19 @@ def difference(sources: Rows, copies: Rows, fields: list[Any], *, sampled: bool 
     if nested := named(quoted(field) for field in fields if field.children()):
         for position in predicates.spaced(boundaries(sources), SINGLE_ROWS):  # Lance decodes those in another way
             list(copies.take(nested, [position]))
-    # Filters on the legacy format trust the statistics of its pages, which a scan does not read.
     for field in fields if copies.ds.data_storage_version == "0.1" else ():
-        if not field.children() and sources.count_nulls(quoted(field)) != copies.count_nulls(quoted(field)):
+        if not field.children() and filters_worse(sources, copies, quoted(field)):
             return f"filters find other NULLs in {field.name()}"
     return ""
+
+
+def filters_worse(sources: Rows, copies: Rows, column: str) -> bool:
+    """Filters on the legacy format trust the statistics of its pages, which may be wrong in the sources too."""
+    before, after = sources.count_nulls(column), copies.count_nulls(column)
+    if before == after:
+        return False
+    nulls = sum(batch["value"].null_count for batch in copies.scan({"value": column}))
+    return abs(after - nulls) > abs(before - nulls)
 
 
 def projections(fields: list[Any], *, row_ids: bool) -> Iterator[Columns]:
@@ -112,12 +120,10 @@ def projections(fields: list[Any], *, row_ids: bool) -> Iterator[Columns]:
 
 
 def leaves(field: Any, path: str) -> Iterator[str]:  # the stub of LanceField is incomplete
-    """Yield the innermost paths that SQL can spell. It does not reach into lists."""
-    if (
-        not field.children()
-        or not pa.types.is_struct(field.to_arrow().type)
-        or "ARROW:extension:name" in field.metadata
-    ):
+    """Yield the innermost paths that Lance can read alone. SQL does not reach into lists, and packing hides fields."""
+    is_plain = "ARROW:extension:name" not in field.metadata and not is_packed(field.metadata)
+    names = [child.name() for child in field.children()]
+    if not (is_plain and names and all(names) and pa.types.is_struct(field.to_arrow().type)):
         yield path
         return
     for child in field.children():

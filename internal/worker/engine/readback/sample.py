@@ -15,7 +15,7 @@ from lance import LanceDataset, LanceFragment
 
 from engine import budget
 from engine.job import Job
-from engine.lancelib import errors, manifest, private, sources, widths
+from engine.lancelib import errors, fieldpaths, manifest, private, sources, widths
 from engine.quality import columns
 from engine.readback import arrays
 
@@ -74,7 +74,7 @@ class IndexChange:
         """Read the `id`, `value` and `old` value of some gained rows that the index may still know by other values."""
         try:
             found = list(itertools.islice(self._changed(expression), CHANGED))
-        except (OSError, ValueError) as error:  # the old version may lack the column, or be cleaned up just now
+        except (OSError, ValueError) as error:  # the old version may be cleaned up just now
             if errors.may_pass(error) and not errors.archived_file(error):
                 raise
             return None
@@ -91,16 +91,18 @@ class IndexChange:
         had = sources.fragments_of(then).keys()
         fragments = [f for f in self.gained if then.has_stable_row_ids or f.fragment_id in had]
         width = widths.of_row(self.after, self.new.field_names[0])
-        read = {"value": expression, "id": "_rowid"}
+        named_then = next(index for index in then.describe_indices() if index.name == self.name)
+        path_now, path_then = (fieldpaths.quoted(index.field_names[0]) for index in (self.new, named_then))
+        read_then = {"value": expression.replace(path_now, path_then, 1), "id": "_rowid"}
         rows = self.after.scanner(
-            read,
+            {"value": expression, "id": "_rowid"},
             f"_rowid < {next_id}" if then.has_stable_row_ids else None,
             limit=max(1, SEARCHED_BYTES // width),
             fragments=fragments,
             batch_size=budget.current().rows(width),
         )
         for batch in rows.to_batches() if fragments else ():
-            old = then.scanner(read, row_addr_allowlist=private.encoded_rows(batch["id"].to_pylist())).to_table()
+            old = then.scanner(read_then, row_addr_allowlist=private.encoded_rows(batch["id"].to_pylist())).to_table()
             now = pa.table(batch).take(pc.index_in(old["id"], batch["id"]))
             for place in arrays.differing(old["value"].combine_chunks(), now["value"].combine_chunks()):
                 yield now[place : place + 1].append_column("old", old["value"][place : place + 1])

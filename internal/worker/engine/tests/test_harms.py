@@ -11,7 +11,7 @@ import pytest
 from engine.message import Reason
 from engine.outcome import Outcome
 from engine.tests import traps
-from engine.tests.damages import actions, found, job, repair, run, undo, verify
+from engine.tests.damages import actions, data_file, found, job, repair, run, undo, verify
 from engine.tests.test_maintenance import keep
 from engine.tests.traps import NAME, hits, values
 
@@ -76,6 +76,45 @@ def test_rows_with_a_later_column_are_named_and_left(path):
     report = verify(path)
     assert not found(report)
     assert any("write them again from version 7" in notice["action"] for notice in report["notices"])
+
+
+def test_a_new_column_does_not_get_the_values_of_a_dropped_one(path):
+    traps.nested_nulls(f"{path}-first")
+    for fragment in lance.dataset(f"{path}-first").get_fragments():
+        rows = fragment.to_table()
+        ds = lance.write_dataset(rows.append_column("secret", rows["id"]), path, mode="append")
+    dropped = ds.lance_schema.field("secret").id()
+    ds.drop_columns(["secret"])
+    compact(path)
+    lance.dataset(path).add_columns(pa.field("price", pa.int64()))
+    assert lance.dataset(path).lance_schema.field("price").id() == dropped
+    report = verify(path)
+    assert (found(report), "write them again" in report["notices"][0]["action"]) == ([], True)
+
+
+def test_a_wrong_column_that_was_dropped_is_no_damage(path):
+    traps.nested_nulls(path)
+    lance.dataset(path).add_columns({"other": "make_array(id)"})
+    compact(path)
+    lance.dataset(path).drop_columns(["c"])
+    assert not found(verify(path, read_share=1))
+
+
+def test_a_source_that_has_changed_on_its_disk_replaces_no_copy(path):
+    traps.appends(path, pa.list_(pa.string()), [[[f"hello{i}"], None, []] for i in range(4)])
+    source = data_file(path, 0)
+    compact(path)
+    source.write_bytes(source.read_bytes().replace(b"hello0", b"jello0"))
+    report = verify(path)
+    assert (found(report), "differs from its sources" in report["notices"][0]["detail"]) == ([], True)
+
+
+def test_a_mistake_that_lance_repeats_is_cured(path):
+    traps.legacy_statistics(path)
+    compact(path)
+    assert "has copied rows wrongly: filters find other NULLs" in details(verify(path))
+    repair(path)
+    assert values(path, filter="c IS NULL") == {11: None}
 
 
 def test_an_unreadable_copy_without_its_sources_is_not_given_up(path):

@@ -206,6 +206,15 @@ def test_a_vector_index_of_the_first_format_is_remapped(tmp_path):
     check_indexes(ds.uri)
 
 
+@pytest.mark.usefixtures("through_lance")
+def test_a_vector_index_of_the_first_format_is_previewed_before_lance_remaps_it(tmp_path):
+    ds = commits.create(str(tmp_path))
+    ds.create_index("vector", "IVF_PQ", num_partitions=1, num_sub_vectors=1, index_file_version="Legacy")
+    others = Others(ds.uri, {})
+    assert (others.compact()["outcome"], others.leftovers()) == (Outcome.DONE, set())
+    check_indexes(ds.uri)
+
+
 def test_a_flag_goes_with_the_last_fragment_that_needs_it(tmp_path):
     ds = commits.create(str(tmp_path))
     before = manifest.flags(ds)

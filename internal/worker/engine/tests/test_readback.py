@@ -20,9 +20,11 @@ from engine.outcome import Outcome
 from engine.quality.truth import Recall
 from engine.readback import arrays, recall, rows
 from engine.tests import traps
+from engine.tests.damages import found, verify
 from engine.tests.test_maintenance import keep
 from engine.tests.traps import NAME, RENAMED, hits, values
 
+PAIR = pa.struct([("a", pa.int32()), ("b", pa.float32())])
 ADDING = {"merge_floor_bytes": 0}  # the request of a rule that would rather add a segment than merge
 
 
@@ -76,6 +78,22 @@ def test_a_compaction_leaves_out_what_lance_would_copy_wrongly(path, trap, colum
     assert said in ended["message"]
     assert (answers(path, column), len(fragments(path)), unused(path)) == (before, left, set())
     assert keep(path, "COMPACT")["outcome"] == Outcome.NOTHING_TO_DO
+
+
+@pytest.mark.parametrize(
+    ("kind", "parts", "metadata", "version"),
+    [
+        (pa.string(), [["a", "b"], ["x", None]], None, "legacy"),  # the statistics of a source hide its NULL
+        (pa.int64(), [[1, 2], [None]], None, "legacy"),
+        (PAIR, [[{"a": i, "b": 2}] * 3 for i in range(3)], {"lance-encoding:packed": "true"}, "2.0"),
+        (pa.struct([("", pa.int32()), ("b", pa.int32())]), [[{"": 1, "b": 2}]] * 2, None, "2.1"),
+    ],
+)
+def test_a_right_copy_lands_although_lance_misreads_a_part(path, kind, parts, metadata, version):
+    traps.appends(path, kind, parts, metadata, data_storage_version=version)
+    before = values(path)
+    assert keep(path, "COMPACT")["message"] == f"rewrote {len(parts)} fragments into 1"
+    assert (values(path), found(verify(path))) == (before, [])
 
 
 def test_a_field_that_another_one_hides_is_compared_by_itself(path, monkeypatch):
@@ -189,6 +207,27 @@ def test_old_words_do_not_come_back(path, monkeypatch, way, reads_segments):
         monkeypatch.setattr("engine.readback.text.stale_rows", lambda *_: 0)
     assert keep(path, "OPTIMIZE", **ADDING)["message"] == "indexed 200 rows in text_idx"
     assert (hits(path, NAME), hits(path, "a7"), unindexed(path), unused(path)) == (*before, 0, set())
+
+
+def test_old_words_are_read_from_a_column_that_had_another_name(path, monkeypatch):
+    traps.renamed_texts(path)
+    before = hits(path, NAME)
+    for old, new in [("x", "spare"), ("text", "x"), ("spare", "text")]:
+        lance.dataset(path).alter_columns({"path": old, "name": new})
+    monkeypatch.setattr("engine.readback.text.stale_rows", lambda *_: 0)
+    assert keep(path, "OPTIMIZE", **ADDING)["message"] == "indexed 200 rows in text_idx"
+    assert hits(path, NAME) == before
+
+
+def test_an_index_that_lance_cannot_optimize_is_rebuilt(path, monkeypatch):
+    def panicking(*_):
+        raise OSError("LanceError(IO): task 7 panicked")
+
+    traps.renamed_texts(path)
+    before = hits(path, NAME)
+    monkeypatch.setattr("lance.optimize.OptimizeIndices.plan", panicking)
+    assert "built text_idx again, since otherwise the optimize fails" in keep(path, "OPTIMIZE")["message"]
+    assert (hits(path, NAME), unindexed(path)) == (before, 0)
 
 
 def test_stale_words_are_merged_away_without_new_rows(path):
