@@ -30,6 +30,9 @@ func Integrity(r *integrity.Report, o integrity.Options) []Line {
 		l.add(true, "key", "%s", key(r.Key))
 	}
 	l.add(r.Record != "", "record", "%s has the repair's record and all that it set aside", r.Record)
+	for _, warning := range r.Notices().Of(reason.Warning) {
+		l.addNotice("warning", warning)
+	}
 	for _, note := range r.Notices().Of(reason.Note) {
 		l.addNotice("note", note)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
 func TestALossWithUnknownCommitsIsALowerBound(t *testing.T) {
@@ -55,5 +56,14 @@ func TestNoLossIsClaimedOnlyWhereItIsProven(t *testing.T) {
 		if text.PlanLoss(&integrity.Report{Plan: &c.plan}, integrity.Options{}) == text.NoLoss {
 			t.Errorf("%+v is proven without a manifest", c)
 		}
+	}
+}
+
+func TestAWarningOfAVerificationIsShown(t *testing.T) {
+	warning := reason.Remark{Severity: reason.Warning, Code: reason.RecallLow, Parts: reason.Parts{Detail: "idx has lost recall"}}
+	report := &integrity.Report{Version: 1, Remarks: reason.Remarks{warning}}
+	lines := text.Integrity(report, integrity.Options{})
+	if last := lines[len(lines)-1]; !report.HasNews() || last.Name != "warning" || last.Value != warning.Parts.Detail {
+		t.Error(report.HasNews(), lines)
 	}
 }

@@ -24,9 +24,9 @@ func (r *Report) Says(code reason.Code) bool {
 	return slices.ContainsFunc(r.Notices(), func(n reason.Notice) bool { return n.Code == code })
 }
 
-// HasNews reports whether the report has a note besides the one on the limits of every verification.
+// HasNews reports whether the report has a warning, or a note besides the one on the limits of every verification.
 func (r *Report) HasNews() bool {
-	return slices.ContainsFunc(r.Notices().Of(reason.Note), func(n reason.Notice) bool { return n.Code != reason.CheckLimits })
+	return slices.ContainsFunc(r.Notices(), func(n reason.Notice) bool { return n.Severity != reason.Failure && n.Code != reason.CheckLimits })
 }
 
 // WithLines returns a copy whose Notes are the lines of its remarks.

@@ -6,8 +6,8 @@ var (
 	NotChecked  = define("NOT_CHECKED", "a part of the table or of the index was not checked", "")
 	CopyUseless = define("COPY_USELESS", "the copy has none of the damaged files",
 		"give --from another copy")
-	RowsRecoverable = define("ROWS_RECOVERABLE", "rows that a repair drops can be brought back",
-		"restore their files, and undo the repair if there was one")
+	RowsRecoverable = define("ROWS_RECOVERABLE", "rows that a repair drops, or that a compaction has changed, can be brought back",
+		"restore their files and undo the repair, or read them from the version that the message names")
 	BuildLimited = define("BUILD_LIMITED", "the build could not be spread, resumed or trained as usual", "")
 	LongTexts    = define("LONG_TEXTS", "the column holds long texts, and the index finds only whole values",
 		"build a full-text index")

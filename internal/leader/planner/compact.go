@@ -117,7 +117,11 @@ func (p *planner) stopFutile(c *Chore) {
 	case p.keepsPartitionsApart():
 		c.Suspend(reason.NotWorthwhile.With("the last compaction found nothing to merge within a partition"))
 	case last.Settled.Small >= health.SmallFragments || last.Settled.ManyDeleted > 0:
-		c.refuse(reason.NotCompactable.With(cmp.Or(last.Idle().Detail, "the last compaction could rewrite none of them")).Then(next))
+		idle := last.Idle()
+		if idle.Code == reason.NotCompactable && idle.Next != "" { // a table that Lance misreads must not be written again
+			next = idle.Step
+		}
+		c.refuse(reason.NotCompactable.With(cmp.Or(idle.Detail, "the last compaction could rewrite none of them")).Then(next))
 	default:
 		why := fmt.Sprintf("the last compaction could not merge %d small fragments, so the next one waits until there are %d",
 			last.Settled.Small, last.Settled.Small+health.SmallFragments)

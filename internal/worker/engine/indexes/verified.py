@@ -86,9 +86,8 @@ class Verifier:
                 raise Failure(Outcome.FAILED, f"the resumed build starts over, since {found['wrong']}", retry=True)
             if "wrong" in found or self.too_large(found):  # the next candidate is no cure
                 break
-        raise Failure(Outcome.REJECTED, objection).within(
-            f"{self.job.index} is not committed, and the table is as it was"
-        )
+        rest = "" if self.job.damaged else ", and the table is as it was"  # else it is a step of another job
+        raise Failure(Outcome.REJECTED, objection).within(f"{self.job.index} is not committed{rest}")
 
     def recipes(self) -> Iterator[Recipe]:
         request = self.job.request

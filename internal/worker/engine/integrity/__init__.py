@@ -2,7 +2,7 @@
 
 verify.py, repair.py, undo.py   the three jobs
 survey.py                       looks for damage in all versions; probes.py queries indexes, lockout.py checks flags
-harms.py, miscopies.py          find what an unread optimize or compaction has done, with comparison.py
+harms.py, miscopies.py          find what an unread optimize or compaction has done, with comparison.py and backfills.py
 manifests.py, replacements.py   make damaged files again, also from backups.py
 replay.py, relatives.py         make a manifest from its transaction, which orphans.py finds, or from a fork
 plan.py, steps.py               choose and word the repair; crash.py says whether it needs consent

@@ -1,24 +1,26 @@
 """Finds the rows that a compaction has copied wrongly, for as long as a version has its sources, and puts those back.
 
 The sources are not written again, since that would meet the same bug of Lance. They return as new fragments, without
-the rows that were deleted since.
+the rows that were deleted since, and with the columns that were written since.
 """
 
 from __future__ import annotations
 
 import contextlib
+import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 import numpy as np
 from lance import LanceOperation
+from lance.fragment import FragmentMetadata
 
 from engine.damage import misread
 from engine.damage.archive import Archive
 from engine.damage.reading import Reader
-from engine.damage.structure import CorruptError
+from engine.damage.structure import CorruptError, Damage, File
 from engine.damage.versions import History, Version
-from engine.integrity import carried, lineage, trail
+from engine.integrity import backfills, carried, lineage, trail
 from engine.integrity.comparison import Part, compared, field_ids, fields_at_risk
 from engine.integrity.swap import Swap
 from engine.integrity.trail import Offsets, Step
@@ -48,7 +50,8 @@ class Miscopy:
     proven: bool  # else a file may have changed on its disk, and that may be a source
     columns: set[int]  # the ids of the fields that the rows have kept through each compaction
     copies: dict[int, Copies] = field(default_factory=dict)  # by the fragment that has them now
-    patched: bool = False  # columns were written beside some of them since, which the sources lack
+    later: set[int] = field(default_factory=set)  # the ids of the fields that were written beside some of them since
+    evidence: set[int] = field(default_factory=set)  # the versions that show all this
 
     @property
     def rows(self) -> int:
@@ -58,14 +61,20 @@ class Miscopy:
         what = "has copied rows wrongly" if self.proven else "differs from its sources"
         return f"the compaction of version {self.version} {what}: {self.why}"
 
-    def obstacle(self) -> Message | None:
+    def damages(self, head: Version) -> dict[File, Damage]:
+        files = (file for number in self.copies for file in head.data_files(head.fragments[number]))
+        copied = {name for copies in self.copies.values() for name in copies.files}
+        wrong = [file for file in files if file.path.rpartition("/")[2] in copied]
+        return dict.fromkeys(wrong, Damage("corrupt", str(self), decoded=True))
+
+    def obstacle(self, head: Version) -> Message | None:
         """Say why no repair can put the sources back."""
-        source = f"version {self.source.number}, before a cleanup removes that"
+        source = f"version {self.source.number}, which stays until then"
         if not self.proven:
             what = f"{self}. Lance does not repeat that, so one of the two may have changed on its disk"
-            return Message(Reason.ROWS_RECOVERABLE, what, f"compare those rows with {source}")
-        if self.patched:
-            what = f"{self}. Columns were written beside those rows since, so no repair can put their sources back"
+            return Message(Reason.ROWS_RECOVERABLE, what, f"write those rows again, after a look at {source}")
+        if not backfills.can_move(head.ds, self.later):
+            what = f"{self}. No repair can put their sources back beside the columns that were written since"
             return Message(Reason.ROWS_RECOVERABLE, what, f"write them again from {source}")
         return None
 
@@ -77,6 +86,13 @@ class Move:
     before: Step
     after: Step
     group: LanceOperation.RewriteGroup
+
+    def evidence(self) -> set[int]:
+        """Return the versions from which it has read, in which it has reserved its ids, and in which it has landed."""
+        made = self.after.version
+        tx = made.transaction()
+        first = min(carried.rows_of(made) or made.number, tx.read_version if tx else made.number, self.before.number)
+        return set(range(first - 1, made.number + 1))
 
     def origins(self) -> Iterator[tuple[int, Offsets]]:
         """Yield each new fragment, with the former address of each of its rows."""
@@ -99,24 +115,31 @@ class Search:
         self.found: list[Miscopy] = []
         self.unchecked: list[int] = []  # versions
 
-    def run(self, versions: list[int]) -> Search:
-        """`versions` are those that have replaced fragments. The oldest come first, since a cleanup takes those."""
-        for number in sorted(versions) if fields_at_risk(self._head.ds, self._columns) else ():
+    def run(self, versions: list[int], until: float = math.inf) -> Search:
+        """`versions` are those that have replaced fragments. The oldest come first, since a cleanup takes those.
+
+        Only the compactions whose sources are in a version up to `until` are compared.
+        """
+        is_done = not fields_at_risk(self._head.ds, self._columns)
+        for number in sorted(versions):
+            if is_done and not self.found:
+                break
+            is_done = number > until  # a later one has read a later version
             for move in moves_of(self._head.history, number):
                 with contextlib.suppress(CorruptError), self._archive.skipping():  # the way of its rows is not known
                     self._follow(move)
-                    self._compare(move)
+                    self._compare(move, until)
         for miscopy in self.found:
             self._settle(miscopy)
         self.found = [miscopy for miscopy in self.found if miscopy.rows]
         return self
 
-    def _compare(self, move: Move) -> None:
+    def _compare(self, move: Move, until: float) -> None:
         """Rows that are known to be wrong stay with their first compaction, whose sources are the right ones."""
         made = move.after.version
         source = made.history.at(carried.rows_of(made) or move.before.number)
         fields = fields_at_risk(source.ds, self._columns) if source else []
-        if not source or not fields or not is_in_order(made, move.group):
+        if not source or source.number > until or not fields or not is_in_order(made, move.group):
             return
         old = [source.fragments[number] for number, _, _ in trail.sources(move.before, move.after, move.group)]
         new = [number for number, _ in trail.new_fragments(move.before, move.after, move.group)]
@@ -133,7 +156,8 @@ class Search:
             why, proven = compared(part, made.history.locate(made.number), new)
         if why:
             columns = field_ids(source.ds) & field_ids(made.ds)
-            self.found.append(Miscopy(source, made.number, why, proven, columns, dict(self._unclaimed(move))))
+            copies = dict(self._unclaimed(move))
+            self.found.append(Miscopy(source, made.number, why, proven, columns, copies, evidence=move.evidence()))
 
     def _unclaimed(self, move: Move) -> Iterator[tuple[int, Copies]]:
         for number, origins in move.origins():
@@ -152,7 +176,8 @@ class Search:
                     or not is_in_order(move.after.version, move.group)
                 ):
                     continue
-                miscopy.patched |= copies.files != lineage.paths(old)
+                miscopy.later |= written_beside(old, copies)
+                miscopy.evidence |= move.evidence()
                 miscopy.columns &= field_ids(move.after.version.ds)
                 del miscopy.copies[old.id]
                 addresses = trail.addresses(old.id, copies.offsets)
@@ -170,12 +195,16 @@ class Search:
                 continue
             kept = ~np.isin(copies.offsets, Step(head).deleted(number))
             if kept.any():
-                miscopy.patched |= copies.files != lineage.paths(fragment)
+                miscopy.later |= written_beside(fragment, copies)
                 alive[number] = Copies(copies.files, copies.offsets[kept], copies.origins[kept])
         miscopy.copies = alive
         # A compaction frees the ids of dropped columns. A new one that has taken such an id would get their values.
         stored = {n for fragment in miscopy.source.fragments.values() for file in fragment.files for n in file.fields}
-        miscopy.patched |= bool(stored & self._columns - miscopy.columns)
+        miscopy.later = (miscopy.later | (stored - miscopy.columns)) & self._columns
+
+
+def written_beside(fragment: FragmentMetadata, copies: Copies) -> set[int]:
+    return {number for file in fragment.files if file.path not in copies.files for number in file.fields}
 
 
 def add(found: dict[int, Copies], number: int, more: Copies) -> None:
@@ -200,18 +229,21 @@ def is_in_order(made: Version, group: LanceOperation.RewriteGroup) -> bool:
 
 
 def put_back(miscopies: list[Miscopy], head: Version, swap: Swap) -> None:
-    """Add to a commit that the sources replace the copies. This writes their deletion files."""
+    """Add to a commit that the sources replace the copies. This writes their deletion files and later columns."""
     gone: dict[int, list[int]] = {}
     for miscopy in miscopies:
         for number, copies in miscopy.copies.items():
             gone.setdefault(number, []).extend(copies.offsets.tolist())
         origins = np.concatenate([copies.origins for copies in miscopy.copies.values()])
+        now = np.concatenate([trail.addresses(number, copies.offsets) for number, copies in miscopy.copies.items()])
         for number in np.unique(origins >> 32).tolist():
             fragment, opened = miscopy.source.fragments[number], miscopy.source.ds.get_fragment(number)
-            alive = origins[origins >> 32 == number] & OFFSET
+            is_here = origins >> 32 == number
+            alive = origins[is_here] & OFFSET
             dead = np.setdiff1d(np.arange(fragment.physical_rows), alive).tolist()
             masked = opened.delete_rows(dead) if opened and len(alive) < fragment.num_rows else None
-            swap.added.append((miscopy.source, masked or fragment))
+            filled = backfills.moved(head, miscopy.later, now[is_here], masked or fragment, alive)
+            swap.added.append((miscopy.source, filled))
     for number, offsets in gone.items():
         opened = head.ds.get_fragment(number)
         if opened and len(offsets) < head.fragments[number].num_rows and (rest := opened.delete_rows(sorted(offsets))):

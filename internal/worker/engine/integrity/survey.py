@@ -320,18 +320,17 @@ class Survey:
         if any(file.kind in ("data", "deletion") for file in self.damages if self.uses[file].current):
             return  # their repair comes first
         self.job.supervisor.progress("comparing compactions")
-        most = math.inf if self.options.get("read_share") == 1 else COMPARED
+        most = math.inf if self.options.get("read_share") == 1 or self.options.get("suspects") else COMPARED
         search = miscopies.Search(head, most, self.archive).run(self._replacing)
         if search.unchecked:
             versions = some([str(number) for number in dict.fromkeys(search.unchecked)])
             self._leave_out(f"without --read-data, the compactions of version {versions} were not compared")
         for miscopy in search.found:
-            if obstacle := miscopy.obstacle():
+            if obstacle := miscopy.obstacle(head):
                 self.notes.append(obstacle)
                 continue
             self.miscopies.append(miscopy)
-            for number in miscopy.copies:
-                self.damages[head.data_files(head.fragments[number])[0]] = Damage("corrupt", str(miscopy), decoded=True)
+            self.damages |= miscopy.damages(head)
 
     def is_miscopied(self, file: File) -> bool:
         name = file.path.rpartition("/")[2]

@@ -20,7 +20,7 @@ from engine.lancelib import errors
 from engine.message import Message, Reason, lancemaster, note
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Result
-from engine.report import MOST, Finding, Options, Report, counted, some
+from engine.report import MOST, Finding, Options, Report, counted, reads_data, some
 
 SCOPES = (CURRENT, HISTORY, RECORDED)
 KINDS = ("manifest", "data", "deletion", "blob", "index", "branch", "tag", "transaction")  # the worst first
@@ -187,7 +187,7 @@ def broken_tags(plan: Plan) -> list[Message]:
 
 def limits(survey: Survey) -> Message:
     unnoticed = "Lance has no checksums, so changed bytes that still decode, as in a vector or a blob, cannot be found"
-    if not survey.bytes_read:
+    if not survey.bytes_read and not reads_data(survey.options):
         more = "--read-data also decodes the rows and queries the indexes"
         return note(Reason.CHECK_LIMITS, "only the structure was checked", more)
     if survey.bytes_read < survey.bytes_in_all:

@@ -65,6 +65,7 @@ class Finder:
         self._unread: list[Delete] = []  # their manifests have no copy of the transaction
         self._deletes: dict[int, Delete] = {}
         self._compactions: dict[int, set[int]] = {}  # the replaced fragments, by version
+        self._rewrites: list[int] = []  # versions, also ours
         self._restores: list[int] = []
 
     def see(self, stored: ManifestFile) -> None:
@@ -88,6 +89,10 @@ class Finder:
         last = max(self._deletes, default=0)
         return {number: version for version, ids in self._compactions.items() if version > last for number in ids}
 
+    def rewrites(self) -> list[int]:
+        self._read()
+        return sorted(self._rewrites)
+
     def has_changed(self, fragment: int, since: int) -> bool:
         """Say whether a delete has changed a fragment after a version. Another one from then was rebased, or lost."""
         self._read()
@@ -105,6 +110,8 @@ class Finder:
     def _take(self, commit: Delete, transaction: bytes) -> None:
         with contextlib.suppress(LookupError, TypeError, ValueError):  # it is damaged, which a verification reports
             kind, operation = transactions.operation_of(transaction)
+            if kind == Operation.REWRITE:
+                self._rewrites.append(commit.version)
             if kind == Operation.RESTORE:
                 self._restores.append(commit.version)
             elif transactions.is_ours(commit.transaction):  # a barrier names such fragments on purpose

@@ -30,7 +30,7 @@ from engine.lancelib.late import Finder
 from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.references import References
 from engine.lancelib.table import Table
-from engine.maintenance import erased, marker, recoverable
+from engine.maintenance import erased, marker, originals, recoverable
 from engine.maintenance.evidence import Evidence
 from engine.maintenance.report import report
 from engine.maintenance.retirement import Retirement
@@ -125,7 +125,9 @@ class Run:
             check_deletes(job)
         if live.going:
             links.check(job, live, live.dead()[0] if links.linked(job) else [])
-            if sources := gates.check_cleanup(job, live.ds, live.going - live.retired):
+            going = live.going - live.retired
+            sources = originals.check(job, live.ds, going, self._finder.rewrites())
+            if sources := sources | gates.check_cleanup(job, live.ds, going - sources.keys()):
                 live.keep(sources)
                 self.witnesses = Witnesses(job, live)  # they depend on the versions that stay
                 self.recoverable.versions |= sources

@@ -78,7 +78,7 @@ def noted_in(obstacles: list[Failure], name: str) -> Iterator[None]:
         yield
     except rebuilds.ObstacleError as error:
         why = Message(Reason.NOT_ERASED, f"{name} may have removed values, and cannot be rebuilt: {error}")
-        cure = "change that, or create the index again after an erasure without it, and drop it now with"
+        cure = "remove that cause, or create the index again after an erasure without it, and drop it now with"
         obstacles.append(Failure(Outcome.REFUSED, why).then(cure, lancemaster("index", "drop", TABLE, name)))
     except rebuilds.OvertakenError:
         obstacles.append(Failure(Outcome.CONFLICT, f"others were changing {name}").then(AGAIN))

@@ -21,6 +21,7 @@ from engine.lancelib import descriptions, transactions
 from engine.lancelib.clone import cloned
 from engine.lancelib.kinds import KINDS
 from engine.outcome import Failure, Outcome
+from engine.quality.vectors import is_vector
 from engine.safety import exposure, readers
 
 
@@ -57,14 +58,17 @@ def builder(job: Job, ds: LanceDataset, name: str) -> Job:
     return build
 
 
-def run(job: Job, name: str, recall: float = 0) -> int:
+def run(job: Job, name: str, recall: float = 0, *, grows: bool = False) -> int:
     """Rebuild and verify an index, and return the version that has it.
 
+    A vector index gets its unindexed rows only if it `grows`: those may have been left out for the sake of its recall.
     With a `recall` to reach, it is trained as in any rebuild: on all rows, and with partitions that follow the table.
     """
     ds = job.table.open()
     commit.check(job, ds, Change())
     build = builder(job, ds, name)
+    index = next(index for index in ds.describe_indices() if index.name == name)
+    build.keeps_coverage = not grows and is_vector(index) and index.num_rows_indexed > 0
     if recall:
         build.damaged = set(job.damaged)
         build.request |= {"min_recall": recall, "no_worse": False}

@@ -59,9 +59,8 @@ def unindexable(index: IndexDescription, unindexed: bool, error: WrongAnswersErr
         target = f"{short.target or DEFAULT_TARGET:g}"
         cure = f"give the rule --index {shlex.quote(column)} --recall {target}, or let the worker choose an index with"
         return Message(Reason.RECALL_LOW, what, cure, (*rebuild, "--recall", target))
-    return Message(
-        Reason.PREVIEW_FAILED, what, "drop the index, or choose another type with", (*rebuild, "--type", "TYPE")
-    )
+    other = (*rebuild, "--type", "NGRAM" if type_of(index) == "FM" else "TYPE")
+    return Message(Reason.PREVIEW_FAILED, what, "drop the index, or choose another type with", other)
 
 
 class Index:
@@ -266,7 +265,7 @@ class Index:
     def rebuild(self, recall: float = 0) -> None:
         rows = self.description.num_rows_indexed
         try:
-            rebuilds.run(self.job, self.name, recall)
+            rebuilds.run(self.job, self.name, recall, grows=True)
         except rebuilds.OvertakenError as error:
             raise Failure(Outcome.CONFLICT, f"others were changing {self.name}", retry=True) from error
         self.ds.checkout_latest()

@@ -26,6 +26,7 @@ from engine.maintenance import cleanup
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
 from engine.safety import uncommitted, writers
+from engine.tests import traps
 from engine.tests.conftest import rows
 from engine.tests.test_engine import append, request
 from engine.tests.test_maintenance import keep, versions
@@ -497,3 +498,11 @@ def test_few_dead_bytes_are_not_worth_a_rewrite(tmp_path):
     uri = str(tmp_path)
     lone(uri, pa.array([os.urandom(300_000 if i == 7 else 30) for i in range(300)])).delete("id = 8")
     assert keep(uri, "COMPACT", reclaim=True)["outcome"] == Outcome.NOTHING_TO_DO
+
+
+def test_a_rebuild_adds_no_rows_that_would_cost_recall(tmp_path):
+    uri = str(tmp_path / "table")
+    traps.grown(uri, "IVF_PQ", 5000, range(32), num_sub_vectors=2)
+    lance.dataset(uri).delete("id % 5 = 0")
+    assert "rebuilt vector_idx" in erase(uri)
+    assert lance.dataset(uri).describe_indices()[0].num_rows_indexed == 800

@@ -69,13 +69,53 @@ def test_lost_scores_come_back(path, again):
     assert values(path, "rated.score")[1] is None
 
 
-def test_rows_with_a_later_column_are_named_and_left(path):
+@pytest.mark.parametrize("again", [False, True])
+@pytest.mark.parametrize(("trap", "column"), [(traps.old_blobs, "rated.score"), (traps.nested_nulls, "c")])
+def test_the_sources_get_the_columns_that_were_written_since(path, trap, column, again):
+    trap(path)
+    lance.dataset(path).add_columns({"note": "id + 100"})
+    lance.dataset(path).delete("id = 9")
+    before = values(path, column)
+    compact(path)
+    ds = lance.dataset(path)
+    ds.delete("id IN (0, 6)")
+    ds.add_columns({"twice": "id * 2"})
+    rewritten, fields = ds.get_fragments()[0].update_columns(pa.table({"id": [7], "note": [-1]}), "id")
+    update = lance.LanceOperation.Update(updated_fragments=[rewritten], fields_modified=fields)
+    ds = lance.LanceDataset.commit(path, update, read_version=ds.version)
+    if again and trap is traps.old_blobs:  # Lance cannot read the other
+        ds.optimize.compact_files(materialize_deletions_threshold=0)
+    ds.delete("id = 13")
+    later = values(path, "twice"), values(path, "note")
+    repair(path)
+    assert values(path, column) == {row: before[row] for row in later[0]}
+    assert (values(path, "twice"), values(path, "note"), later[1][7]) == (*later, -1)
+
+
+def clean_up(uri: str) -> dict:
+    return keep(uri, "CLEANUP", older_than_ms=0)
+
+
+@pytest.mark.parametrize("trap", [traps.old_blobs, traps.nested_nulls])
+def test_a_cleanup_leaves_the_sources_to_a_repair(path, trap):
+    trap(path)
+    compact(path)
+    ended = clean_up(path)
+    assert (ended["outcome"], "has copied rows wrongly" in ended["message"]) == (Outcome.DAMAGED, True)
+    repair(path)
+    assert clean_up(path)["outcome"] == Outcome.DONE
+
+
+def test_rows_with_a_later_nested_column_are_named_and_their_sources_stay(path):
     traps.old_blobs(path)
     compact(path)
-    lance.dataset(path).add_columns({"twice": "id * 2"})
+    lance.dataset(path).add_columns({"both": "make_array(id, id)"})
+    lance.dataset(path).delete("id = 23")
+    for _ in range(2):
+        assert "write them again from version 7" in clean_up(path)["message"]
     report = verify(path)
-    assert not found(report)
-    assert any("write them again from version 7" in notice["action"] for notice in report["notices"])
+    assert (found(report), "write them again from version 7" in report["notices"][0]["action"]) == ([], True)
+    assert lance.dataset(path, 7).to_table({"score": "rated.score"})["score"].null_count == 0
 
 
 def test_a_new_column_does_not_get_the_values_of_a_dropped_one(path):
@@ -88,8 +128,8 @@ def test_a_new_column_does_not_get_the_values_of_a_dropped_one(path):
     compact(path)
     lance.dataset(path).add_columns(pa.field("price", pa.int64()))
     assert lance.dataset(path).lance_schema.field("price").id() == dropped
-    report = verify(path)
-    assert (found(report), "write them again" in report["notices"][0]["action"]) == ([], True)
+    repair(path)
+    assert set(values(path, "price").values()) == {None}
 
 
 def test_a_wrong_column_that_was_dropped_is_no_damage(path):
