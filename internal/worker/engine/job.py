@@ -53,7 +53,7 @@ class Job:
         self.checkpointed = False  # its index has a checkpoint in the table
         self.resumed = 0.0  # the share of the rows that earlier attempts had indexed
         self.damaged: set[str] = set()  # of a repair: the ids of the index segments that it replaces or drops
-        self.keeps_coverage = False  # of a rebuild: the unindexed rows stay so
+        self.coverage: set[int] = set()  # of a rebuild that must add no rows: the fragments of the old index
         self.own: set[str] = set()  # files and index segments that it has written, or knows to be committed
         self.interrupted = list(request.get("interrupted", []))  # when this worker has left files in the table
         self.partitions = Partitions()

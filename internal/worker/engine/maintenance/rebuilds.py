@@ -68,7 +68,8 @@ def run(job: Job, name: str, recall: float = 0, *, grows: bool = False) -> int:
     commit.check(job, ds, Change())
     build = builder(job, ds, name)
     index = next(index for index in ds.describe_indices() if index.name == name)
-    build.keeps_coverage = not grows and is_vector(index) and index.num_rows_indexed > 0
+    if not grows and is_vector(index) and index.num_rows_indexed:
+        build.coverage = {number for segment in index.segments for number in segment.fragment_ids}
     if recall:
         build.damaged = set(job.damaged)
         build.request |= {"min_recall": recall, "no_worse": False}

@@ -129,7 +129,9 @@ def has_updated_rows(job: Job, ds: LanceDataset, index_type: str, unindexed: set
 
 def kept_coverage(job: Job, ds: LanceDataset, name: str, index_type: str) -> set[int] | None:
     """Return the fragments of an index if an erasure or a repair must add no others, which nobody has asked it to."""
-    if not job.keeps_coverage and not bugs_of(compatibility.reader(job.request), ds, index_type):
+    if job.coverage:
+        return job.coverage.intersection(f.fragment_id for f in ds.get_fragments())
+    if not bugs_of(compatibility.reader(job.request), ds, index_type):
         return None
     segments = manifest.stored(job.table, ds.version)[1].segments()
     covered = {number for segment in segments if segment.name == name for number in segment.fragments}
