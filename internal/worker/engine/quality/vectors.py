@@ -72,7 +72,7 @@ def partitions(ds: LanceDataset, index: IndexDescription) -> int:
 
 
 def reader_of(request: Request) -> int:
-    return int(request.get("oldest_reader", str(CURRENT)).split(".")[0])
+    return int((request.get("oldest_reader") or str(CURRENT)).split(".")[0])
 
 
 def space_of(request: Request, ds: LanceDataset, index: IndexDescription) -> Space:

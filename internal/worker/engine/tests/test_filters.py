@@ -100,13 +100,21 @@ def plant(tmp_path):
 @pytest.mark.parametrize(("kind", "name", "options"), GOOD)
 @pytest.mark.long
 def test_a_good_index_passes(tmp_path, kind, name, options):
-    values = pa.concat_arrays([COLUMNS[name], pa.nulls(20, COLUMNS[name].type)])
+    nulls = 0 if kind == "FM" else 20  # through it, a negated filter finds them
+    values = pa.concat_arrays([COLUMNS[name], pa.nulls(nulls, COLUMNS[name].type)])
     ds = indexed(tmp_path, values, kind, stable=len(name) % 2 == 0, **options)
     ds.delete("_rowid % 7 = 0")
     ds.insert(pa.table({"My column": values[:50]}))
     found = measure(tmp_path)
     assert "wrong" not in found, found
     assert found["queries"] and found["query_ms"] and found["scan_ms"], found
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", TEXTS)
+def test_an_fm_index_with_nulls_is_wrong(tmp_path, name):
+    indexed(tmp_path, pa.concat_arrays([COLUMNS[name], pa.nulls(20, COLUMNS[name].type)]), "FM")
+    assert "the filter NOT" in measure(tmp_path)["wrong"]
 
 
 BAD = [

@@ -55,7 +55,7 @@ def test_an_erasure_does_not_extend_an_index(tmp_path, column, reader, first, fr
     ds = table(tmp_path, column, first)
     ds.delete("id = 7")
     assert f"rebuilt {column}_idx" in erase(ds.uri, oldest_reader=reader)
-    assert covered(ds.uri) == fragments
+    assert covered(ds.uri) == (first if column == "vector" else fragments)  # more vectors could cost recall
 
 
 @pytest.mark.long

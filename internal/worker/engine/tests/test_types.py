@@ -88,11 +88,11 @@ COLUMNS = {
 CASES = [
     ("float64", "IVF_SQ", {"sample_rate": 9, "max_iterations": 3, "target_partition_size": 100}),
     ("float64", "IVF_HNSW_RQ", {"num_bits": 7, "m": 8, "ef_construction": 40, "max_level": 3}),
-    ("float32", "IVF_PQ", {"num_bits": 4}),
+    ("float32", "IVF_PQ", {"num_bits": 4, "num_sub_vectors": 16}),
     ("float32", "IVF_FLAT", {"num_partitions": 2, "streaming_sample_rate": 16}),
     ("uint8", "IVF_FLAT", {"metric": "hamming"}),
     ("uint8", "IVF_HNSW_FLAT", {"metric": "hamming"}),
-    ("multivector", "IVF_PQ", {"metric": "cosine", "max_iterations": 2}),
+    ("multivector", "IVF_PQ", {"metric": "cosine", "max_iterations": 2, "num_sub_vectors": 16}),
     ("multivector", "IVF_HNSW_SQ", {"metric": "cosine"}),
     ("text", "INVERTED", {"base_tokenizer": "icu/split", "custom_stop_words": '["lance"]', "block_size": 256}),
     ("text", "INVERTED", {"base_tokenizer": "ngram", "min_ngram_length": 2, "max_ngram_length": 4}),
