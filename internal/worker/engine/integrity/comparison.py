@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import tempfile
 from collections.abc import Container
 from dataclasses import dataclass
@@ -86,6 +87,7 @@ def is_copied_wrongly(part: Part) -> bool:
         return False
     scanner = originals.ds.scanner({f.name(): rows.quoted(f) for f in fields}, fragments=originals.fragments)
     options: dict[str, Any] = {"data_storage_version": originals.ds.data_storage_version}
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory() as folder, contextlib.suppress(CorruptError), decoding():
         again = lance.write_dataset(scanner.to_reader(), folder, **options)
         return bool(rows.difference(originals, Rows(again, again.get_fragments(), part.width), fields))
+    return False

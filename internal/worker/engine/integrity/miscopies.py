@@ -18,7 +18,7 @@ from lance.fragment import FragmentMetadata
 from engine.damage import misread
 from engine.damage.archive import Archive
 from engine.damage.reading import Reader
-from engine.damage.structure import CorruptError, Damage, File
+from engine.damage.structure import CorruptError, Damage, File, decoding
 from engine.damage.versions import History, Version
 from engine.integrity import backfills, carried, lineage, trail
 from engine.integrity.comparison import Part, compared, field_ids, fields_at_risk
@@ -143,10 +143,11 @@ class Search:
             return
         old = [source.fragments[number] for number, _, _ in trail.sources(move.before, move.after, move.group)]
         new = [number for number, _ in trail.new_fragments(move.before, move.after, move.group)]
-        wrong, what = misread.fragments(source, old, fields)
+        with decoding():  # a damaged source proves nothing
+            wrong, what = misread.fragments(source, old, fields)
+            sizes = [Reader(source).size(fragment) for fragment in old]
         why = f"it has misread {what}" if wrong and made.manifest.writer_major in MISREADING else ""
         proven = True
-        sizes = [Reader(source).size(fragment) for fragment in old]
         if not why and self._left <= 0:
             self.unchecked.append(made.number)
         elif not why:

@@ -7,7 +7,7 @@ import math
 
 from lance import LanceDataset
 
-from engine.damage import gates
+from engine.damage import gates, sandbox
 from engine.damage.archive import Archive
 from engine.damage.structure import CorruptError
 from engine.damage.versions import History, Roots
@@ -25,7 +25,7 @@ def check(job: Job, ds: LanceDataset, going: set[int], rewrites: list[int]) -> d
         return {}
     job.supervisor.progress("comparing compactions")
     kept: dict[int, Message] = {}
-    with contextlib.suppress(CorruptError):  # the cleanup's other checks name the file
+    with sandbox.used(), contextlib.suppress(CorruptError):  # the cleanup's other checks name the file
         for miscopy in miscopies.Search(head, math.inf, Archive()).run(rewrites, until=max(going)).found:
             if obstacle := miscopy.obstacle(head):
                 kept |= dict.fromkeys(going & miscopy.evidence, obstacle)

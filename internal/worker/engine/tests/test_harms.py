@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import timedelta
+from pathlib import Path
 
 import lance
 import pyarrow as pa
@@ -147,6 +148,17 @@ def test_a_source_that_has_changed_on_its_disk_replaces_no_copy(path):
     source.write_bytes(source.read_bytes().replace(b"hello0", b"jello0"))
     report = verify(path)
     assert (found(report), "differs from its sources" in report["notices"][0]["detail"]) == ([], True)
+
+
+@pytest.mark.parametrize("harm", [Path.unlink, lambda file: file.write_bytes(b"")])
+def test_a_damaged_source_stops_no_verification_and_no_cleanup(path, harm):
+    traps.old_blobs(path)
+    lance.dataset(path).delete("id < 12")  # the other blobs are read correctly
+    source = data_file(path, 0)
+    compact(path)
+    harm(source)
+    assert (found(verify(path), "current"), found(verify(path), "history")) == ([], [f"data/{source.name}"])
+    assert clean_up(path)["outcome"] == Outcome.DONE
 
 
 def test_a_mistake_that_lance_repeats_is_cured(path):

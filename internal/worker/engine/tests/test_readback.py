@@ -19,6 +19,7 @@ from engine.message import Reason
 from engine.outcome import Outcome
 from engine.quality.truth import Recall
 from engine.readback import arrays, recall, rows
+from engine.safety import uncommitted
 from engine.tests import traps
 from engine.tests.damages import found, verify
 from engine.tests.test_maintenance import keep
@@ -31,6 +32,12 @@ ADDING = {"merge_floor_bytes": 0}  # the request of a rule that would rather add
 @pytest.fixture
 def path(tmp_path) -> str:
     return str(tmp_path / "table")
+
+
+@pytest.fixture(autouse=True)
+def no_other_writer(monkeypatch):
+    """A file that a test plants would pass for that of a pending commit."""
+    monkeypatch.setattr(uncommitted, "SILENCE", 0)
 
 
 def twin_of(uri: str) -> str:
