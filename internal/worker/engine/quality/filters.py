@@ -156,6 +156,8 @@ def compare(part: Part, filters: list[str]) -> Measurement:
             return {"queries": len(used), "wrong": wrong}
     if not used and not CAN_IGNORE and sum(d.fields == part.index.fields for d in part.ds.describe_indices()) > 1:
         return untested("filters use another index of the column")
+    if not used and all(where.startswith("NOT ") for where in filters):  # Lance need not use an index for those
+        return untested("the column has no values to search for")
     if not used:
         return {"queries": len(filters), "wrong": f"no filter uses the index, not even {filters[0][:SHOWN]}"}
     timed = used[: predicates.EACH]  # those for a single value

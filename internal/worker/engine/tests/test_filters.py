@@ -117,6 +117,12 @@ def test_an_fm_index_with_nulls_is_wrong(tmp_path, name):
     assert "the filter NOT" in measure(tmp_path)["wrong"]
 
 
+def test_a_negation_that_uses_no_index_is_no_fault(tmp_path):
+    ds = lance.write_dataset(pa.table({"meta": [{"source": f"s{i % 5}"} for i in range(600)]}), tmp_path)
+    ds.create_scalar_index("meta.source", "FM", name="idx")
+    assert "wrong" not in measure(tmp_path)
+
+
 BAD = [
     *((kind, "float64") for kind in ("BTREE", "BITMAP", "ZONEMAP", "BLOOMFILTER")),
     *((kind, "prose") for kind in ("NGRAM", "FM", "INVERTED", "MINHASHLSH")),
