@@ -428,7 +428,7 @@ class Run:
         return max(mean, self.row_bytes(ds, fragments))
 
     def go_around(self, landing: Landing, task: CompactionTask, why: str) -> None:
-        """Plan a failed task again: with its rows encoded anew, or else without the fragments that are in the way."""
+        """Plan a failed task again: with its rows re-encoded, or else without the fragments that are in the way."""
         ids = [f.id for f in task.fragments]
         if json.loads(task.json())["options"]["compaction_mode"] != "Reencode" and not self.encoded.issuperset(ids):
             self.encoded.update(ids)
