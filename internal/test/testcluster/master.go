@@ -261,6 +261,10 @@ func (c *Cluster) Start(ctx context.Context) error {
 	return nil
 }
 
+// draining is longer than net/http goes on reading a response that was closed early, such as a stream of events. The clock of a
+// bubble stops when its test returns, so that reader would never end.
+const draining = 100 * time.Millisecond
+
 // Stop ends all masters, and waits for crashed ones too.
 func (c *Cluster) Stop() error {
 	var faults []error
@@ -271,6 +275,7 @@ func (c *Cluster) Stop() error {
 	for _, m := range c.Masters {
 		m.endings.Wait()
 	}
+	time.Sleep(draining)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return errors.Join(append(faults, c.faults...)...)
