@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import functools
 import json
 import struct
@@ -273,7 +274,7 @@ class ManifestFile:
     def committed(self) -> float:
         """Return when it was committed, by the writer's clock."""
         stamp = dict(fields(self.fields.get(TIMESTAMP, b"")))
-        return float(stamp.get(1, 0) + stamp.get(2, 0) / 1e9)
+        return float(stamp.get(1, 0) + ctypes.c_int32(stamp.get(2, 0)).value / 1e9)  # protobuf drops the other bits
 
     @property
     def writer(self) -> str:

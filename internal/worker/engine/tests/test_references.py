@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import random
 import shutil
 from collections import Counter, defaultdict
@@ -13,7 +14,7 @@ import pytest
 from lance import LanceOperation
 from lance.fragment import write_fragments
 
-from engine.lancelib import manifest
+from engine.lancelib import manifest, protobuf
 from engine.lancelib.files import LocalStore
 from engine.lancelib.references import References
 from engine.lancelib.table import Table
@@ -25,6 +26,7 @@ from engine.tests.test_engine import append
 from engine.tests.test_maintenance import keep, versions
 
 FIXTURES = Path(__file__).parents[4] / "testdata" / "lance"
+LAST_TIME = 2**63 / 1e9  # pylance shows any later one as the beginning of 1970
 
 
 def ours(uri: str) -> dict[int, tuple]:
@@ -36,7 +38,7 @@ def ours(uri: str) -> dict[int, tuple]:
     for version, time in read.stamps.items():
         # Lance lists the files of an index, and the fixtures lack some.
         paths = [path for path in read.paths([version]) if not path.startswith("_indices/") or Path(uri, path).exists()]
-        found[version] = time, set(map(unit, paths))
+        found[version] = time if time < LAST_TIME else 0, set(map(unit, paths))
     return found
 
 
@@ -127,6 +129,18 @@ def test_a_flipped_bit_is_noticed_or_misleads_no_more_than_it_does_lance(tmp_pat
             assert found == of_lance(uri), at
         except (OSError, ValueError):  # Lance checks more of an index than tells which files it has
             assert (at < len(stored.index_section()) + manifest.LENGTH, found) == (True, whole), at
+
+
+@pytest.mark.parametrize("nanos", [5, 70_000, 100_000_000, 727_261_000])
+def test_so_it_is_for_each_bit_of_a_timestamp(uri, nanos):
+    append(uri)
+    path, stored = manifest.stored(Table(uri, None), 1)
+    whole = protobuf.numeric(1, 1_799_416_588) + protobuf.numeric(2, nanos)
+    for bit in range(8 * len(whole)):
+        flipped = (int.from_bytes(whole, "little") ^ 1 << bit).to_bytes(len(whole), "little")
+        Path(uri, path).write_bytes(stored.with_fields({manifest.TIMESTAMP: flipped}).content)
+        with contextlib.suppress(Failure):
+            assert ours(uri) == of_lance(uri), bit
 
 
 def test_a_damaged_manifest_stops_a_cleanup(uri):
