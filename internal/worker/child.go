@@ -214,6 +214,15 @@ func (c *child) killOrphans() {
 // starvedError says that a job has exceeded its memory limit.
 type starvedError struct{ error }
 
+// crashError says that a job's process has ended by a fault of its own, as when Lance aborts.
+type crashError struct{ error }
+
+// hasCrashed reports whether that has happened. A lack of memory ends in SIGKILL.
+func (c *child) hasCrashed() bool {
+	status, _ := c.state.Sys().(syscall.WaitStatus)
+	return slices.Contains([]syscall.Signal{syscall.SIGABRT, syscall.SIGSEGV, syscall.SIGBUS, syscall.SIGILL}, status.Signal())
+}
+
 // death says how the child ended.
 func (c *child) death() error {
 	need := ""
@@ -223,6 +232,8 @@ func (c *child) death() error {
 	switch {
 	case c.starved.Load():
 		return starvedError{fmt.Errorf("the job needed more memory than its limit of %d MiB%s", c.limit>>20, need)}
+	case c.hasCrashed():
+		return crashError{fmt.Errorf("the job's process has crashed (%s)", c.state)}
 	case !c.state.Exited():
 		return fmt.Errorf("the job's process was killed (%s); most often the machine has too little memory then%s", c.state, need)
 	}

@@ -350,6 +350,9 @@ func (t *task) died(why error) event {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if _, crashed := errors.AsType[crashError](why); crashed && !t.committing {
+		end.Reason = reason.Failed // an unexplained error, which is lasting if it comes twice
+	}
 	switch {
 	case t.committing:
 		end.Outcome = job.OutcomeUnknown

@@ -31,6 +31,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	_ "github.com/lancemaster/lancemaster/internal/test/hermetic"
 	"github.com/lancemaster/lancemaster/internal/test/long"
@@ -289,12 +290,17 @@ func checkJobsThatDoNotEnd(t *testing.T, on *rig) {
 	s, w, m := newStore(t, hang), on.w, on.m
 	const rejected = shared.TLanceIndexResultCode_PRE_INVOCATION_RESOURCE_REJECTED
 
-	workertest.WantStatus(t, w, on.job(s, "killed"), shared.TStatusCode_OK)
-	s.await(t)
-	if err := syscall.Kill(pidOf(w, "killed"), syscall.SIGKILL); err != nil {
-		t.Fatal(err)
+	for ending, signal := range map[string]syscall.Signal{"was killed": syscall.SIGKILL, "has crashed": syscall.SIGABRT} {
+		workertest.WantStatus(t, w, on.job(s, ending), shared.TStatusCode_OK)
+		s.await(t)
+		if err := syscall.Kill(pidOf(w, ending), signal); err != nil {
+			t.Fatal(err)
+		}
+		r := wantResult(t, m, ending, rejected, "nothing was committed: the job's process "+ending, true)
+		if mayLast := r.GetReason() == string(reason.Failed); mayLast != (signal == syscall.SIGABRT) {
+			t.Errorf("a process that %s has the reason %q", ending, r.GetReason())
+		}
 	}
-	wantResult(t, m, "killed", rejected, "nothing was committed: the job's process was killed", true)
 
 	waiting := on.job(s, "waiting")
 	workertest.WantStatus(t, w, on.job(s, "cancelled"), shared.TStatusCode_OK)
