@@ -3,6 +3,7 @@ package planner
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -113,5 +114,23 @@ func TestAWorkerHearsOfTargetsAndFairMeasurements(t *testing.T) {
 	}}
 	if !reflect.DeepEqual(got, want) || Recalls(r, nil, false).NeverRebuild {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestFragmentsThatCannotBeRewrittenKeepTheirWorkersAdvice(t *testing.T) {
+	for given, want := range map[string]string{"upgrade lancemaster": "upgrade lancemaster", "": "write the table again"} {
+		in := afterSmallWrites()
+		in.Manifest.Indexes = nil
+		in.Manifest.Fragments[0].Deleted = 20_000
+		in.Status.Compaction = job.CompactionStatus{
+			Settled: job.Fragments{Small: 11, ManyDeleted: 1},
+			Remark:  &reason.Remark{Code: reason.NotCompactable, Parts: reason.Parts{Detail: "fragment 0 cannot be rewritten", Action: given}},
+		}
+
+		tasks := For(in).Tasks
+
+		if !slices.ContainsFunc(tasks, func(c Chore) bool { return c.Refused && strings.HasPrefix(c.Why.Next, want) }) {
+			t.Errorf("after the advice %q: %+v", given, tasks)
+		}
 	}
 }
