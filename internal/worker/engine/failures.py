@@ -12,6 +12,8 @@ from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome
 from engine.safety import formats
 
+PROVIDE_DICTIONARY = "copy the application's language models to each worker, and name them in LANCE_LANGUAGE_MODEL_HOME"
+
 
 def classify(error: BaseException, table: Table, index: str | None) -> Failure:
     """Turn an error into a failure. For the index, see diagnosis.find."""
@@ -67,6 +69,9 @@ def told(error: BaseException, table: Table) -> Failure | None:
     if errors.says(error, errors.NO_VECTORS):
         why = "the column has no vectors to train on: all are null or NaN"
         return Failure(Outcome.FAILED, Message(Reason.TOO_FEW_ROWS, why, "fill it first"))
+    if errors.says(error, errors.NO_DICTIONARY):
+        why = f"the worker lacks the dictionary of a full-text index: {cause}"
+        return Failure(Outcome.REFUSED, why).then(PROVIDE_DICTIONARY)
     if errors.says(error, errors.NAME_TAKEN):
         return Failure(Outcome.FAILED, cause)
     return None

@@ -46,6 +46,12 @@ class Archive:
             self.paths.add(path)
             self.unread.update(files)
 
+    def is_cause_of(self, error: BaseException) -> bool:
+        """Say whether an error was raised for an archived file, and note that."""
+        if path := errors.archived_file(errors.first_cause(error)):
+            self.paths.add(path)
+        return bool(path)
+
     def inspect(self, store: Store, file: File) -> Damage | None:
         """Inspect a file. Of an archived one, only the size is checked."""
         with self.skipping(file):

@@ -77,7 +77,7 @@ def refusal_ignored() -> Iterator[None]:
     try:
         yield
     except (TypeError, ValueError, OSError) as error:
-        if not isinstance(error, TypeError) and not errors.says(error, errors.BAD_QUERY):
+        if not isinstance(error, TypeError) and not errors.says(error, errors.BAD_QUERY, errors.NO_DICTIONARY):
             raise
 
 

@@ -52,6 +52,7 @@ FEW_VECTORS = "Not enough rows to train"
 NAME_TAKEN = "already exists with different fields"
 TRAINED_APART = "do not share"
 NO_TOKENIZER = "tokenizer"
+NO_DICTIONARY = r"tokenizer/(jieba|lindera)\.rs"  # only the place in Lance's source tells that
 INDEXED_MERGE = "does not support explain_plan"  # of an upsert that looks its keys up
 BAD_QUERY = "(?s)^((?!corrupt file).)*Invalid user input"
 
@@ -109,6 +110,11 @@ def is_our_mistake(error: BaseException) -> bool:
 
 def says(error: BaseException, *patterns: str) -> bool:
     return any(re.search(pattern, str(error)) for pattern in patterns)
+
+
+def first_cause(error: BaseException) -> BaseException:
+    """Return the error that one of ours was raised from."""
+    return first_cause(error.__cause__) if error.__cause__ else error
 
 
 def is_conflict(error: BaseException) -> bool:

@@ -11,6 +11,8 @@ from engine.lancelib.table import Table
 MANY_ROWS = 500_000  # from which the compact mode is worth its extra commit
 CACHE = 32 << 20  # bytes; a remap reads each part of an index once
 MODE = "lance.compaction.index_remap_mode"
+# Lance takes the rewritten rows out of these types, and the next optimize adds them again. JSON may wrap one of them.
+PASSED_OVER = ("BLOOMFILTER", "FM", "JSON", "RTREE", "ZONEMAP")
 
 
 class Affected:

@@ -399,7 +399,7 @@ class Run:
                 landing.sources.remember(ids)
             result = self.write(landing, task)
         except WrongRowsError as error:
-            self.go_around(landing, task, str(error))
+            self.go_around(landing, task, error)
             return
         except BaseException as error:
             if not is_conflict(error):
@@ -427,20 +427,20 @@ class Run:
         mean = sum(map(self.blobs.live_bytes, fragments)) // max(1, sum(f.num_rows for f in fragments))
         return max(mean, self.row_bytes(ds, fragments))
 
-    def go_around(self, landing: Landing, task: CompactionTask, why: str) -> None:
+    def go_around(self, landing: Landing, task: CompactionTask, why: WrongRowsError) -> None:
         """Plan a failed task again: with its rows re-encoded, or else without the fragments that are in the way."""
         ids = [f.id for f in task.fragments]
         if json.loads(task.json())["options"]["compaction_mode"] != "Reencode" and not self.encoded.issuperset(ids):
             self.encoded.update(ids)
             return
 
-        def trial(some: list[int]) -> str:
+        def trial(some: list[int]) -> WrongRowsError | None:
             self.job.supervisor.progress("looking for fragments that cannot be rewritten")
             try:
                 landing.discard([self.write(landing, part_of(task, set(some)))])
             except WrongRowsError as error:
-                return str(error)
-            return ""
+                return error
+            return None
 
         if len(ids) == 1 and ids[0] not in self.retried:  # a larger group is tried again in its halves
             self.retried.add(ids[0])

@@ -10,12 +10,16 @@ from lance import LanceDataset
 from engine.damage import gates, misread
 from engine.damage.archive import Archive
 from engine.damage.versions import History, Roots
+from engine.failures import PROVIDE_DICTIONARY
 from engine.job import Job
+from engine.lancelib import errors
 from engine.message import TABLE, Message, Reason, lancemaster
 from engine.readback.indexes import WrongAnswersError
+from engine.readback.rewrites import WrongRowsError
 from engine.report import some
 
 Runs = list[list[int]]  # of neighbouring fragments
+Trial = Callable[[list[int]], WrongRowsError | None]  # rewrites some fragments, and returns why that has failed
 SHOWN = 3  # causes
 NEWER_LANCE = "upgrade lancemaster once it has a newer Lance"
 
@@ -43,17 +47,21 @@ class Obstacles:
     def add_index(self, error: WrongAnswersError, fragments: set[int]) -> None:
         what = f"cannot be rewritten, since {error.index or 'an index'} would not survive that: {error}"
         rebuild = lancemaster("index", "create", TABLE, "COLUMN", "--name", error.index or "NAME", "--replace")
-        self._add(fragments, Message(Reason.NOT_COMPACTABLE, what, "rebuild that index with", rebuild))
+        if errors.says(errors.first_cause(error), errors.NO_DICTIONARY):
+            self._add(fragments, Message(Reason.NOT_COMPACTABLE, what, PROVIDE_DICTIONARY))
+        elif not self.archive.is_cause_of(error):
+            self._add(fragments, Message(Reason.NOT_COMPACTABLE, what, "rebuild that index with", rebuild))
 
-    def divide(self, group: list[int], why: str, trial: Callable[[list[int]], str]) -> Runs:
-        """Return the runs of a failed group that are worth another try. `trial` says why some fail, if they do.
+    def divide(self, group: list[int], why: WrongRowsError, trial: Trial) -> Runs:
+        """Return the runs of a failed group that are worth another try.
 
         Each is shorter than the group, since halving ends at a fragment that fails alone, or at two halves that fail
         only together.
         """
         if len(group) == 1:
             cure = f"delete those rows and insert them again, or {NEWER_LANCE}"
-            self._add(group, Message(Reason.NOT_COMPACTABLE, f"cannot be rewritten: {why}", cure))
+            if not self.archive.is_cause_of(why):
+                self._add(group, Message(Reason.NOT_COMPACTABLE, f"cannot be rewritten: {why}", cure))
             return [[], []]
         first, second = group[: len(group) // 2], group[len(group) // 2 :]
         left, right = (self.divide(half, own, trial) if (own := trial(half)) else [half] for half in (first, second))

@@ -5,18 +5,25 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import TYPE_CHECKING, NoReturn
 
 from lance import LanceDataset, LanceOperation
 from lance.optimize import RewriteResult
 
 from engine import failures
 from engine.job import Job
-from engine.lancelib import errors
+from engine.lancelib import errors, remap
 from engine.lancelib.clone import previewed
 from engine.lancelib.derived import ObstacleError
+from engine.lancelib.descriptions import type_of
+from engine.outcome import Failure, Outcome
+from engine.quality import columns
 from engine.readback import indexes, rows
 from engine.readback.indexes import WrongAnswersError
 from engine.readback.rows import Rows
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription
 
 
 class WrongRowsError(Exception):
@@ -25,13 +32,13 @@ class WrongRowsError(Exception):
 
 @contextlib.contextmanager
 def blaming_rows(job: Job, what: str) -> Iterator[None]:
-    """Take an unexplained error for one of Lance with these rows."""
+    """Take an unexplained error for one of Lance with these rows. An archived file is in their way alone, too."""
     try:
         yield
     except (ObstacleError, WrongAnswersError, WrongRowsError):
         raise
     except BaseException as error:  # a panic in Lance is no Exception
-        if not failures.is_fault_of_lance(error, job.table):
+        if not errors.archived_file(error) and not failures.is_fault_of_lance(error, job.table):
             raise
         raise WrongRowsError(f"{what}: {errors.brief(error)}") from error
 
@@ -64,7 +71,34 @@ def check_rows(job: Job, ds: LanceDataset, result: RewriteResult, width: int) ->
 
 def check_indexes(job: Job, ds: LanceDataset, results: list[RewriteResult], preview: LanceDataset) -> None:
     """Raise WrongAnswersError unless the indexes over the rewritten fragments answer in a preview as before."""
-    indexes.check(job, ds, preview, over(ds, results))
+    names = over(ds, results)
+    for index in ds.describe_indices():
+        if index.name in names and is_passed_over(index, results, preview):
+            raise_cause(job, ds, index.name)
+    indexes.check(job, ds, preview, names)
+
+
+def is_passed_over(index: IndexDescription, results: list[RewriteResult], preview: LanceDataset) -> bool:
+    """Say whether an index has lost rows that Lance should have remapped. With stable row ids, it remaps none."""
+    if preview.has_stable_row_ids or type_of(index) in remap.PASSED_OVER:
+        return False
+    had = {number for segment in index.segments for number in segment.fragment_ids}
+    moved = [result for result in results if had.issuperset(f.id for f in result.original_fragments)]
+    after = [one for one in preview.describe_indices() if one.name == index.name]
+    covered = {fragment.data_files()[0].path for one in after for fragment in columns.covered(preview, one)}
+    return any(fragment.files[0].path not in covered for result in moved for fragment in result.new_fragments)
+
+
+def raise_cause(job: Job, ds: LanceDataset, name: str) -> NoReturn:
+    """Open an index again. If a remap cannot, Lance only logs the error, and takes the rows out of the index."""
+    try:
+        ds.stats.index_stats(name)
+    except BaseException as error:  # a panic in Lance is no Exception
+        if errors.may_pass(error) and not errors.archived_file(error):
+            raise
+        raise WrongAnswersError(name, f"it cannot be opened: {errors.brief(error)}") from error
+    why = OSError(f"the index {name} could not be opened for its remap")
+    raise Failure(Outcome.FAILED, failures.unexplained(why, job.table), retry=True)
 
 
 def over(ds: LanceDataset, results: list[RewriteResult]) -> list[str]:

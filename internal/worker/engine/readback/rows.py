@@ -15,6 +15,7 @@ import pyarrow as pa
 from lance import LanceDataset, LanceFragment
 
 from engine import budget
+from engine.damage.archive import Archive
 from engine.damage.reading import has_external_blob
 from engine.lancelib import fieldpaths, pages
 from engine.lancelib.fields import is_blob, is_packed
@@ -179,7 +180,10 @@ def sample(sources: Rows) -> list[int]:
 
 
 def differing_blobs(sources: Rows, copies: Rows, columns: Columns) -> str:
-    """Compare the bytes of some blobs, which a rewrite copies as they are. External ones are not the table's."""
+    """Compare the bytes of some blobs, which a rewrite copies as they are. External ones are not the table's.
+
+    If one is archived, the rewrite has not read it either, and has kept only the reference to its file.
+    """
     rows, count = sources.count, max(1, WINDOW_BYTES // max(1, sources.width))
     if not columns or sources.width > LARGEST_BLOB:
         return ""
@@ -189,9 +193,11 @@ def differing_blobs(sources: Rows, copies: Rows, columns: Columns) -> str:
             has_external_blob(column) for batch in sources.window(columns, first, count) for column in batch.columns
         ):
             continue
-        these, those = (side.window(columns, first, count, blob_handling="all_binary") for side in (sources, copies))
-        if column := first_differing(these, those, columns, set()):
-            return column
+        with Archive().skipping():
+            these = sources.window(columns, first, count, blob_handling="all_binary")
+            those = copies.window(columns, first, count, blob_handling="all_binary")
+            if column := first_differing(these, those, columns, set()):
+                return column
     return ""
 
 

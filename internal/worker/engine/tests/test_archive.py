@@ -181,3 +181,29 @@ def test_an_erasure_names_the_archived_file_with_deleted_rows(lake: Lake) -> Non
     name = lake.archive()
     ended = lake.job("COMPACT", erasure_json="{}")
     assert (ended["reason"], name in ended["message"]) == (Reason.FILE_ARCHIVED, True)
+
+
+@pytest.mark.parametrize(("layout", "left"), [("adopted", 3), ("plain", 1)], ids=["copied", "managed"])
+def test_an_archived_blob_keeps_only_a_fragment_that_needs_it_from_a_compaction(
+    lake: Lake, layout: str, left: int
+) -> None:
+    for number in range(7):
+        lance.write_dataset(blob_rows(number, layout=layout), lake.folder, mode="append")
+    (blob,) = (file for file in lake.folder.rglob("*.blob") if file.read_bytes()[0] == 3)
+    lake.bucket.archived.add(blob)
+    before = lake.open().to_table(blob_handling="all_binary").sort_by("id")
+    ended = lake.job("COMPACT")
+    assert (ended["outcome"], len(lake.open().get_fragments())) == (Outcome.DONE, left), ended
+    assert (blob.name in ended["message"]) == (left > 1)
+    assert lake.open().to_table(blob_handling="all_binary").sort_by("id") == before
+
+
+def test_an_archived_index_file_keeps_only_its_fragments_from_a_compaction(lake: Lake) -> None:
+    lake.append(3)
+    lake.open().create_scalar_index("id", "BTREE", name="idx")
+    lake.append(3)
+    lake.bucket.archived.update(lake.folder.glob("_indices/*/*"))
+    assert "_indices/" in named(lake.job("COMPACT"))
+    assert [fragment.count_rows() for fragment in lake.open().get_fragments()] == [20, 20, 20, 60]
+    ended = lake.job("COMPACT")
+    assert (ended["outcome"], ended["reason"]) == (Outcome.REFUSED, Reason.FILE_ARCHIVED)

@@ -18,7 +18,7 @@ from engine.maintenance import copying
 from engine.message import Reason
 from engine.outcome import Outcome
 from engine.quality.truth import Recall
-from engine.readback import arrays, recall, rows
+from engine.readback import arrays, recall, rewrites, rows
 from engine.safety import uncommitted
 from engine.tests import traps
 from engine.tests.damages import found, verify
@@ -201,6 +201,44 @@ def test_a_remap_to_wrong_rows_does_not_land(path, monkeypatch, request, column,
     ended = keep(path, "COMPACT")
     assert "rewrote 3 fragments into 1; warning: fragments 0, 1, 2 cannot be rewritten, since idx" in ended["message"]
     assert fragments(path)[:3] == [0, 1, 2]
+
+
+@pytest.mark.parametrize("by_lance", [False, True])
+@pytest.mark.parametrize("comes_back", [False, True])
+def test_an_index_that_the_worker_cannot_open_keeps_its_rows(
+    path, tmp_path, monkeypatch, request, by_lance, comes_back
+):
+    """Lance passes over such an index, whatever the error is. Here only the application has the dictionary."""
+    dictionary = tmp_path / "models/jieba/default/dict.txt"
+    dictionary.parent.mkdir(parents=True)
+    dictionary.write_text("向量 3 n\n搜索 3 n\n", encoding="utf-8")
+    monkeypatch.setenv("LANCE_LANGUAGE_MODEL_HOME", str(tmp_path / "models"))
+    ds = traps.appends(path, pa.string(), [["向量搜索"] * 10] * 3)
+    ds.create_scalar_index("c", "INVERTED", base_tokenizer="jieba/default")
+    lance.write_dataset(ds.to_table(), path, mode="append", max_rows_per_file=10)
+    away, twin = dictionary.rename(tmp_path / "away"), twin_of(path)
+    lance.dataset(twin).optimize.compact_files()
+    assert unindexed(twin) == 60
+    if by_lance:
+        request.getfixturevalue("through_lance")
+
+    def check_indexes(*arguments, real=rewrites.check_indexes):
+        if comes_back:
+            shutil.copyfile(away, dictionary)
+        real(*arguments)
+
+    monkeypatch.setattr(rewrites, "check_indexes", check_indexes)
+    ended = keep(path, "COMPACT")
+    assert (unindexed(path), fragments(path)[:3], unused(path)) == (30, [0, 1, 2], set())
+    if comes_back:
+        assert ended["retry"]
+        assert (keep(path, "COMPACT")["outcome"], unindexed(path), len(fragments(path))) == (Outcome.DONE, 30, 2)
+    else:
+        assert "rewrote 3 fragments into 1; warning: fragments 0, 1, 2 cannot be rewritten" in ended["message"]
+        refused = keep(path, "OPTIMIZE")
+        assert refused["outcome"] == Outcome.REFUSED
+        assert all(one["message"].endswith("LANCE_LANGUAGE_MODEL_HOME") for one in (ended, refused))
+        assert found(verify(path, read_share=1)) == []
 
 
 @pytest.mark.parametrize("way", ["upsert", "update_columns"])
