@@ -37,7 +37,7 @@ from engine.maintenance import copying, deferred, tiers, waste
 from engine.maintenance.blobs import Blobs
 from engine.maintenance.landing import Landing, Tally, ids_of
 from engine.maintenance.moved import MovedRows
-from engine.maintenance.purge import Purge, with_rows_of
+from engine.maintenance.purge import Purge, why_they_stay, with_rows_of
 from engine.maintenance.report import report
 from engine.message import Message, Reason, Severity, note
 from engine.outcome import Failure, Outcome
@@ -142,7 +142,7 @@ def compact_from(job: Job, ds: LanceDataset, choice: Choice, finish: Finish | No
     notices = run.notices(waiting=sum(tiers.sparse(f) and f.id not in chosen | held for f in fragments))
     if tally.removed:
         notices += readers.warnings(job.request, ds, {d.name for d in ds.describe_indices()} - unsafe.keys())
-    notices += why_some_stay(fragments, sorted(name for name, ids in stale.items() if ids & wanted), sorted(unsafe))
+    notices += why_some_stay(ds, fragments, sorted(name for name, ids in stale.items() if ids & wanted), sorted(unsafe))
     done = caught_up + run.summary()
     archived = tally.obstacles.archive.paths
     if archived and not done:  # so that a rule tries again, although the fragments stay the same
@@ -177,17 +177,15 @@ def by_partition(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment]) ->
     return list(itertools.chain.from_iterable(kin.values()))
 
 
-def why_some_stay(fragments: list[tiers.Fragment], stale: list[str], unsafe: list[str]) -> list[Message]:
+def why_some_stay(
+    ds: LanceDataset, fragments: list[tiers.Fragment], stale: list[str], unsafe: list[str]
+) -> list[Message]:
     reasons = []
     if placed := sum(f.placed for f in fragments):
         why = f"{stay(placed)} in the table's other bases, since Lance would move the rows to its root"
         reasons.append(note(Reason.NOT_COMPACTABLE, why))
     if stale:
-        why = (
-            f"fragments with deleted rows stay until the next optimize or rebuild of {', '.join(stale)}, since with "
-            "stable row ids, searches of a Lance before 15 would lose hits"
-        )
-        reasons.append(note(Reason.OTHER_WORK_FIRST, why))
+        reasons.append(why_they_stay(ds, stale))
     if unsafe:
         why = f"the fragments in {', '.join(unsafe)} stay, since a rewritten index would harm the application"
         reasons.append(note(Reason.READER_TOO_OLD, why))

@@ -21,7 +21,7 @@ from engine.lancelib.conflicts import Conflicts
 from engine.maintenance import compaction, cures, deferred, tiers, waste
 from engine.maintenance.cures import AGAIN, Cures
 from engine.maintenance.erased import ledger_of, milliseconds
-from engine.maintenance.purge import Purge
+from engine.maintenance.purge import Purge, entries_in
 from engine.message import Message, Reason, Severity, note
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result, done_result
@@ -86,7 +86,7 @@ class Erasure:
             for name in names:
                 with cures.noted_in(obstacles, name):
                     cures.rebuild(self.job, name)
-                    self.done.append(f"took deleted rows out of {name}")
+                    self.done.append(f"took {entries_in(self.first)} out of {name}")
             self.rewrite(hidden)
         ds = self.follow_updates(hidden)
         if left := self.left(ds):

@@ -1,6 +1,7 @@
-"""Takes deleted rows out of the search indexes of a table with stable row ids, before a compaction drops those rows.
+"""Takes entries out of search indexes that would point nowhere after a compaction, since an older Lance follows them.
 
-Such a compaction rewrites no index. Lance before 15 hides an index's deleted rows only while their fragment has a
+Without stable row ids, those are the old words of a partial upsert; see safety/partial_upserts.py. With them, they are
+deleted rows, since the compaction rewrites no index. Lance before 15 hides those only while their fragment has a
 deletion file. Afterwards they take the places of real hits, or make the search fail.
 
 Only the files of a segment tell which rows it has. Its version and its transaction do not: the merges of some releases
@@ -22,7 +23,8 @@ from engine.lancelib import descriptions, entries, errors, history, sources
 from engine.lancelib.table import Table
 from engine.maintenance import rebuilds
 from engine.maintenance.segments import Index, UnindexableError
-from engine.safety import compatibility, exposure, readers
+from engine.message import Message, Reason, note
+from engine.safety import compatibility, exposure, partial_upserts, readers
 from engine.safety.features import Features
 
 if TYPE_CHECKING:
@@ -42,16 +44,15 @@ class Purge:
         return ds.has_stable_row_ids and compatibility.reader(self.job.request) < FIXED_IN
 
     def stale(self, ds: LanceDataset) -> dict[str, set[int]]:
-        """Return for each search index the fragments of which it may still have deleted rows."""
-        if not self.applies(ds):
-            return {}
+        """Return for each search index the fragments of which it may still have such entries."""
         found: dict[str, set[int]] = {}
         for index in ds.describe_indices():
             kind = descriptions.type_of(index)
             if kind != "INVERTED" and not descriptions.is_vector(kind):
                 continue
-            for segment in index.segments:
-                found.setdefault(index.name, set()).update(self.stale_in(ds, index, segment))
+            found[index.name] = partial_upserts.with_old_words(self.job, ds, index)
+            for segment in index.segments if self.applies(ds) else ():
+                found[index.name] |= self.stale_in(ds, index, segment)
         return {name: fragments for name, fragments in found.items() if fragments}
 
     def stale_in(self, ds: LanceDataset, index: IndexDescription, segment: IndexSegmentDescription) -> set[int]:
@@ -78,7 +79,7 @@ class Purge:
         return found
 
     def merge(self, ds: LanceDataset, fragments: set[int]) -> list[str]:
-        """Merge the indexes that have deleted rows of these fragments, where that is safe. Return what was done."""
+        """Merge the indexes that have such entries of these fragments, where that is safe. Return what was done."""
         job = self.job
         done = []
         for name, has in self.stale(ds).items():
@@ -89,18 +90,34 @@ class Purge:
             if readers.objection(job.request, "optimize", descriptions.type_of(before), Features.of(ds, before), {}):
                 continue
             job.supervisor.progress(f"optimizing {name}")
-            drop_deleted_rows(index)
+            drop_entries(index)
             if {s.uuid for s in index.description.segments} != {s.uuid for s in before.segments}:
-                done.append(f"took deleted rows out of {name}")
+                done.append(f"took {entries_in(ds)} out of {name}")
         return done
 
 
-def drop_deleted_rows(index: Index) -> None:
+def entries_in(ds: LanceDataset) -> str:
+    return "deleted rows" if ds.has_stable_row_ids else "old words"
+
+
+def why_they_stay(ds: LanceDataset, names: list[str]) -> Message:
+    if ds.has_stable_row_ids:
+        kind, harm = "deleted rows", "with stable row ids, searches of a Lance before 15 would lose hits"
+    else:
+        kind, harm = "partial upserts", "text searches of a Lance before 6 would fail"
+    why = f"fragments with {kind} stay until the next optimize or rebuild of {', '.join(names)}, since {harm}"
+    return note(Reason.OTHER_WORK_FIRST, why)
+
+
+def drop_entries(index: Index) -> None:
     """A merge also indexes the new rows. Where that is forbidden, a rebuild leaves them out.
 
     That of a vector index is trained again, which takes long and changes its results, so no rule does it unasked.
+    Nor are old words taken out that way: an older Lance finds the phrases of those fragments only through them.
     """
     if index.new_rows and exposure.forbids(exposure.of_optimize(index.job, index.ds, index.description)):
+        if not index.ds.has_stable_row_ids:
+            return
         if descriptions.is_vector(descriptions.type_of(index.description)) and not index.job.request.get("by_name"):
             return
         with contextlib.suppress(rebuilds.ObstacleError, rebuilds.OvertakenError):

@@ -35,7 +35,7 @@ class Bug(NamedTuple):
 
 
 DOUBLE_HITS = "the application's merge_insert of only some columns can make searches return rows twice"
-STALE_TEXT = Bug(DOUBLE_HITS, partial_upserts.evidence, fixed_in=(6, 0))
+STALE_TEXT = Bug(DOUBLE_HITS, partial_upserts.evidence, partial_upserts.FIXED_FOR_TEXT_IN)
 STALE_VECTORS = Bug(DOUBLE_HITS, partial_upserts.evidence, partial_upserts.FIXED_IN)
 FAILED_SEARCHES = Bug(
     "the application's optimize() can make searches fail", own_optimize.evidence, fixed_in=(4, 0), since=(3, 0)

@@ -9,17 +9,20 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+import pyarrow as pa
+import pyarrow.compute as pc
 from lance import LanceDataset
 
 from engine.job import Job
 from engine.lancelib import entries
+from engine.lancelib.descriptions import type_of
 from engine.safety import compatibility, owner
 from engine.safety.features import Features
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
-FIXED_IN = (7, 0)  # for vector indexes; for full-text ones, a release earlier
+FIXED_IN, FIXED_FOR_TEXT_IN = (7, 0), (6, 0)
 REPLACED = -2  # in the fields of a data file, one that a later file has taken over
 MARKER = "_lancemaster/partial-upserts"  # an empty file
 
@@ -58,3 +61,22 @@ def is_stale(ds: LanceDataset, index: IndexDescription) -> bool:
     rows = [f.physical_rows for f in ds.get_fragments() if f.fragment_id in covered]
     # After a compaction only the number of entries shows it, unless the extra ones are of a deleted fragment.
     return 0 < len(rows) == len(covered) and entries.count(ds, index.name) > sum(rows)
+
+
+def with_old_words(job: Job, ds: LanceDataset, index: IndexDescription) -> set[int]:
+    """Return the fragments that a full-text index no longer covers, but whose old words an older Lance still finds.
+
+    No remap follows their rows. So once they are rewritten, its searches fail on a fragment that does not exist.
+    """
+    if type_of(index) != "INVERTED" or compatibility.reader(job.request) >= FIXED_FOR_TEXT_IN or ds.has_stable_row_ids:
+        return set()
+    rewritten = Features.of(ds, index).rewritten_fragments
+    found: set[int] = set()
+    for segment in index.segments:
+        uncovered = rewritten.difference(segment.fragment_ids)
+        try:
+            for ids in entries.row_ids(job.table, ds, "INVERTED", segment) if uncovered else ():
+                found |= uncovered.intersection(pc.shift_right(ids, pa.scalar(32, pa.uint64())).unique().to_pylist())
+        except entries.UnknownFormatError:
+            found |= uncovered
+    return found

@@ -9,6 +9,8 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
+from engine.lancelib import entries
+from engine.lancelib.table import Table
 from engine.outcome import Outcome
 from engine.tests.test_erasure import erase
 from engine.tests.test_maintenance import keep
@@ -85,3 +87,30 @@ def test_a_column_that_was_added_is_no_partial_upsert(tmp_path):
     ds.create_scalar_index("text", "INVERTED")
     ds.insert(pa.table({"id": [10], "text": ["fox"]}))
     assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, requested_columns=["text"])["outcome"] == Outcome.DONE
+
+
+def fragments_in_index(uri: str) -> set[int]:
+    ds = lance.dataset(uri)
+    [index] = ds.describe_indices()
+    batches = (ids for one in index.segments for ids in entries.row_ids(Table(uri, None), ds, "INVERTED", one))
+    return {address >> 32 for ids in batches for address in ids.to_pylist()}
+
+
+@pytest.mark.parametrize(
+    ("first", "keys", "reader", "said"),
+    [
+        (2, [5], OLD, "took old words out of text_idx; rewrote 4 fragments into 1"),
+        (2, [5, 55], OLD, "rewrote 2 fragments into 1; fragments with partial upserts stay"),
+        (1, [5], OLD, "rewrote 2 fragments into 1; fragments with partial upserts stay"),
+        (1, [115], OLD, "rewrote 2 fragments into 1"),  # the index never had that row
+        (1, [5], FIXED, "rewrote 3 fragments into 2"),
+    ],
+)
+def test_a_compaction_leaves_no_old_words_of_a_fragment_that_is_gone(tmp_path, first, keys, reader, said):
+    ds = table(tmp_path, first=first)
+    for key in keys:
+        patch(lance.dataset(ds.uri), key)
+    ended = keep(ds.uri, "COMPACT", oldest_reader=reader)
+    assert ended["message"].partition(" until")[0] == said
+    existing = {fragment.fragment_id for fragment in lance.dataset(ds.uri).get_fragments()}
+    assert (fragments_in_index(ds.uri) <= existing) == (reader == OLD)
