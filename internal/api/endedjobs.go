@@ -186,6 +186,10 @@ func unresolvedFailures(ended []*job.Record, statusOf func(job.TableKey) *job.Pl
 			mended[t] = true
 			t.erasure = false // it takes the place of the last ordinary compaction
 			mended[t] = true
+			if t.mutation == mutation.Create || t.mutation == mutation.Drop { // no rows wait for the old index any more
+				t.mutation = mutation.Optimize
+				mended[t] = true
+			}
 			continue
 		}
 		if r.Result.Reason == job.ReasonCancelled || r.Cancelled != nil {

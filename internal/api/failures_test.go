@@ -11,6 +11,7 @@ import (
 func TestOnlyTheSameTaskMakesUpForAFailure(t *testing.T) {
 	ordinary := job.Spec{Mutation: mutation.Compact}
 	erasure := job.Spec{Mutation: mutation.Compact, Options: job.Options{Erase: true}}
+	optimize := job.Spec{Mutation: mutation.Optimize}
 	ended := func(spec job.Spec, state job.State, at times.Millis) *job.Record {
 		return &job.Record{Spec: spec, State: state, CreatedAt: at, Result: &job.Result{At: at}}
 	}
@@ -21,6 +22,9 @@ func TestOnlyTheSameTaskMakesUpForAFailure(t *testing.T) {
 	}{
 		"the same":                     {erasure, erasure, job.PlannerStatus{}, 0},
 		"an ordinary compaction":       {erasure, ordinary, job.PlannerStatus{}, 1},
+		"a rebuild":                    {optimize, job.Spec{Mutation: mutation.Replace}, job.PlannerStatus{}, 0},
+		"a drop":                       {optimize, job.Spec{Mutation: mutation.Drop}, job.PlannerStatus{}, 0},
+		"a check":                      {optimize, job.Spec{Mutation: mutation.Check}, job.PlannerStatus{}, 1},
 		"an erasure that is forgotten": {erasure, ordinary, job.PlannerStatus{Erasure: job.ErasureStatus{RewrittenAt: 2}}, 0},
 		"the task still backs off":     {ordinary, erasure, job.PlannerStatus{Backoffs: []job.Backoff{{Mutation: mutation.Compact, TriedAt: 1}}}, 1},
 	} {

@@ -88,7 +88,7 @@ func (p *planner) checkOf(st job.IndexStatus) Chore {
 	case p.quality(st.Name).Current == nil && last.Built && p.Usage != nil:
 		c.Reason = "the application has replaced it"
 	case p.quality(st.Name).Current == nil:
-		c.Reason, c.At = "somebody else has rebuilt it since it was measured", times.MillisOf(last.At.Time().Add(checkAgain))
+		c.Reason, c.At = "it was rebuilt since it was measured", times.MillisOf(last.At.Time().Add(checkAgain))
 	case p.slowSamples(st) == 1:
 		c.Reason, c.At = "its queries were slow in one measurement", times.MillisOf(last.At.Time().Add(confirmAfter))
 	case p.Manifest.Version > last.Version && p.Now.Sub(last.At.Time()) >= checkAnyway:
