@@ -97,7 +97,7 @@ def with_skipped(result: Result, skipped: list[Message]) -> Result:
 def update(job: Job, ds: LanceDataset, name: str, harms: list[Message], done: list[str]) -> LanceDataset:
     """Optimize one index, again if others win the commit. Return the newest version, and add to `done`.
 
-    Rows that make the index unsafe are added to `harms`, and indexed: they do the same harm outside of it.
+    Rows that make the index unsafe are added to `harms` once they are in it. Most do the same harm outside of it.
     """
     diagnosis.check_indexes(job.table, ds, name)
     for _ in range(ROUNDS):
@@ -109,8 +109,9 @@ def update(job: Job, ds: LanceDataset, name: str, harms: list[Message], done: li
             if exposed and exposure.forbids(exposed):
                 raise ExposedError(replace(exposed, subject=name))
             found = faults.harms(job, ds, index.description, index.unindexed)
+            ds = optimized(index, done)
             harms += [replace(why, subject=name) for why in found] + ([exposed] if exposed else [])
-            return optimized(index, done)
+            return ds
         except BaseException as error:
             if not is_conflict(error):
                 raise

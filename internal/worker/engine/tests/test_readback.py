@@ -287,8 +287,9 @@ def test_an_fm_index_gets_no_nulls(path):
     traps.fm_with_nulls(path)
     lance.dataset(path).create_scalar_index("id", "BTREE")
     lance.dataset(path).insert(pa.table({"id": [310], "c": pa.nulls(1, pa.string())}))
-    ended = keep(path, "OPTIMIZE")
+    ended = keep(path, "OPTIMIZE", oldest_reader="15.0.0")
     assert [(one["index"], one["code"]) for one in ended["skipped"]] == [("c_idx", Reason.PREVIEW_FAILED)]
+    assert [notice.command[-1] for notice in ended["notices"]] == ["NGRAM"]
     assert ended["message"].startswith("indexed 1 row in id_idx")
     lance.dataset(path).delete("NOT contains(c, 'word')")
     assert (lance.dataset(path).count_rows(), unused(path)) == (311, set())
