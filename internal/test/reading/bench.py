@@ -16,13 +16,17 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
-import lance
-import numpy as np
-import pyarrow as pa
+from engine import budget
 
-from engine import operations
-from engine.outcome import Outcome
-from engine.protocol import Request, Supervisor
+budget.apply()  # as in a worker, and before Lance is loaded
+
+import lance  # noqa: E402
+import numpy as np  # noqa: E402
+import pyarrow as pa  # noqa: E402
+
+from engine import operations  # noqa: E402
+from engine.outcome import Outcome  # noqa: E402
+from engine.protocol import Request, Supervisor  # noqa: E402
 
 DIMENSION, CLUSTERS, LATENT = 256, 1000, 24
 VOCABULARY, WORDS = 50_000, 20
