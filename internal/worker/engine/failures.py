@@ -21,6 +21,9 @@ def classify(error: BaseException, table: Table, index: str | None) -> Failure:
         return error
     if failure := told(error, table):
         return failure
+    if errors.says(error, errors.NO_DICTIONARY):
+        why = f"the worker lacks the dictionary of a full-text index: {brief(error)}"
+        return Failure(Outcome.REFUSED, why).then(PROVIDE_DICTIONARY)
     if found := diagnosis.find(table, index, error):
         return Failure(Outcome.REFUSED if found.code == Reason.LANCE_TOO_NEW else Outcome.DAMAGED, found)
     if errors.says(error, errors.NEWER, UNWRITABLE):
@@ -69,9 +72,6 @@ def told(error: BaseException, table: Table) -> Failure | None:
     if errors.says(error, errors.NO_VECTORS):
         why = "the column has no vectors to train on: all are null or NaN"
         return Failure(Outcome.FAILED, Message(Reason.TOO_FEW_ROWS, why, "fill it first"))
-    if errors.says(error, errors.NO_DICTIONARY):
-        why = f"the worker lacks the dictionary of a full-text index: {cause}"
-        return Failure(Outcome.REFUSED, why).then(PROVIDE_DICTIONARY)
     if errors.says(error, errors.NAME_TAKEN):
         return Failure(Outcome.FAILED, cause)
     return None

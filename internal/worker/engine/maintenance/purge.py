@@ -1,6 +1,6 @@
 """Takes entries out of search indexes that would point nowhere after a compaction, since an older Lance follows them.
 
-Without stable row ids, those are the old words of a partial upsert; see safety/partial_upserts.py. With them, they are
+Without stable row ids, those are the old values of a partial upsert; see safety/partial_upserts.py. With them, they are
 deleted rows, since the compaction rewrites no index. Lance before 15 hides those only while their fragment has a
 deletion file. Afterwards they take the places of real hits, or make the search fail.
 
@@ -39,6 +39,7 @@ class Purge:
     def __init__(self, job: Job) -> None:
         self.job = job
         self.verdicts: dict[tuple[str, int, int], bool] = {}  # see cache_key; True: the segment has deleted rows
+        self.old_values = partial_upserts.OldValues(job)
 
     def applies(self, ds: LanceDataset) -> bool:
         return ds.has_stable_row_ids and compatibility.reader(self.job.request) < FIXED_IN
@@ -50,7 +51,7 @@ class Purge:
             kind = descriptions.type_of(index)
             if kind != "INVERTED" and not descriptions.is_vector(kind):
                 continue
-            found[index.name] = partial_upserts.with_old_words(self.job, ds, index)
+            found[index.name] = self.old_values.fragments(ds, index)
             for segment in index.segments if self.applies(ds) else ():
                 found[index.name] |= self.stale_in(ds, index, segment)
         return {name: fragments for name, fragments in found.items() if fragments}
@@ -97,14 +98,14 @@ class Purge:
 
 
 def entries_in(ds: LanceDataset) -> str:
-    return "deleted rows" if ds.has_stable_row_ids else "old words"
+    return "deleted rows" if ds.has_stable_row_ids else "old values"
 
 
 def why_they_stay(ds: LanceDataset, names: list[str]) -> Message:
     if ds.has_stable_row_ids:
         kind, harm = "deleted rows", "with stable row ids, searches of a Lance before 15 would lose hits"
     else:
-        kind, harm = "partial upserts", "text searches of a Lance before 6 would fail"
+        kind, harm = "partial upserts", "searches of the application's Lance would fail"
     why = f"fragments with {kind} stay until the next optimize or rebuild of {', '.join(names)}, since {harm}"
     return note(Reason.OTHER_WORK_FIRST, why)
 
@@ -113,7 +114,7 @@ def drop_entries(index: Index) -> None:
     """A merge also indexes the new rows. Where that is forbidden, a rebuild leaves them out.
 
     That of a vector index is trained again, which takes long and changes its results, so no rule does it unasked.
-    Nor are old words taken out that way: an older Lance finds the phrases of those fragments only through them.
+    Nor are old values taken out that way: an older Lance finds the phrases of those fragments only through them.
     """
     if index.new_rows and exposure.forbids(exposure.of_optimize(index.job, index.ds, index.description)):
         if not index.ds.has_stable_row_ids:

@@ -20,7 +20,7 @@ from engine.safety import compatibility, owner
 from engine.safety.features import Features
 
 if TYPE_CHECKING:
-    from lance.lance.indices import IndexDescription
+    from lance.lance.indices import IndexDescription, IndexSegmentDescription
 
 FIXED_IN, FIXED_FOR_TEXT_IN = (7, 0), (6, 0)
 REPLACED = -2  # in the fields of a data file, one that a later file has taken over
@@ -63,20 +63,36 @@ def is_stale(ds: LanceDataset, index: IndexDescription) -> bool:
     return 0 < len(rows) == len(covered) and entries.count(ds, index.name) > sum(rows)
 
 
-def with_old_words(job: Job, ds: LanceDataset, index: IndexDescription) -> set[int]:
-    """Return the fragments that a full-text index no longer covers, but whose old words an older Lance still finds.
+class OldValues:
+    """Finds the fragments that a search index no longer covers, but whose old values an older Lance still finds there.
 
     No remap follows their rows. So once they are rewritten, its searches fail on a fragment that does not exist.
     """
-    if type_of(index) != "INVERTED" or compatibility.reader(job.request) >= FIXED_FOR_TEXT_IN or ds.has_stable_row_ids:
-        return set()
-    rewritten = Features.of(ds, index).rewritten_fragments
-    found: set[int] = set()
-    for segment in index.segments:
-        uncovered = rewritten.difference(segment.fragment_ids)
+
+    def __init__(self, job: Job) -> None:
+        self._job = job
+        self._named: dict[str, set[int]] = {}  # the fragments in the entries of each segment
+
+    def fragments(self, ds: LanceDataset, index: IndexDescription) -> set[int]:
+        fixed_in = FIXED_FOR_TEXT_IN if type_of(index) == "INVERTED" else FIXED_IN
+        if compatibility.reader(self._job.request) >= fixed_in or ds.has_stable_row_ids:
+            return set()
+        existing = {fragment.fragment_id for fragment in ds.get_fragments()}
+        found: set[int] = set()
+        for segment in index.segments:
+            if uncovered := existing.difference(segment.fragment_ids):
+                if segment.uuid not in self._named:
+                    self._named[segment.uuid] = self._read(ds, index, segment)
+                found |= uncovered & self._named[segment.uuid]
+        return found
+
+    def _read(self, ds: LanceDataset, index: IndexDescription, segment: IndexSegmentDescription) -> set[int]:
+        """Only the entries prove it, since the data files lose their traces when the other columns are dropped."""
+        named: set[int] = set()
         try:
-            for ids in entries.row_ids(job.table, ds, "INVERTED", segment) if uncovered else ():
-                found |= uncovered.intersection(pc.shift_right(ids, pa.scalar(32, pa.uint64())).unique().to_pylist())
-        except entries.UnknownFormatError:
-            found |= uncovered
-    return found
+            for ids in entries.row_ids(self._job.table, ds, type_of(index), segment):
+                named.update(pc.shift_right(ids, pa.scalar(32, pa.uint64())).unique().to_pylist())
+        except entries.UnknownFormatError:  # an empty segment has no such files either
+            rewritten = Features.of(ds, index).rewritten_fragments
+            return rewritten if rewritten and entries.count(ds, index.name) else set()
+        return named

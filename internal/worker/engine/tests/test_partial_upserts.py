@@ -10,6 +10,7 @@ import pyarrow as pa
 import pytest
 
 from engine.lancelib import entries
+from engine.lancelib.descriptions import type_of
 from engine.lancelib.table import Table
 from engine.outcome import Outcome
 from engine.tests.test_erasure import erase
@@ -92,14 +93,14 @@ def test_a_column_that_was_added_is_no_partial_upsert(tmp_path):
 def fragments_in_index(uri: str) -> set[int]:
     ds = lance.dataset(uri)
     [index] = ds.describe_indices()
-    batches = (ids for one in index.segments for ids in entries.row_ids(Table(uri, None), ds, "INVERTED", one))
+    batches = (ids for one in index.segments for ids in entries.row_ids(Table(uri, None), ds, type_of(index), one))
     return {address >> 32 for ids in batches for address in ids.to_pylist()}
 
 
 @pytest.mark.parametrize(
     ("first", "keys", "reader", "said"),
     [
-        (2, [5], OLD, "took old words out of text_idx; rewrote 4 fragments into 1"),
+        (2, [5], OLD, "took old values out of text_idx; rewrote 4 fragments into 1"),
         (2, [5, 55], OLD, "rewrote 2 fragments into 1; fragments with partial upserts stay"),
         (1, [5], OLD, "rewrote 2 fragments into 1; fragments with partial upserts stay"),
         (1, [115], OLD, "rewrote 2 fragments into 1"),  # the index never had that row
@@ -114,3 +115,21 @@ def test_a_compaction_leaves_no_old_words_of_a_fragment_that_is_gone(tmp_path, f
     assert ended["message"].partition(" until")[0] == said
     existing = {fragment.fragment_id for fragment in lance.dataset(ds.uri).get_fragments()}
     assert (fragments_in_index(ds.uri) <= existing) == (reader == OLD)
+
+
+@pytest.mark.parametrize("column", ["text", "vector"])
+def test_nor_does_it_once_the_upsert_has_left_no_trace(tmp_path, column):
+    ds = table(tmp_path, column, first=2)
+    ds.drop_columns(["vector" if column == "text" else "text"])
+    patch(ds, 5, column)
+    lance.dataset(ds.uri).drop_columns(["id", "note"])
+    assert len(lance.dataset(ds.uri).get_fragments()[0].data_files()) == 1
+    assert keep(ds.uri, "COMPACT", oldest_reader=OLD)["outcome"] == Outcome.DONE
+    assert fragments_in_index(ds.uri) <= {fragment.fragment_id for fragment in lance.dataset(ds.uri).get_fragments()}
+
+
+def test_old_values_in_an_index_hold_up_no_erasure(tmp_path):
+    ds = table(tmp_path)
+    patch(ds, 5)
+    lance.dataset(ds.uri).delete("id = 7")
+    assert "took old values out of text_idx; rewrote" in erase(ds.uri, oldest_reader=OLD)
