@@ -34,7 +34,6 @@ from engine.lancelib import (
     errors,
     manifest,
     recommit,
-    rehearsal,
     remap,
     successors,
     transactions,
@@ -229,8 +228,7 @@ def prepare_compaction(job: Job, ds: LanceDataset, results: list[RewriteResult])
     change = replace(any_compaction(job, ds), commits=COMPACTION_COMMITS + large, size=size)
     check(job, ds, change)
     if rewrites.over(ds, results):  # the commit shows nothing beforehand, so the indexes are remapped twice
-        with rewrites.blaming_indexes(job, ds, results), rehearsal.previewed_remap(table, ds, results) as preview:
-            rewrites.check_indexes(job, ds, results, preview)
+        rewrites.check_remap(job, ds, results)
 
     def send() -> LanceDataset:
         with cleared(job, lambda: check(job, table.open(), change)), table.synced():

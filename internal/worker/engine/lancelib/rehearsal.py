@@ -206,12 +206,7 @@ def rehearse(
             (folder / path).parent.mkdir(parents=True)
             with table.files.fetched(f"_indices/{path}") as file:
                 shutil.copyfile(file, folder / path)
-        try:
-            Compaction.commit(clone, for_clone(results, clone, staged.ds), {"defer_index_remap": False})
-        except OSError as error:
-            if errors.says(error, errors.NO_FILE) and staged.address.lstrip("/") in str(error):
-                raise ObstacleError("Lance cannot remap one of the indexes in a clone") from error
-            raise
+        commit_in(clone, staged.ds, results, staged.address.lstrip("/"))
         _, made = manifest.stored(scratch, clone.version)
         rehearsal = Rehearsal(sources, made, manifest.transaction(scratch.files, made))
         if rehearsal.new != set(range(first, first + len(rehearsal.new))):
@@ -256,8 +251,18 @@ def previewed_remap(table: Table, ds: LanceDataset, results: list[RewriteResult]
             table.files.duplicate(f"_indices/{path}", f"{folder}/_indices/{path}")
         if remap.is_large(ds, results):
             clone.update_config({remap.MODE: "compact"})
-        Compaction.commit(clone, for_clone(results, clone, ds), {"defer_index_remap": False})
+        commit_in(clone, ds, results, folder)
         yield clone
+
+
+def commit_in(clone: LanceDataset, origin: LanceDataset, results: list[RewriteResult], folder: str) -> None:
+    """Lance looks for the files of some early formats in the clone's own folder. That they are missing is no damage."""
+    try:
+        Compaction.commit(clone, for_clone(results, clone, origin), {"defer_index_remap": False})
+    except OSError as error:
+        if errors.says(error, errors.NO_FILE) and folder in str(error):
+            raise ObstacleError("Lance cannot remap one of the indexes in a clone") from error
+        raise
 
 
 def for_clone(results: list[RewriteResult], clone: LanceDataset, origin: LanceDataset) -> list[RewriteResult]:

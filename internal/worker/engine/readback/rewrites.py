@@ -12,7 +12,7 @@ from lance.optimize import RewriteResult
 
 from engine import failures
 from engine.job import Job
-from engine.lancelib import errors, remap
+from engine.lancelib import errors, rehearsal, remap
 from engine.lancelib.clone import previewed
 from engine.lancelib.derived import ObstacleError
 from engine.lancelib.descriptions import type_of
@@ -67,6 +67,15 @@ def check_rows(job: Job, ds: LanceDataset, result: RewriteResult, width: int) ->
         sampled = sources.count > rows.SAMPLE and rows.has_copied_pages(job.table, sources, copies)
         if difference := rows.difference(sources, copies, ds.lance_schema.fields(), sampled=sampled):
             raise WrongRowsError(f"in the copy, {difference}")
+
+
+def check_remap(job: Job, ds: LanceDataset, results: list[RewriteResult]) -> None:
+    """Read the indexes before a commit by Lance itself. Without a preview, that must not land."""
+    try:
+        with blaming_indexes(job, ds, results), rehearsal.previewed_remap(job.table, ds, results) as preview:
+            check_indexes(job, ds, results, preview)
+    except ObstacleError as error:
+        raise WrongAnswersError("", str(error)) from error
 
 
 def check_indexes(job: Job, ds: LanceDataset, results: list[RewriteResult], preview: LanceDataset) -> None:

@@ -92,8 +92,10 @@ def difference(sources: Rows, copies: Rows, fields: list[Any], *, sampled: bool 
     if column := differing_blobs(sources, copies, named(sorted(blobs))):
         return f"{column.replace('`', '')} has other blobs"
     if nested := named(quoted(field) for field in fields if field.children()):
-        for position in predicates.spaced(boundaries(sources), SINGLE_ROWS):  # Lance decodes those in another way
-            list(copies.take(nested, [position]))
+        positions = predicates.spaced(boundaries(sources), SINGLE_ROWS)
+        # Lance decodes single rows in another way than a scan, and a scan may never join the rows of two pages.
+        for some in [*([position] for position in positions), positions]:
+            list(copies.take(nested, some))
     for field in fields if copies.ds.data_storage_version == "0.1" else ():
         if not field.children() and filters_worse(sources, copies, quoted(field)):
             return f"filters find other NULLs in {field.name()}"

@@ -110,6 +110,20 @@ def test_a_field_that_another_one_hides_is_compared_by_itself(path, monkeypatch)
     assert values(path, "rated.score") == {row: row for row in range(24)}
 
 
+def test_rows_of_two_pages_are_read_together(path, monkeypatch):
+    """In format 2.3 that fails for some NULLs, although each page can be read. Here a batch is a page."""
+    kind = pa.struct([("points", pa.list_(pa.struct([("a", pa.string()), ("b", pa.int32())]), 2))])
+    wide, empty = ({"a": text, "b": None} for text in ("x" * 1500, None))
+    parts = [[None, {"points": [wide, {"a": "y" * 1500}]}, {"points": [wide, None]}], [{"points": [empty] * 2}] * 3]
+    traps.appends(path, kind, parts, data_storage_version="2.3")
+    before = values(path)
+    monkeypatch.setattr("engine.budget.Budget.write_buffer", lambda *_: 2048)
+    monkeypatch.setattr("engine.budget.Budget.rows", lambda *_: 3)
+    monkeypatch.setattr("engine.maintenance.tiers.compaction", lambda fragments, *_, **__: [fragments])
+    assert "the copy cannot be read" in keep(path, "COMPACT")["message"]
+    assert values(path) == before
+
+
 def test_a_list_that_lance_reads_as_null_is_not_rewritten(path):
     traps.packed_list(path)
     assert "misreads the list c" in keep(path, "COMPACT")["message"]
@@ -201,6 +215,19 @@ def test_a_remap_to_wrong_rows_does_not_land(path, monkeypatch, request, column,
     ended = keep(path, "COMPACT")
     assert "rewrote 3 fragments into 1; warning: fragments 0, 1, 2 cannot be rewritten, since idx" in ended["message"]
     assert fragments(path)[:3] == [0, 1, 2]
+
+
+@pytest.mark.usefixtures("through_lance")
+def test_a_file_that_lance_looks_for_in_the_clone_is_not_damaged(path, monkeypatch):
+    """It does so for the graphs of Lance 0.11."""
+
+    def commit(clone, *_):
+        raise OSError(f"Not found: {clone.uri}/_indices/{clone.describe_indices()[0].segments[0].uuid}/index.idx")
+
+    traps.appends(path, pa.int32(), [[1], [2], [3]]).create_scalar_index("c", "BTREE")
+    monkeypatch.setattr("lance.optimize.Compaction.commit", commit)
+    ended = keep(path, "COMPACT")
+    assert (ended["outcome"], ended["notices"][0].command[-1]) == (Outcome.NOTHING_TO_DO, "--replace")
 
 
 @pytest.mark.parametrize("by_lance", [False, True])
