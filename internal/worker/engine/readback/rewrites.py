@@ -17,7 +17,6 @@ from engine.lancelib.clone import previewed
 from engine.lancelib.derived import ObstacleError
 from engine.lancelib.descriptions import type_of
 from engine.outcome import Failure, Outcome
-from engine.quality import columns
 from engine.readback import indexes, rows
 from engine.readback.indexes import WrongAnswersError
 from engine.readback.rows import Rows
@@ -94,8 +93,8 @@ def is_passed_over(index: IndexDescription, results: list[RewriteResult], previe
     had = {number for segment in index.segments for number in segment.fragment_ids}
     moved = [result for result in results if had.issuperset(f.id for f in result.original_fragments)]
     after = [one for one in preview.describe_indices() if one.name == index.name]
-    covered = {fragment.data_files()[0].path for one in after for fragment in columns.covered(preview, one)}
-    return any(fragment.files[0].path not in covered for result in moved for fragment in result.new_fragments)
+    has = {number for one in after for segment in one.segments for number in segment.fragment_ids}
+    return len(has - had) < sum(len(result.new_fragments) for result in moved)
 
 
 def raise_cause(job: Job, ds: LanceDataset, name: str) -> NoReturn:
