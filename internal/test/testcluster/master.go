@@ -275,7 +275,7 @@ func (c *Cluster) Stop() error {
 	for _, m := range c.Masters {
 		m.endings.Wait()
 	}
-	time.Sleep(draining)
+	time.Sleep(draining) //sleep: once, in virtual time; net/http gives no signal
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return errors.Join(append(faults, c.faults...)...)
