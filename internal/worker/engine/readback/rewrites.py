@@ -102,7 +102,8 @@ def raise_cause(job: Job, ds: LanceDataset, name: str) -> NoReturn:
     try:
         ds.stats.index_stats(name)
     except BaseException as error:  # a panic in Lance is no Exception
-        if errors.may_pass(error) and not errors.archived_file(error):
+        is_missing = errors.says(error, errors.NO_FILE)  # by damage, or by another program's cleanup
+        if is_missing or (errors.may_pass(error) and not errors.archived_file(error)):
             raise
         raise WrongAnswersError(name, f"it cannot be opened: {errors.brief(error)}") from error
     why = OSError(f"the index {name} could not be opened for its remap")
