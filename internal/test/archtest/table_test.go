@@ -75,8 +75,8 @@ var generated = []string{"thrift", "worker", "test"}
 // pinned are modules that were checked in exactly this version. docs/contributing/design.md gives the reasons; change it first.
 var pinned = map[string]string{
 	"github.com/apache/thrift":            "v0.25.0",
-	"github.com/hashicorp/raft":           "v1.7.3",
-	"github.com/hashicorp/raft-boltdb/v2": "v2.3.1",
+	"github.com/hashicorp/raft":           "v1.8.0",
+	"github.com/hashicorp/raft-boltdb/v2": "v2.4.2",
 	"go.etcd.io/bbolt":                    "v1.5.1",
 }
 
