@@ -85,15 +85,14 @@ func CatalogOf(c catalog.Catalog) CatalogBody {
 
 func (s *Server) putCatalog(ctx context.Context, in *catalogBody) (out Catalog, err error) {
 	cat := catalog.Catalog{Name: in.Name, Root: in.Body.Root, Store: in.Body.Store, Options: in.Body.Options, Refresher: in.Body.Refresher}
-	var level int32
 	var all []*catalog.Catalog
-	s.cfg.State.Read(func(l *job.Live) { level, all = l.Cluster().Level, l.Catalogs() })
+	s.cfg.State.Read(func(l *job.Live) { all = l.Catalogs() })
 	if s.cfg.CompleteCatalog != nil {
-		if err := s.cfg.CompleteCatalog(ctx, &cat, level); err != nil {
+		if err := s.cfg.CompleteCatalog(ctx, &cat); err != nil {
 			return out, admission.DatasetRefusal(err)
 		}
 	}
-	if refusal := cat.NormalizeDynamoDB(level); refusal != nil {
+	if refusal := cat.NormalizeDynamoDB(); refusal != nil {
 		return out, refusal
 	}
 	cat.NormalizeStore(all)

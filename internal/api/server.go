@@ -89,7 +89,7 @@ type Config struct {
 	List         func(ctx context.Context, below job.Target, effort discover.Effort) ([]tables.Found, error)
 	TryCatalog   func(context.Context, *catalog.Catalog) (remark string, err error) // nil: no store is asked
 	// CompleteCatalog checks one that is about to be stored, and adds what its kind lets users leave out.
-	CompleteCatalog func(ctx context.Context, c *catalog.Catalog, level int32) error
+	CompleteCatalog func(ctx context.Context, c *catalog.Catalog) error
 	Upkeep          *upkeep.Service
 	Leases          *leases.Service
 	Scopes          func(ctx context.Context, tables string) (_ []lease.Scope, exists bool, _ error)

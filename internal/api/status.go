@@ -69,7 +69,7 @@ func (s Status) OtherFailures() []FailedJob {
 	return slices.DeleteFunc(slices.Clone(s.Failed), func(j FailedJob) bool {
 		tells := func(f report.Finding) bool { return f.Refused && f.Code == j.Why.Code }
 		return j.Spec.OfRule() && slices.ContainsFunc(slices.Concat(s.Attention, s.Degraded), func(t report.TableHealth) bool {
-			return t.Locator == j.Target.Locator && slices.ContainsFunc(t.Found(), tells)
+			return t.Locator == j.Target.Locator && slices.ContainsFunc(t.Findings, tells)
 		})
 	})
 }

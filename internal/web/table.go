@@ -131,7 +131,7 @@ func tablePage(v *visit) (string, any, error) {
 	if i := slices.IndexFunc(jobs.Jobs, func(j api.Job) bool { return j.Report() != nil && !j.Spec.Integrity.KeyOnly }); i >= 0 {
 		d.Examined = &jobs.Jobs[i]
 	}
-	if d.Blocker().Code == reason.TableDamaged || d.Unread != nil && d.Unread.Code == refuse.CodeDatasetDamaged { // the journal may not know it
+	if d.BlockedWhy.Code == reason.TableDamaged || d.Unread != nil && d.Unread.Code == refuse.CodeDatasetDamaged { // the journal may not know it
 		for i := range jobs.Jobs {
 			jobs.Jobs[i].TableNow = api.TableDamaged
 		}

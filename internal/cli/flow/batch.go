@@ -149,7 +149,7 @@ func (b *Batch) submit(ctx context.Context, t *task) error {
 		request.Step = cmp.Or(request.Step, b.rules.firstStep)
 	}
 	skip := forbids(protecting, request.Mutation, b.Now())
-	if request.Mutation != mutation.Check && health.Blocker().Code != reason.LanceTooNew { // of that, admission knows what it allows
+	if request.Mutation != mutation.Check && health.BlockedWhy.Code != reason.LanceTooNew { // of that, admission knows what it allows
 		skip = cmp.Or(health.Blocked, skip)
 	}
 	if skip != "" {

@@ -196,7 +196,7 @@ func (l *Learner) describe(ctx context.Context, t *watchedTable) (err error) {
 	if t.health, err = l.Master.TableHealth(ctx, t.name); err != nil {
 		return err
 	}
-	if why := t.health.Blocker(); why.Code == reason.LanceTooNew { // none of the indexes would be built
+	if why := t.health.BlockedWhy; why.Code == reason.LanceTooNew { // none of the indexes would be built
 		return &api.Problem{Code: refuse.CodeLanceTooNew, Detail: why.Detail}
 	}
 	t.key.Columns = t.health.Observed.Into(cmp.Or(rule.Find(l.rules, t.health.Rule), &rule.Rule{})).Key()

@@ -174,8 +174,8 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 	if r.FindsByFolder() {
 		t.Table = local.Folder(health.Locator).String()
 	}
-	if health.Blocked != "" && health.Blocker().Code != reason.LanceTooNew { // of that, admission knows what it allows
-		t.fail(&exit.Error{Status: exit.NotCommitted, Why: r.Locate(health.Blocker(), health.Name, health.Locator)})
+	if health.Blocked != "" && health.BlockedWhy.Code != reason.LanceTooNew { // of that, admission knows what it allows
+		t.fail(&exit.Error{Status: exit.NotCommitted, Why: r.Locate(health.BlockedWhy, health.Name, health.Locator)})
 		return nil
 	}
 	t.ByEngine = health.Engine != ""

@@ -63,7 +63,7 @@ var defaultSettings = sync.OnceValue(func() settings.Settings { return job.NewLi
 func examine(address string, found discover.Found, now time.Time) ScannedTable {
 	input := planner.Input{
 		Table: address, Rule: &rule.Rule{}, Manifest: found.Dataset, Evidence: planner.Evidence{StoredBytes: found.Stored, Loss: found.Loss, History: found.History},
-		Settings: defaultSettings(), Level: job.CurrentLevel, Now: now,
+		Settings: defaultSettings(), Now: now,
 	}
 	plan := planner.For(input)
 	t := ScannedTable{

@@ -146,7 +146,7 @@ func warningNotices(s *local.Session, warnings []members.Warning, urgent bool) (
 func conditionText(out *output.Page, s *local.Session, status api.Status, c report.Condition) {
 	tables := output.First(out, output.Few, status.Worst(c))
 	for _, t := range tables {
-		shown := output.First(out, output.Few, t.Found().AtLeast(report.SeverityDegraded))
+		shown := output.First(out, output.Few, t.Findings.AtLeast(report.SeverityDegraded))
 		for _, f := range shown {
 			out.Notice(findingNotice(out, s, report.TableFinding{Table: t.Name, Locator: t.Locator, Finding: withLag(f, t)}))
 		}

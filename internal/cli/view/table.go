@@ -232,7 +232,7 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 	if v.ErasedUntil != 0 {
 		c.Add("erased", "all that was removed before "+v.ErasedUntil.Time().UTC().Format(time.RFC3339))
 	}
-	findingLines(out, c, v.Found())
+	findingLines(out, c, v.Findings)
 	nextLines(out, c, v)
 	if v.Done != nil {
 		for _, j := range v.Done.Newest {
@@ -311,7 +311,7 @@ func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 		c.Add("next", "nothing else: the table needs attention")
 	case v.Blocked != "":
 		c.Add("next", "nothing: the table needs attention")
-	case len(v.Next) == 0 && len(v.Found().AtLeast(report.SeverityDegraded)) > 0:
+	case len(v.Next) == 0 && len(v.Findings.AtLeast(report.SeverityDegraded)) > 0:
 		c.Add("next", "nothing: the table's rule has no task that fixes this problem")
 	case len(v.Next) == 0:
 		c.Add("next", "nothing: the table is healthy")

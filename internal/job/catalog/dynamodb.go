@@ -18,8 +18,6 @@ const (
 	optionDynamoDBEndpoint = "dynamodb_endpoint" // Lance's own
 	schemeS3               = "s3"
 	schemeDynamoDB         = "s3+ddb"
-	// levelDynamoDB is the feature level from which every master heeds the option.
-	levelDynamoDB = 2
 )
 
 // CommitURI returns the address by which a backend must open a table. One that does not know DynamoDB fails on this
@@ -42,7 +40,7 @@ func (c *Catalog) UsesDynamoDB() bool {
 
 // NormalizeDynamoDB turns an s3+ddb root into an s3 root and the option, and refuses what would be ignored silently.
 // It runs before a catalog is proposed, and is no part of the transition.
-func (c *Catalog) NormalizeDynamoDB(level int32) *refuse.Refusal {
+func (c *Catalog) NormalizeDynamoDB() *refuse.Refusal {
 	const how = "write the root as 's3+ddb://BUCKET/PATH?ddbTableName=TABLE', or as s3://BUCKET/PATH with --option ddbTableName=TABLE"
 	scheme, rest, _ := strings.Cut(strings.TrimSpace(c.Root), "://")
 	scheme = safetext.Lower(scheme)
@@ -67,12 +65,8 @@ func (c *Catalog) NormalizeDynamoDB(level int32) *refuse.Refusal {
 			return refuse.With(refuse.CodeInvalid, fmt.Sprintf("storage option %+q is unknown, so commits would bypass DynamoDB", safetext.Clipped(o.Key)), how)
 		}
 	}
-	switch {
-	case !c.UsesDynamoDB():
-	case scheme != "" && scheme != schemeS3:
+	if c.UsesDynamoDB() && scheme != "" && scheme != schemeS3 {
 		return refuse.With(refuse.CodeInvalid, "only tables on S3 are committed through DynamoDB", how)
-	case level < levelDynamoDB:
-		return refuse.AboveLevel("a catalog that commits through DynamoDB", levelDynamoDB, level)
 	}
 	return nil
 }

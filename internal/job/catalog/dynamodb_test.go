@@ -11,21 +11,19 @@ func TestDynamoDBCatalogs(t *testing.T) {
 	const through = "s3+ddb://b/db/t?ddbTableName=commits"
 	for _, c := range []struct {
 		root, option string
-		level        int32
 		want         string // the address that backends get, or the refusal
 	}{
-		{"s3://b/db", "region", 1, "s3://b/db/t"},
-		{"s3://b/db", "ddbTableName", 2, through},
-		{"s3+ddb://b/db", "ddbTableName", 2, through},
-		{"S3+DDB://b/db?ddbTableName=commits", "dynamodb_endpoint", 2, through},
-		{"s3+ddb://b/db", "region", 2, "names no DynamoDB table"},
-		{"s3+ddb://b/db?ddbTableName=commits&x=1", "region", 2, "3 to 255"},
-		{"s3://b/db", "ddb_table_name", 2, "would bypass DynamoDB"},
-		{"gs://b/db", "ddbTableName", 2, "only tables on S3"},
-		{"s3://b/db", "ddbTableName", 1, "needs feature level 2"},
+		{"s3://b/db", "region", "s3://b/db/t"},
+		{"s3://b/db", "ddbTableName", through},
+		{"s3+ddb://b/db", "ddbTableName", through},
+		{"S3+DDB://b/db?ddbTableName=commits", "dynamodb_endpoint", through},
+		{"s3+ddb://b/db", "region", "names no DynamoDB table"},
+		{"s3+ddb://b/db?ddbTableName=commits&x=1", "region", "3 to 255"},
+		{"s3://b/db", "ddb_table_name", "would bypass DynamoDB"},
+		{"gs://b/db", "ddbTableName", "only tables on S3"},
 	} {
 		cat, options := catalog.Catalog{Root: c.root, Options: []catalog.Option{{Key: c.option, Value: "commits"}}}, map[string]string{}
-		refusal := cat.NormalizeDynamoDB(c.level)
+		refusal := cat.NormalizeDynamoDB()
 		for _, o := range cat.Options {
 			options[o.Key] = o.Value
 		}

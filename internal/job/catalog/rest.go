@@ -13,8 +13,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
-// A Lance REST namespace is stored as options, so an older client that updates the catalog does not drop it. The root stays
-// a place in a store if one holds all its tables. Otherwise it is the namespace's URL, and only the base of their names.
+// A Lance REST namespace is stored as options of its catalog. The root stays a place in a store if one has all its tables.
+// Otherwise it is the namespace's URL, and only the base of their names.
 const (
 	// OptionREST is the URL of the namespace that names the catalog's tables.
 	OptionREST = restPrefix + "uri"
@@ -30,10 +30,6 @@ const (
 	OptionOAuthURI    = restPrefix + "oauth.uri"
 
 	restPrefix = "rest."
-	// levelREST is the feature level from which every master heeds these options, and keeps them from workers.
-	levelREST = 4
-	// levelFollow is the one from which they heed OptionRESTFollow and the options of OAuth.
-	levelFollow = 7
 )
 
 var oauthOptions = []string{OptionOAuthClient, OptionOAuthSecret, OptionOAuthScope, OptionOAuthURI}
@@ -69,33 +65,27 @@ func IsHTTP(locator string) bool {
 
 // NormalizeREST moves a root that is a URL into the option, and leaves it to the caller to find the tables' root. A stored URL
 // stays if the catalog has no REST option, or still follows its namespace. This is no part of the transition.
-func (c *Catalog) NormalizeREST(all []*Catalog, level int32) *refuse.Refusal {
+func (c *Catalog) NormalizeREST(all []*Catalog) *refuse.Refusal {
 	root, _ := uri.Parse(c.Root) // the transition refuses a malformed one
 	old := slices.IndexFunc(all, func(old *Catalog) bool { return old.Name == c.Name && old.Root == root })
 	stored := old >= 0
 	if !c.HasRESTOptions() && (stored || !IsHTTP(root)) {
 		return nil
 	}
-	if level < levelREST {
-		return refuse.AboveLevel("a REST catalog", levelREST, level)
-	}
 	if followed := stored && all[old].Follows(); IsHTTP(root) && (!followed || !c.Follows()) {
 		c.Root = ""
 		if !stored || c.REST() == "" {
 			c.Change(Option{Key: OptionREST, Value: root})
 		}
-		if level >= levelFollow && !followed && c.Option(OptionRESTFollow).Key == "" {
+		if !followed && c.Option(OptionRESTFollow).Key == "" {
 			c.Change(Option{Key: OptionRESTFollow, Value: "true"})
 		}
 	}
-	return c.checkREST(level)
+	return c.checkREST()
 }
 
-func (c *Catalog) checkREST(level int32) *refuse.Refusal {
+func (c *Catalog) checkREST() *refuse.Refusal {
 	for _, o := range c.Options {
-		if level < levelFollow && (o.Key == OptionRESTFollow || slices.Contains(oauthOptions, o.Key)) {
-			return refuse.AboveLevel("the option "+o.Key, levelFollow, level)
-		}
 		if refusal := c.checkRESTOption(o); refusal != nil {
 			return refusal
 		}
@@ -194,14 +184,14 @@ func ByURL(catalogs []*Catalog, address string) (found *Catalog, name string) {
 func OfREST(name, address string, options []Option) (*Catalog, *refuse.Refusal) {
 	c := &Catalog{Name: name, Root: address, Refresher: Refresher{Kind: RefresherNone}}
 	c.Change(options...)
-	if refusal := c.NormalizeREST(nil, levelFollow); refusal != nil {
+	if refusal := c.NormalizeREST(nil); refusal != nil {
 		return nil, refusal
 	}
 	if !c.Follows() {
 		return nil, refuse.With(refuse.CodeInvalid, "with "+OptionRESTFollow+"=false, no table is below the URL", "leave that option out")
 	}
 	c.Root = c.REST()
-	return c, cmp.Or(c.NormalizeDynamoDB(levelFollow), Check(c))
+	return c, cmp.Or(c.NormalizeDynamoDB(), Check(c))
 }
 
 func isHeaderName(name string) bool {

@@ -33,7 +33,7 @@ func TestNormalizeREST(t *testing.T) {
 		{"allowed", "http://h", []Option{key, {Key: "allow_http", Value: "true"}}, "[|http://h]"},
 	} {
 		cat := Catalog{Name: c.name, Root: c.root, Options: c.options}
-		refusal := cat.NormalizeREST(all, levelREST)
+		refusal := cat.NormalizeREST(all)
 		got := "[" + cat.Root + "|" + cat.REST() + "]"
 		if refusal != nil {
 			got = refusal.Error()
@@ -41,9 +41,6 @@ func TestNormalizeREST(t *testing.T) {
 		if !strings.Contains(got, c.want) || strings.Contains(got, "hunter2") {
 			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
 		}
-	}
-	if (&Catalog{Root: address}).NormalizeREST(nil, levelREST-1) == nil {
-		t.Error("a REST catalog is accepted beside masters that would send its key to workers")
 	}
 }
 
@@ -83,7 +80,7 @@ func TestFollowAndOAuth(t *testing.T) {
 		{"user", address, []Option{client, secret, {Key: OptionOAuthURI, Value: "https://ann:hunter2@h"}}, "without a user"},
 	} {
 		cat := Catalog{Name: c.name, Root: c.root, Options: c.options}
-		refusal := cat.NormalizeREST(all, levelFollow)
+		refusal := cat.NormalizeREST(all)
 		got := fmt.Sprintf("[%s|%t]", cat.Root, cat.Follows())
 		if refusal != nil {
 			got = refusal.Error()
@@ -92,16 +89,7 @@ func TestFollowAndOAuth(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
 		}
 	}
-	older := Catalog{Root: address}
-	if older.NormalizeREST(nil, levelFollow-1) != nil || older.Follows() {
-		t.Errorf("beside older masters, the URL gives %+v", older)
-	}
-	if (&Catalog{Root: address, Options: []Option{client, secret}}).NormalizeREST(nil, levelFollow-1) == nil {
-		t.Error("OAuth is accepted beside masters that cannot sign in with it")
-	}
-	if _, refusal := OfREST("local", address, []Option{client, {Key: OptionOAuthSecret, Value: "hunter2"}}); refusal == nil {
-		t.Error("a client secret would be stored")
-	}
+
 }
 
 func TestByURL(t *testing.T) {

@@ -19,7 +19,7 @@ type Kind struct {
 	Open func(Env, *catalog.Catalog) Source
 	// Complete checks a catalog that is about to be stored, and adds what its user may leave out. It leaves one of another
 	// kind as it is. Its error may also be a *refuse.Refusal. It may be nil.
-	Complete func(ctx context.Context, env Env, c *catalog.Catalog, level int32) error
+	Complete func(ctx context.Context, env Env, c *catalog.Catalog) error
 }
 
 // Env is what all sources of one process share.

@@ -28,7 +28,7 @@ func appFilters(d *lance.Dataset, x rule.Index, remembered indextype.Goal) []str
 
 // needsExact reports whether the queries on a column are known to need an uncompressed index.
 func (p *planner) needsExact(column string) bool {
-	return p.Rule.UseOf(column).ExactDistances || p.Level >= rule.LearnedLevel && p.app.NeedsExactHits(column)
+	return p.Rule.UseOf(column).ExactDistances || p.app.NeedsExactHits(column)
 }
 
 // metricOf returns the metric for one of the table's indexes, or for one that it is to get.

@@ -1,8 +1,6 @@
 package planner
 
 import (
-	"cmp"
-
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -26,10 +24,10 @@ const (
 // waitForQuiet puts off a compaction of just the fragments that the last one has left to other writers.
 func (p *planner) waitForQuiet(c *Chore) {
 	last, interval := p.status.Compaction, p.Settings.UpkeepInterval
-	if p.worseThan(last.Left) || last.Busy == "" && p.Level >= job.BusyLevel {
+	if p.worseThan(last.Left) || last.Busy == "" {
 		return
 	}
-	why := "the table is not quiet yet, and the last compaction was incomplete: " + cmp.Or(last.Busy, "it left these fragments")
+	why := "the table is not quiet yet, and the last compaction was incomplete: " + last.Busy
 	latest := p.last(mutation.Compact).Add(lossPauses * interval)
 	c.notBefore(times.Earlier(p.appWrote().Add(interval), latest), reason.TableBusy.With(why))
 }
@@ -58,9 +56,6 @@ func (p *planner) waitAfterLosses(c *Chore) {
 // wasted returns how many bytes of lost commits the table may still have.
 func (p *planner) wasted() int64 {
 	recent := p.Record.Wasted(times.MillisOf(p.Now.Add(-liveness.OrphanAge)))
-	if p.Level < job.BusyLevel {
-		return recent
-	}
 	return min(recent, p.status.Compaction.Wasted)
 }
 

@@ -27,7 +27,7 @@ func TestALastingErrorNeedsAttentionAtOnce(t *testing.T) {
 
 		plan := For(Input{
 			Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: &job.PlannerStatus{Backoffs: []job.Backoff{backoff}},
-			Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+			Settings: job.NewLive().Settings(), Now: now,
 		})
 
 		for _, task := range plan.Tasks {
@@ -56,7 +56,7 @@ func TestAPostponedCompactionSitsOutNoLongBackoff(t *testing.T) {
 
 		plan := For(Input{
 			Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: &job.PlannerStatus{Backoffs: []job.Backoff{backoff}},
-			Settings: settings, Level: job.CurrentLevel, Now: now,
+			Settings: settings, Now: now,
 		})
 
 		i := slices.IndexFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == mutation.Compact })

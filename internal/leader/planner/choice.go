@@ -76,7 +76,7 @@ func (p *planner) choosingAgain(q IndexQuality, st job.IndexStatus) (short, why 
 }
 
 // estimatesDespiteRule reports whether a worker has chosen a compressed index before the rule asked for exact distances. One
-// rebuild is all that it gets, since an older worker would choose the same again.
+// rebuild is all that it gets, since a backend that ignores this goal would choose the same again.
 func (p *planner) estimatesDespiteRule(q IndexQuality, st job.IndexStatus) bool {
 	built := st.Quality.Baseline
 	ours := q.Goal.Choose && st.Quality.Built() && q.Current != nil && built != nil
@@ -96,7 +96,7 @@ func (p *planner) drawback(q IndexQuality, st job.IndexStatus, dimension int64) 
 	chosenFor := cmp.Or(st.Quality.ChosenRows, st.TrainedRows)
 	grown := rows >= choiceLasts*chosenFor
 	// Releases up to 0.4.0 held a choice to the recall of an exact predecessor, which ruled out all codes.
-	codesUntried := chosenFor <= estimate.LosslessRows || st.Quality.ChosenRows == 0 && p.Level >= job.RoutineLevel && rows <= manyRows
+	codesUntried := chosenFor <= estimate.LosslessRows || st.Quality.ChosenRows == 0 && rows <= manyRows
 	switch {
 	case strings.HasSuffix(string(kind), "FLAT") && (grown || codesUntried) && p.mayCompress(st) &&
 		estimate.ScanCost(indextype.IVFFlat, dimension, rows) >= uncompressedCost:

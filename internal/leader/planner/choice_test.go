@@ -70,7 +70,7 @@ func TestWhenAnIndexIsChosenAgain(t *testing.T) {
 			Status: &job.PlannerStatus{Indexes: []job.IndexStatus{
 				{Name: "vec_idx", Column: "vec", TrainedAt: times.MillisOf(now), TrainedRows: c.trained, Quality: quality},
 			}},
-			Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+			Settings: job.NewLive().Settings(), Now: now,
 		})
 		if slices.ContainsFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == mutation.Replace && c.Due(now) }) != c.again {
 			t.Errorf("%s: the tasks are %+v", name, plan.Tasks)
@@ -101,7 +101,7 @@ func TestAChoiceThatARestoreBringsBackIsStillOurs(t *testing.T) {
 				Definitions: map[string]lance.Definition{"vec_idx": {Type: c.kind, Set: []string{"metric=l2"}}},
 			},
 			Status:   &job.PlannerStatus{Indexes: []job.IndexStatus{{Name: "vec_idx", Column: "vec", Type: "IVF_RQ", Set: []string{"metric=l2"}, Quality: quality}}},
-			Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+			Settings: job.NewLive().Settings(), Now: now,
 		})
 		if q := plan.Status.Index("vec_idx").Quality; q.Goal.Choose != c.ours || c.ours && q.ChosenRows != first.Rows {
 			t.Errorf("%s: the quality is %+v", name, q)
@@ -134,7 +134,7 @@ func TestWithoutASafeScalarIndexATableIsOnlyDegraded(t *testing.T) {
 				Fields: []lance.Field{{ParentID: -1, Name: "id", LogicalType: "string"}}, Indexes: c.indexes,
 			},
 			Status:   &job.PlannerStatus{Backoffs: c.backoffs},
-			Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+			Settings: job.NewLive().Settings(), Now: now,
 		})
 		left := slices.DeleteFunc(plan.Tasks, func(c Chore) bool { return !c.Refused })
 		if len(left) != 1 || left[0].Wrong || !strings.Contains(left[0].Waits, c.says) {
@@ -161,7 +161,7 @@ func TestAnIndexThatAwaitsAnUpgradeIsNotTriedInEachRun(t *testing.T) {
 			Backoffs: []job.Backoff{refused},
 			Indexes:  []job.IndexStatus{{Name: "text_idx", Column: "text", OptimizedAt: times.MillisOf(now)}},
 		},
-		Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now, Evidence: Evidence{CatchUp: now},
+		Settings: job.NewLive().Settings(), Now: now, Evidence: Evidence{CatchUp: now},
 	})
 	left := slices.DeleteFunc(plan.Tasks, func(c Chore) bool { return c.Mutation != mutation.Optimize })
 	if len(left) != 1 || left[0].Due(now) || left[0].Wrong || !left[0].Refused || left[0].Why.Code != reason.ExposesBug {

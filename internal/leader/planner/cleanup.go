@@ -15,7 +15,7 @@ import (
 )
 
 func (p *planner) retention() times.Duration {
-	return max(p.Rule.Keeps(), job.LeastRetention(p.Level, p.Settings))
+	return max(p.Rule.Keeps(), job.LeastRetention(job.CurrentLevel, p.Settings))
 }
 
 // keeper names what has set the retention.
@@ -87,9 +87,6 @@ const searchesPerTurn = 6
 
 // inSteps lets a cleanup leave its files to a second job, and plans that one if the last cleanup has done so.
 func (p *planner) inSteps(cleanups []Chore) []Chore {
-	if p.Level < job.RecheckLevel {
-		return cleanups
-	}
 	if p.status.RetiredAt == 0 || !p.Rule.Allows(mutation.Cleanup) {
 		for i := range cleanups {
 			cleanups[i].Options.Step = job.StepVersions

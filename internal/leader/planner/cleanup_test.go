@@ -22,7 +22,7 @@ func TestCleanupsKeepPaceWithTheRetention(t *testing.T) {
 			Manifest: &lance.Dataset{Version: 9, Timestamp: now},
 			Record:   &job.TableRecord{Newest: []job.LatestJob{{Mutation: mutation.Cleanup, At: times.MillisOf(now.Add(-since))}}},
 			Evidence: Evidence{CatchUp: catchUp},
-			Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+			Settings: job.NewLive().Settings(), Now: now,
 		})
 		return slices.ContainsFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == mutation.Cleanup && c.Due(now) })
 	}
@@ -61,7 +61,7 @@ func TestTheFilesOfRetiredVersionsGoAtOneTimeForAllTables(t *testing.T) {
 			Manifest: &lance.Dataset{Version: 9, Timestamp: now},
 			Status:   &job.PlannerStatus{RetiredAt: times.MillisOf(now)},
 			Evidence: Evidence{CatchUp: c.catchUp},
-			Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+			Settings: job.NewLive().Settings(), Now: now,
 		})
 
 		if tasks := plan.Tasks; len(tasks) != 1 || tasks[0].Options.Step != job.StepFiles || !tasks[0].At.Time().Equal(midnight.Add(c.due)) {
@@ -89,7 +89,7 @@ func TestTheLongerRetentionCountsUnlessTheRuleSetsOne(t *testing.T) {
 
 		plan := For(Input{
 			Rule: &c.rule, Manifest: &lance.Dataset{Version: 9, Timestamp: now, Retention: c.own},
-			Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+			Settings: job.NewLive().Settings(), Now: now,
 		})
 
 		i := slices.IndexFunc(plan.Tasks, func(task Chore) bool { return task.Mutation == mutation.Cleanup })

@@ -65,7 +65,7 @@ func (p *planner) neededCompaction(builds []Chore) []Chore {
 	c.notBefore(p.roomToCompact(next, gain), reason.SpaceBudget.With(waitsForSpace))
 	// A busy table always has small fragments, so a large one that waited for those would never get its turn.
 	all := health.NextCompaction(p.Manifest, health.Policy{Floor: p.floor, Spared: c.spared, AllWorn: true})
-	c.Options.Routine.AllWorn = p.Level >= job.BusyLevel && (all == next || !p.roomToCompact(all, p.gainOfWorn()).After(p.Now))
+	c.Options.Routine.AllWorn = all == next || !p.roomToCompact(all, p.gainOfWorn()).After(p.Now)
 	return []Chore{c}
 }
 

@@ -123,11 +123,10 @@ func (p *planner) withErasure(compactions, indexing []Chore) []Chore {
 		At:     times.MillisOf(max(e.Unwritten, e.Since).Time().Add(p.Rule.RewriteAfter())), Options: job.Options{Erase: true},
 	}
 	c.spared = p.sparedIndexes(nil)
-	shared := p.status.Backoff(mutation.Compact, "") // below job.BusyLevel, where the two compactions take turns
 	switch {
 	case c.Due(p.Now) && slices.ContainsFunc(indexing, p.waitedForErasure):
 		return slices.Concat(indexing, []Chore{c}, compactions)
-	case !c.Due(p.Now), shared.TriedAt != 0 && shared.TriedAt == e.TriedAt:
+	case !c.Due(p.Now):
 		return slices.Concat(compactions, []Chore{c}, indexing)
 	}
 	return slices.Concat([]Chore{c}, compactions, indexing)

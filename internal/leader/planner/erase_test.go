@@ -27,7 +27,7 @@ func TestNewRowsHaveATurnBetweenTwoErasures(t *testing.T) {
 		status.Erasure.Unwritten = status.Erasure.Since
 		plan := For(Input{
 			Rule:     &rule.Rule{Tables: "lake/t", EraseWithin: times.Duration(30 * times.Day), FreshHandles: true},
-			Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now, Status: status,
+			Settings: job.NewLive().Settings(), Now: now, Status: status,
 			Manifest: &lance.Dataset{
 				Version: 9, Rows: 11_000, Fields: []lance.Field{{Name: "id", ParentID: -1}},
 				Fragments: []lance.Fragment{{Rows: 10_000, Bytes: 50e6}, {ID: 1, Rows: 1000, Bytes: 5e6}},

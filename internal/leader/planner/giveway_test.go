@@ -63,7 +63,7 @@ func TestLearnedIndexesGiveWayToTheApplicationsOwn(t *testing.T) {
 			Fields: []lance.Field{{ParentID: lance.TopLevel, Name: "text", LogicalType: "string"}},
 		}
 
-		plan := For(Input{Rule: &c.rule, Manifest: table, Status: c.status, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now})
+		plan := For(Input{Rule: &c.rule, Manifest: table, Status: c.status, Settings: job.NewLive().Settings(), Now: now})
 
 		var got []string
 		for _, task := range plan.Tasks {

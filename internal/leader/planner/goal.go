@@ -102,7 +102,7 @@ func (p *planner) aimed(x rule.Index) rule.Index {
 	}
 	x.Recall, x.MaxSize = targetOf(x, goal), cmp.Or(x.MaxSize, goal.MaxSize)
 	x.Filters = filtersOf(p.Manifest, x.Filters, goal.Filters)
-	if len(x.Filters) == 0 && p.Level >= indextype.FilterLevel {
+	if len(x.Filters) == 0 {
 		x.Filters = filtersOf(p.Manifest, appFilters(p.Manifest, x, goal))
 	}
 	return x

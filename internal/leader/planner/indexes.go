@@ -147,7 +147,7 @@ func (p *planner) define(m *missing) {
 		m.waits = p.changesScores(m.index)
 		m.refused = m.waits.Code != ""
 	}
-	if len(m.index.Filters) == 0 && p.Level >= indextype.FilterLevel && p.measures() {
+	if len(m.index.Filters) == 0 && p.measures() {
 		m.index.Filters = filtersOf(p.Manifest, appFilters(p.Manifest, m.index, indextype.Goal{Choose: true}))
 	}
 }
@@ -155,7 +155,7 @@ func (p *planner) define(m *missing) {
 // kindOf returns the type that an index would get. Where the worker chooses, any that it can build for the readers will do.
 func (p *planner) kindOf(x rule.Index, column indextype.Column) (indextype.Type, *refuse.Refusal) {
 	usual, _, refusal := indextype.Choose(string(x.Type), x.Properties(), column, p.Settings, true)
-	if p.Level < 2 || !indextype.LeavesChoice(string(x.Type), x.Properties()) {
+	if !indextype.LeavesChoice(string(x.Type), x.Properties()) {
 		return usual, refusal
 	}
 	choices := indextype.Choices("", x.Properties(), column, p.Settings)

@@ -39,7 +39,7 @@ func ForUnopened(in Input, symptom string) Plan {
 }
 
 // verifies reports whether there are workers that verify and repair.
-func (p *planner) verifies() bool { return p.Level >= mutation.Verify.Def().Level && !p.NoVerify }
+func (p *planner) verifies() bool { return !p.NoVerify }
 
 // observeSymptom calls for a verification when the damage that the master sees by itself has changed.
 func (p *planner) observeSymptom(symptom string) {

@@ -32,7 +32,7 @@ func AuthorEvidence(st job.IndexStatus) job.ID {
 
 // observeAuthor notes who has wanted an index. One that the application may have built again since is the application's.
 func (p *planner) observeAuthor(st *job.IndexStatus) {
-	if id := AuthorEvidence(*st); id != 0 && p.Level >= job.KeyGuardLevel {
+	if id := AuthorEvidence(*st); id != 0 {
 		st.Quality.Author = job.AuthorOther
 		if slices.Contains(p.UnnamedBuilds, id) {
 			st.Quality.Author = job.AuthorRule

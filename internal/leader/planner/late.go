@@ -11,7 +11,7 @@ const lateDeleteSeen = "a commit has deleted rows of a fragment that was gone"
 // observeLateDelete calls for a verification once for each such commit that the master sees.
 func (p *planner) observeLateDelete() {
 	st := &p.status.Integrity
-	if p.Level < integrity.LateLevel || !p.verifies() || p.LateDelete == "" || p.LateDelete == st.LateDelete {
+	if !p.verifies() || p.LateDelete == "" || p.LateDelete == st.LateDelete {
 		return
 	}
 	st.LateDelete = p.LateDelete
@@ -22,7 +22,7 @@ func (p *planner) observeLateDelete() {
 // has caused are our duty under any rule. An undo needs no hold here, since it gives up the delete in the table.
 func (p *planner) appliesLateDeletes(found *job.Damage) integrity.LateDeletes {
 	switch {
-	case found == nil || found.LateDeletes == "" || p.Level < integrity.LateLevel:
+	case found == nil || found.LateDeletes == "":
 		return ""
 	case p.Rule.Repair:
 		return integrity.AllLateDeletes

@@ -29,9 +29,7 @@ const (
 )
 
 // measures reports whether there are workers that keep goals and do checks.
-func (p *planner) measures() bool {
-	return p.Level >= mutation.Check.Def().Level && !p.NoChecks
-}
+func (p *planner) measures() bool { return !p.NoChecks }
 
 // measure orders the checks of indexes, of the one that has waited longest first. builds are those of the same plan.
 func (p *planner) measure(builds []Chore) (list []Chore) {

@@ -67,7 +67,7 @@ func (p *planner) optimizedSince(compacted time.Time) bool {
 
 // bulkMerge returns none for a table without indexes, whose queries read all fragments anyway.
 func (p *planner) bulkMerge(policy health.Policy) health.BulkMerge {
-	if p.Level < job.BulkMergeLevel || len(p.report.Indexes) == 0 || !p.freesWhatItReplaces() {
+	if len(p.report.Indexes) == 0 || !p.freesWhatItReplaces() {
 		return health.BulkMerge{}
 	}
 	return health.NextBulkMerge(p.Manifest, policy)

@@ -32,7 +32,7 @@ func afterSmallWrites() Input {
 	}
 	return Input{
 		Rule: &rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}}, Manifest: d, Status: &job.PlannerStatus{},
-		Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+		Settings: job.NewLive().Settings(), Now: now,
 	}
 }
 
@@ -47,10 +47,9 @@ func TestMergesAreInThePlanWhileTheyCanBeDone(t *testing.T) {
 		change func(*Input)
 		want   []string
 	}{
-		"both are due":             {func(*Input) {}, []string{fragments, segments}},
-		"the budget is spent":      {func(in *Input) { spend(in, 70e6) }, nil},
-		"the rule forbids them":    {func(in *Input) { in.Rule.Never = []string{"CLEANUP", "COMPACT", "OPTIMIZE"} }, nil},
-		"an older master may lead": {func(in *Input) { in.Level = job.RoutineLevel - 1 }, nil},
+		"both are due":          {func(*Input) {}, []string{fragments, segments}},
+		"the budget is spent":   {func(in *Input) { spend(in, 70e6) }, nil},
+		"the rule forbids them": {func(in *Input) { in.Rule.Never = []string{"CLEANUP", "COMPACT", "OPTIMIZE"} }, nil},
 		"open handles would conflict": {func(in *Input) {
 			in.Rule.OldestReader, in.Rule.Never = readers.Lance(0, 22), []string{"CLEANUP", "OPTIMIZE"}
 		}, nil},
@@ -120,7 +119,6 @@ func TestFragmentsAboveTheFloorAreMerged(t *testing.T) {
 		"nor after an update of all rows": {4, func(in *Input) { in.Manifest.Indexes[0].Covers.Clear() }, ""},
 		"nor without an index":            {4, func(in *Input) { in.Manifest.Indexes = nil }, ""},
 		"nor if the old files stay":       {4, never("CLEANUP"), ""},
-		"nor if an older master may lead": {4, func(in *Input) { in.Level = job.BulkMergeLevel - 1 }, ""},
 		"indexed ones":                    {0, func(*Input) {}, indexed},
 		"only within the budget":          {0, func(in *Input) { spend(in, 100e6) }, ""},
 		"and not for an idle handle":      {0, idle, ""},

@@ -18,7 +18,7 @@ import (
 const ruinedByOptimize = "Lance's optimize ruins the recall of PQ with the metric dot"
 
 // optimize has new rows indexed. While nothing fails, the indexes keep one pace, so that one job serves them all. After a
-// failure each goes its own way; also beside one that older workers would ruin. builds are those of the same plan.
+// failure each goes its own way; also beside one that an optimize would ruin. builds are those of the same plan.
 func (p *planner) optimize(builds []Chore) (list []Chore) {
 	apart := len(p.Loss.Indexes)+len(p.managed) > 0 || p.damage().Code != "" || slices.ContainsFunc(p.report.Indexes, p.unoptimizable)
 	together := !apart && !slices.ContainsFunc(p.status.Backoffs, func(b job.Backoff) bool {

@@ -21,7 +21,7 @@ const (
 
 // noFilters returns the evidence that no search of an index has a prefilter.
 func (p *planner) noFilters(q IndexQuality, st job.IndexStatus) indextype.Unfiltered {
-	if len(q.Filters) > 0 || p.Level < indextype.UnfilteredLevel {
+	if len(q.Filters) > 0 {
 		return ""
 	}
 	return p.Usage.Unfiltered(p.Rule, st.Column, times.MillisOf(p.Now))

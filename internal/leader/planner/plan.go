@@ -32,7 +32,6 @@ type Input struct {
 	Status   *job.PlannerStatus // may be nil
 	Evidence
 	Settings settings.Settings
-	Level    int32 // of the cluster
 	Hold     job.DeletionHold
 	Leases   lease.Leases // the holds of batch jobs on the table
 	Now      time.Time
@@ -338,7 +337,7 @@ func keepsFailing(b job.Backoff) bool { return b.Cause == job.CauseFailed && b.F
 // holdsBack reports whether a backoff is about a task. That of a job on all indexes is about each, until it was tried alone.
 func (p *planner) holdsBack(b job.Backoff, c Chore) bool {
 	if b.Mutation != c.Mutation || b.Index != "" || c.Index == "" {
-		return b.SameTask(job.BackoffFor(c.Mutation, c.Index, c.Options, p.Level))
+		return b.SameTask(job.BackoffFor(c.Mutation, c.Index, c.Options, job.CurrentLevel))
 	}
 	return max(p.index(c.Index).OptimizedAt, p.status.Backoff(c.Mutation, c.Index).TriedAt) <= b.TriedAt
 }

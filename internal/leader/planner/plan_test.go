@@ -58,7 +58,7 @@ func drawEnd(t *rapid.T, c Chore, now time.Time) *job.Record {
 func TestPlansArePureAndSettle(t *testing.T) {
 	settings := job.NewLive().Settings()
 	rapid.Check(t, func(t *rapid.T) {
-		in := Input{Settings: settings, Level: job.CurrentLevel, Now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), Rule: &rule.Rule{
+		in := Input{Settings: settings, Now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), Rule: &rule.Rule{
 			Tables: "lake/t", Hours: rapid.SampledFrom([]string{"", "22:00-06:00"}).Draw(t, "hours"),
 			Never: rapid.SliceOfN(rapid.SampledFrom([]string{"OPTIMIZE", "REPLACE", "COMPACT", "CLEANUP"}), 0, 2).Draw(t, "never"),
 		}}

@@ -84,10 +84,6 @@ func (p *planner) check(c *Chore) {
 	} else if err != nil {
 		c.scope = joinedOnly
 	}
-	spec := job.Spec{Mutation: c.Mutation, Options: job.Options{OldestReader: p.reader}, IndexType: c.kind, Extended: len(c.spared) > 0}
-	if c.Mutation == mutation.Replace && p.index(c.Index).Set != nil {
-		spec.PropertiesJSON = "{}" // it inherits them
-	}
 	have := p.Manifest.Features()
 	if c.Mutation == mutation.Optimize {
 		have = append(have, p.index(c.Index).Set...)
@@ -109,9 +105,6 @@ func (p *planner) check(c *Chore) {
 	} else if c.Mutation == mutation.Create && p.Record.SafetyFacts().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten)) {
 		why := reason.IndexVanishes.With("it vanished twice after it was built: a program drops it, or one with an older Lance erases it")
 		c.Escalate(why.Then(remedy.Run("once that is fixed, change the rule or run", hint.CreateCommand(p.Table, c.build.Column, c.Index))))
-	} else if refusal := spec.CheckProtocol(p.Level); refusal != nil {
-		c.Stuck = true
-		c.WaitFor(reason.UnsupportedLevel.With(refusal.Message).Then(refusal.Step)) // the level rises by itself
 	}
 }
 

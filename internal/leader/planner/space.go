@@ -84,9 +84,6 @@ func (p *planner) roomToMerge() float64 {
 
 // mergeFloor returns the size below which pieces are merged eagerly, or 0. One job may merge in each of its indexes.
 func (p *planner) mergeFloor() int64 {
-	if p.Level < job.RoutineLevel {
-		return 0
-	}
 	return int64(min(p.roomToMerge()/float64(max(floorParts, 2*len(p.report.Indexes))), health.HighestFloor))
 }
 

@@ -48,7 +48,7 @@ func (s spent) task(m mutation.Kind, change func(*Input)) Chore {
 			},
 		}}, job.CurrentLevel, time.Minute)
 	}
-	in := Input{Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now}
+	in := Input{Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Now: now}
 	change(&in)
 	plan := For(in)
 	return plan.Tasks[slices.IndexFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == m })]
@@ -136,7 +136,7 @@ func TestFilesOfLostCompactionsHaveTheFloorToo(t *testing.T) {
 	for wasted, waits := range map[int64]bool{4e6: false, 60e6: true} {
 		now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 		plan := For(Input{
-			Rule: &rule.Rule{Tables: "lake/t"}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+			Rule: &rule.Rule{Tables: "lake/t"}, Settings: job.NewLive().Settings(), Now: now,
 			Manifest: &lance.Dataset{Version: 1, Rows: 500, Fragments: []lance.Fragment{{Rows: 1000, Deleted: 500, Bytes: 5e6}}},
 			Record:   &job.TableRecord{Days: []job.MaintenanceDay{{Day: times.MillisOf(now), Wasted: wasted}}},
 			Status:   &job.PlannerStatus{Compaction: job.CompactionStatus{Wasted: wasted}},
@@ -162,7 +162,7 @@ func TestTheBudgetBindsWithoutNotedSizes(t *testing.T) {
 
 func TestATableThatIsCreatedAgainHasNoCharges(t *testing.T) {
 	plan := For(Input{
-		Rule: &rule.Rule{Tables: "lake/t"}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: times.Millis(4).Time(),
+		Rule: &rule.Rule{Tables: "lake/t"}, Settings: job.NewLive().Settings(), Now: times.Millis(4).Time(),
 		Manifest: &lance.Dataset{Version: 1}, Evidence: Evidence{History: inspect.History{Created: 2}},
 		Status: &job.PlannerStatus{Charges: []job.Charge{{First: 1, Last: 1, Written: 1}, {First: 3, Last: 3, Written: 1}}},
 	})
@@ -195,7 +195,7 @@ func TestAChargeLastsAsLongAsTheReplacedFiles(t *testing.T) {
 			CreatedAt: minute(100), Result: &job.Result{At: minute(105)},
 		}
 		plan := For(Input{
-			Rule: &rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(time.Hour)}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel,
+			Rule: &rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(time.Hour)}, Settings: job.NewLive().Settings(),
 			Manifest: &lance.Dataset{Version: 9, Timestamp: minute(c.written).Time()}, Now: minute(110).Time(),
 			Record: &job.TableRecord{Newest: []job.LatestJob{{Mutation: mutation.Cleanup, At: minute(105)}}},
 			Status: new(job.PlannerStatus).After(compaction, job.CurrentLevel, time.Minute).After(cleanup, job.CurrentLevel, time.Minute),
@@ -221,7 +221,7 @@ func TestOrphansOfATableWithOneVersionGetOneCleanup(t *testing.T) {
 	} {
 		plan := For(Input{
 			Rule: &rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(time.Hour), Never: []string{"VERIFY"}}, Settings: job.NewLive().Settings(),
-			Level: job.CurrentLevel, Manifest: &lance.Dataset{Version: 1, Timestamp: ago(30)}, Now: now, Evidence: Evidence{Loss: inspect.Loss{UnusedAt: c.orphaned}},
+			Manifest: &lance.Dataset{Version: 1, Timestamp: ago(30)}, Now: now, Evidence: Evidence{Loss: inspect.Loss{UnusedAt: c.orphaned}},
 			Record: &job.TableRecord{Newest: []job.LatestJob{{Mutation: mutation.Cleanup, At: times.MillisOf(c.cleaned)}}},
 		})
 		if due := len(plan.Tasks) == 1 && plan.Tasks[0].Due(now); due != c.due {

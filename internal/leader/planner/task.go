@@ -10,7 +10,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
-	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -69,12 +68,12 @@ func (c *Chore) Held(now time.Time) bool {
 	return c.Why.Code == reason.DeletionsHeld && c.At <= times.MillisOf(now)
 }
 
-// Refusal says what is not done and why, or nothing if the task is not refused. Older masters set only Wrong and Waits.
+// Refusal says what is not done and why, or nothing if the task is not refused.
 func (c *Chore) Refusal() reason.Reason {
 	if !c.Refused && !c.Wrong {
 		return reason.Reason{}
 	}
-	why := c.Why.Or(reason.Refused.With(c.Waits).Then(remedy.Step{}))
+	why := c.Why
 	why.Detail = c.Text + ": " + why.Text()
 	return why
 }

@@ -74,7 +74,7 @@ func (p *planner) builtByJob(index string) bool {
 func (p *planner) safetyCheck(x health.IndexHealth) Chore {
 	st := p.index(x.Name)
 	c := Chore{Mutation: mutation.Check, Index: x.Name, Text: "check index " + x.Name}
-	if p.Level < job.UnsafeLevel || x.Type == indextype.Inverted || !p.mayBeUnsafe(x) {
+	if x.Type == indextype.Inverted || !p.mayBeUnsafe(x) {
 		return c
 	}
 	checked := cmp.Or(st.Quality.Newest(), &job.Sample{}).At

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"encoding/json"
 	"slices"
 	"testing"
 	"time"
@@ -63,21 +62,5 @@ func TestTheReleasedKeysFollowFromTheFindings(t *testing.T) {
 	counts := []int{len(v.Problems), len(v.Warnings), len(v.Notes), len(v.Notices), len(v.Troubles)}
 	if !slices.Equal(counts, []int{2, 1, 1, 4, 3}) || v.Blocked != v.Problems[0] || !slices.Equal(v.Routine, []reason.Code{reason.DeadSpace}) {
 		t.Errorf("the keys are %+v", v.Released)
-	}
-}
-
-func TestAnOlderMastersAnswerHasFindings(t *testing.T) {
-	sent := troubled()
-	sent.Findings = nil
-	data, err := json.Marshal(sent)
-	var got TableHealth
-	if err != nil || json.Unmarshal(data, &got) != nil {
-		t.Fatal(err)
-	}
-
-	codes := slices.Compact(codesOf(got.Found()))
-
-	if want := []reason.Code{reason.TableDamaged, reason.IndexLag, reason.AccessDenied, reason.DeadSpace, reason.MetricMismatch, reason.NewerWriter}; !slices.Equal(codes, want) {
-		t.Errorf("the findings are %v", codes)
 	}
 }

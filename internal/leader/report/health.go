@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -25,8 +24,7 @@ type TableHealth struct {
 	Rule      string        `json:"rule,omitzero" doc:"the pattern of the rule that counts; missing: there is none, and nothing is done by itself"`
 	Health    health.Report `json:"health"`
 	Condition Condition     `json:"condition" enum:"attention,behind,degraded,due,healthy,no_rule"`
-	// Findings are missing from the answers of older masters, so views read Found.
-	Findings Findings `json:"findings,omitzero" doc:"all that is wrong with it or worth knowing, the worst first"`
+	Findings  Findings      `json:"findings,omitzero" doc:"all that is wrong with it or worth knowing, the worst first"`
 	Released
 
 	Quality      []planner.IndexQuality  `json:"quality,omitzero" doc:"of the indexes that have a measurement or a target"`
@@ -66,12 +64,12 @@ func Having(c Condition, tables []TableHealth) []TableHealth {
 	return slices.DeleteFunc(slices.Clone(tables), func(v TableHealth) bool { return v.Condition != c })
 }
 
-// Size is the bytes of which Reclaimable is a part, or -1 if they are not known. Older masters do not send Stored.
+// Size is the bytes of which Reclaimable is a part, or -1 if they are not known.
 func (v TableHealth) Size() int64 {
 	if v.Health.LiveBytes == lance.BytesUnknown {
 		return lance.BytesUnknown
 	}
-	return cmp.Or(v.Stored, v.Health.LiveBytes+v.Reclaimable)
+	return v.Stored
 }
 
 // Soonest is what will be done first, or nil.
@@ -84,21 +82,13 @@ func (v TableHealth) Soonest() (first *planner.Chore) {
 	return first
 }
 
-// Found returns its findings, also if an older master has answered.
-func (v TableHealth) Found() Findings {
-	if len(v.Findings) > 0 {
-		return v.Findings
-	}
-	return v.findings(v.Next)
-}
-
 // Why is the worst thing that is wrong with the table, or zero. Warnings and notes do not count.
 func (v TableHealth) Why() reason.Reason {
-	i := slices.IndexFunc(v.Found(), func(f Finding) bool { return f.Severity != SeverityWarning && f.Severity != SeverityNote })
+	i := slices.IndexFunc(v.Findings, func(f Finding) bool { return f.Severity != SeverityWarning && f.Severity != SeverityNote })
 	if i < 0 {
 		return reason.Reason{}
 	}
-	return v.Found()[i].Reason
+	return v.Findings[i].Reason
 }
 
 // Trouble is Why in one line.

@@ -105,9 +105,9 @@ func SkippedOf(catalogs []*catalog.Catalog, f tables.Found) Skipped {
 	return Skip(f.FullName(catalogs), f.Locator, f.Aside)
 }
 
-// Notice returns the entry as a note. Older masters send only Reason.
+// Notice returns the entry as a note.
 func (s Skipped) Notice() reason.Notice {
-	return s.Why.Or(reason.TableSkipped.With(s.Reason)).As(reason.Note).About(s.Table)
+	return s.Why.As(reason.Note).About(s.Table)
 }
 
 // NotAllFound says that a listing has failed.

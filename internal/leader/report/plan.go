@@ -62,9 +62,9 @@ func Unread(name, locator string, why reason.Reason) UnreadTable {
 	return UnreadTable{Table: name, Locator: locator, Error: errorText(why), Why: why}
 }
 
-// Notice returns the entry as a failure. Older masters send only Error.
+// Notice returns the entry as a failure.
 func (u UnreadTable) Notice() reason.Notice {
-	return u.Why.Or(reason.Reason{Detail: u.Error}).As(reason.Failure).About(u.Table)
+	return u.Why.As(reason.Failure).About(u.Table)
 }
 
 // LostProtection is a protection that tables have today, and would not have under changed rules.

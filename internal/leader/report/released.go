@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job/reason"
-	"github.com/lancemaster/lancemaster/internal/job/remedy"
-	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 // Released are the keys that said what is wrong with a table before there were findings. They are derived from those, for the
@@ -82,47 +80,4 @@ func errorText(why reason.Reason) string {
 		return why.Text()
 	}
 	return why.Line()
-}
-
-// Blocker says what a person has to repair, or nothing.
-func (r Released) Blocker() reason.Reason {
-	if r.Blocked == "" {
-		return reason.Reason{}
-	}
-	return r.BlockedWhy.Or(reason.TableDamaged.With(r.Blocked).Then(remedy.Step{})) // of an older master
-}
-
-// findings returns those of an older master, which has sent only the released keys. The oldest ones send no codes.
-func (r Released) findings(tasks []planner.Chore) (list Findings) {
-	add := func(s Severity, notices reason.Notices) {
-		for _, n := range notices {
-			if !slices.ContainsFunc(list, func(f Finding) bool { return f.Text() == n.Text() }) {
-				list = append(list, Finding{Severity: s, Reason: n.Reason})
-			}
-		}
-	}
-	failures := r.Notices.OrTexts(reason.Failure, slices.DeleteFunc(append([]string{r.Error}, r.Problems...), func(text string) bool { return text == "" }))
-	if r.Error != "" {
-		add(SeverityAttention, failures[:1])
-	}
-	if r.Blocked != "" {
-		add(SeverityAttention, reason.Notices{{Reason: r.Blocker()}})
-	}
-	for _, task := range tasks {
-		if task.Wrong {
-			list = append(list, Finding{Severity: SeverityAttention, Reason: task.Refusal(), Refused: true})
-		} else if task.Refused {
-			list = append(list, Finding{Severity: SeverityDegraded, Reason: task.Refusal(), Refused: true})
-		}
-	}
-	for _, trouble := range r.Troubles {
-		if !slices.ContainsFunc(list, func(f Finding) bool { return f.Code == trouble.Code }) {
-			add(Severity(trouble.Condition), reason.Notices{{Reason: trouble.Reason}})
-		}
-	}
-	add(SeverityDegraded, failures)
-	add(SeverityWarning, r.Notices.OrTexts(reason.Warning, r.Warnings))
-	add(SeverityNote, r.Notices.OrTexts(reason.Note, r.Notes))
-	list.sort()
-	return list
 }

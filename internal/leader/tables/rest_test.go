@@ -323,7 +323,7 @@ for path in ("/lake/unregistered", "/far/clone"):
 // rootWith returns the root that a new catalog gets, and the error.
 func (n *namespace) rootWith(options ...catalog.Option) string {
 	c := catalog.Catalog{Name: "new", Options: options}
-	err := n.Complete(n.t.Context(), &c, job.CurrentLevel)
+	err := n.Complete(n.t.Context(), &c)
 	return fmt.Sprintln(c.Root, err)
 }
 

@@ -93,12 +93,12 @@ func (r *Reader) Try(ctx context.Context, c *catalog.Catalog) (remark string, er
 }
 
 // Complete checks and completes a catalog that is about to be stored; see [source.Kind].
-func (r *Reader) Complete(ctx context.Context, c *catalog.Catalog, level int32) error {
+func (r *Reader) Complete(ctx context.Context, c *catalog.Catalog) error {
 	for _, kind := range kinds {
 		if kind.Complete == nil {
 			continue
 		}
-		if err := kind.Complete(ctx, r.sources.env, c, level); err != nil {
+		if err := kind.Complete(ctx, r.sources.env, c); err != nil {
 			return err
 		}
 	}

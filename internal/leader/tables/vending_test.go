@@ -131,7 +131,7 @@ func (v *vendor) create(name, root string, options ...catalog.Option) *catalog.C
 	v.t.Helper()
 	c := catalog.Catalog{Name: name, Root: root}
 	c.Change(options...)
-	if err := v.Complete(v.t.Context(), &c, job.CurrentLevel); err != nil {
+	if err := v.Complete(v.t.Context(), &c); err != nil {
 		v.t.Fatal(err)
 	}
 	if _, refusal := v.state.Apply(job.PutCatalog{Header: job.Header{At: 1, Actor: "ann"}, Catalog: c}); refusal != nil {

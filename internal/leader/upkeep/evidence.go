@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -111,7 +110,7 @@ func (v *visit) supplement() (err error) {
 // findLateDelete reads the versions that are new since the last reading, or else since the last verification.
 func (v *visit) findLateDelete() error {
 	d := v.input.Manifest
-	if v.run == nil || v.input.Level < integrity.LateLevel || d.Version == v.searched {
+	if v.run == nil || d.Version == v.searched {
 		return nil
 	}
 	since := inspect.Since{Version: v.searched}

@@ -99,20 +99,15 @@ func TestACleanupKeepsAVerifiedVersion(t *testing.T) {
 	})
 }
 
-func TestOlderClustersAndWorkersVerifyNothing(t *testing.T) {
-	for _, level := range []int32{2, job.CurrentLevel} {
-		playAt(t, level, func(w *world) {
-			if level < job.CurrentLevel {
-				verifying(w)
-			}
-			w.withOldHistory()
-			w.keep(rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(day)})
-			w.expectOrder(10*day, "cleanup")
-			w.loss = inspect.Loss{Files: 1, Example: missingData.File}
-			w.expectOrder(10*day, "")
-			w.expectTrouble("is missing or truncated")
-		})
-	}
+func TestWithoutAWorkerThatVerifiesNothingIsVerified(t *testing.T) {
+	play(t, func(w *world) {
+		w.withOldHistory()
+		w.keep(rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(day)})
+		w.expectOrder(10*day, "cleanup")
+		w.loss = inspect.Loss{Files: 1, Example: missingData.File}
+		w.expectOrder(10*day, "")
+		w.expectTrouble("is missing or truncated")
+	})
 }
 
 func TestDamageStopsMaintenanceUntilItsFilesAreWhole(t *testing.T) {

@@ -19,19 +19,19 @@ func using(u rule.Use) rule.Rule {
 }
 
 func TestAnIndexFollowsTheLearnedQueriesOnce(t *testing.T) {
-	const olderWorker = 0
+	const ignored = 0
 	for name, c := range map[string]struct {
 		use            rule.Use
 		limited        float64
 		checks, builds int
 		kind           string
 	}{
-		"the usual limit":            {rule.Use{Limits: []int64{10}}, 0.8, 0, 1, "IVF_RQ"},
-		"recall holds there":         {rule.Use{Limits: []int64{1, 50}}, 0.945, 1, 1, "IVF_RQ"},
-		"recall is low there":        {rule.Use{Limits: []int64{10, 50}}, 0.8, 1, 2, "IVF_RQ"},
-		"distance ranges":            {rule.Use{ExactDistances: true}, 0.98, 0, 2, "IVF_FLAT"},
-		"limits for an older worker": {rule.Use{Limits: []int64{1, 50}}, olderWorker, 1, 1, "IVF_RQ"},
-		"ranges for an older worker": {rule.Use{ExactDistances: true}, olderWorker, 0, 2, "IVF_RQ"},
+		"the usual limit":               {rule.Use{Limits: []int64{10}}, 0.8, 0, 1, "IVF_RQ"},
+		"recall holds there":            {rule.Use{Limits: []int64{1, 50}}, 0.945, 1, 1, "IVF_RQ"},
+		"recall is low there":           {rule.Use{Limits: []int64{10, 50}}, 0.8, 1, 2, "IVF_RQ"},
+		"distance ranges":               {rule.Use{ExactDistances: true}, 0.98, 0, 2, "IVF_FLAT"},
+		"limits that a backend ignores": {rule.Use{Limits: []int64{1, 50}}, ignored, 1, 1, "IVF_RQ"},
+		"ranges that a backend ignores": {rule.Use{ExactDistances: true}, ignored, 0, 2, "IVF_RQ"},
 	} {
 		play(t, func(w *world) {
 			e := measuring(w)

@@ -19,13 +19,12 @@ type places struct {
 	rules    []*rule.Rule
 	catalogs []*catalog.Catalog
 	settings settings.Settings
-	level    int32
 	hold     job.DeletionHold
 	leases   lease.Leases
 }
 
 func placesOf(l *job.Live) places {
-	return places{l.Rules(), l.Catalogs(), l.Settings(), l.Cluster().Level, l.Cluster().Hold, l.Cluster().Leases}
+	return places{l.Rules(), l.Catalogs(), l.Settings(), l.Cluster().Hold, l.Cluster().Leases}
 }
 
 // ruled returns a table's name and the rule that counts for it, or nil. For the alias, see [discover.Table].
@@ -99,10 +98,10 @@ func (p places) changedSince(was places) (folders []string) {
 	return slices.DeleteFunc(slices.Compact(folders), func(f string) bool { return f == "" })
 }
 
-// plansAlike reports whether the settings, the level and the hold lead to the same plans as others.
+// plansAlike reports whether the settings and the hold lead to the same plans as others.
 func (p places) plansAlike(o places) bool {
 	a, b := p.settings, o.settings
-	return p.level == o.level && p.hold.Active() == o.hold.Active() &&
+	return p.hold.Active() == o.hold.Active() &&
 		a.UpkeepInterval == b.UpkeepInterval && a.MaxNumPartitions == b.MaxNumPartitions &&
-		a.MaxNumSubVectors == b.MaxNumSubVectors && job.LeastRetention(p.level, a) == job.LeastRetention(o.level, b)
+		a.MaxNumSubVectors == b.MaxNumSubVectors && job.LeastRetention(job.CurrentLevel, a) == job.LeastRetention(job.CurrentLevel, b)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
-	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -22,7 +21,6 @@ type visit struct {
 	*Service
 	ctx    context.Context
 	run    *run // nil: a person has asked, so nothing waits for the budget of requests
-	table  *table
 	target job.Target
 	rule   *rule.Rule
 	places places
@@ -33,13 +31,12 @@ type visit struct {
 
 	events events
 	cache
-	polled   time.Time
-	before   report.Outlook
-	catchUp  time.Time // see planner.Evidence
-	asked    []rule.Asked
-	wasDue   bool // a task has been waiting for its turn
-	unused   int64
-	volatile *job.PlannerStatus
+	polled  time.Time
+	before  report.Outlook
+	catchUp time.Time // see planner.Evidence
+	asked   []rule.Asked
+	wasDue  bool // a task has been waiting for its turn
+	unused  int64
 
 	input    planner.Input
 	revision int64 // of the status that the journal has
@@ -53,7 +50,6 @@ func (s *Service) newVisit(ctx context.Context, p places, target job.Target, rul
 func (r *run) visit(t *table) *visit {
 	v := r.newVisit(r.ctx, r.places, job.TargetAs(r.places.catalogs, t.Locator, t.alias), t.Rule)
 	v.run = r
-	v.table = t
 	v.events = t.events
 	v.forJob = t.events.ended != noJob && t.faults == 0
 	v.recall(t)
@@ -68,7 +64,6 @@ func (v *visit) recall(t *table) {
 	v.cache = t.cache
 	v.polled = t.Polled
 	v.before = t.Outlook
-	v.volatile = t.volatile
 	v.wasDue = !t.DueSince.IsZero()
 	v.unused = t.Unused
 }
@@ -84,7 +79,7 @@ func (v *visit) reconcile() (*planner.Plan, error) {
 	if lance.CodeOf(err) == lance.ManifestDamaged {
 		return v.reconcileUnopened(err)
 	}
-	if lance.Deleted(err) && v.places.level >= 2 {
+	if lance.Deleted(err) {
 		_ = v.run.noteGone(v.target.TableKey(), v.input.Record) // else the sweep does
 	}
 	if err != nil {
@@ -113,7 +108,7 @@ func (v *visit) reconcileUnopened(damaged error) (*planner.Plan, error) {
 	plan := v.planUnderHolds(func() planner.Plan { return v.planUnopened(damaged) })
 	if plan.Transition {
 		v.revision = plan.Status.Rev()
-		if err := v.run.save(v.table, v.target.TableKey(), v.places.level, job.NoteTable{Status: plan.Status}); err != nil {
+		if err := v.run.note(v.target.TableKey(), job.NoteTable{Status: plan.Status}); err != nil {
 			return nil, err
 		}
 	}
@@ -143,7 +138,7 @@ func (v *visit) forget() {
 // open reads the status, and then the manifest. In this order, a job that ends in between shows in the revision.
 func (v *visit) open() (err error) {
 	in := &v.input
-	*in = planner.Input{Table: v.target.FullName(v.places.catalogs), Rule: v.rule, Settings: v.places.settings, Level: v.places.level, Hold: v.places.hold}
+	*in = planner.Input{Table: v.target.FullName(v.places.catalogs), Rule: v.rule, Settings: v.places.settings, Hold: v.places.hold}
 	in.SettingsChanged = times.Millis(v.settingsChanged.Load())
 	v.cfg.State.Read(func(l *job.Live) { in.Usage = l.Observed().Of(in.Table) })
 	v.rule = in.Usage.Into(v.rule)
@@ -152,10 +147,7 @@ func (v *visit) open() (err error) {
 		return err
 	}
 	in.Status = in.Record.PlannerStatus()
-	if in.Level < 2 {
-		in.Status = v.volatile
-	}
-	if v.run != nil && in.Level >= 2 && v.target.Name != "" {
+	if v.run != nil && v.target.Name != "" {
 		if in.Status, err = v.run.inherit(v.target.TableKey(), in.Status); err != nil {
 			return err
 		}
@@ -220,7 +212,7 @@ func (v *visit) store(plan planner.Plan, due []planner.Chore) error {
 		note.Writers = v.History.Recent(facts.Writers, v.read)
 		note.SetWriters = !facts.Remembers(note.Writers)
 		// Cleanup removes the versions that tell of the builds. A running optimize may look like one.
-		if v.places.level >= 3 && !slices.Equal(facts.AppBuilds, plan.AppBuilds) && !v.optimizing() {
+		if !slices.Equal(facts.AppBuilds, plan.AppBuilds) && !v.optimizing() {
 			note.SetAppBuilds = true
 			note.AppBuilds = plan.AppBuilds
 		}
@@ -236,7 +228,10 @@ func (v *visit) store(plan planner.Plan, due []planner.Chore) error {
 	if p := v.point(plan.Report); v.worthKeeping(p, note.Status != nil, due) {
 		note.Point = &p
 	}
-	return v.run.save(v.table, v.target.TableKey(), v.places.level, note)
+	if note.Status == nil && !note.Retained && !note.SetWriters && !note.SetAppBuilds && note.Point == nil {
+		return nil
+	}
+	return v.run.note(v.target.TableKey(), note)
 }
 
 func (v *visit) optimizing() (found bool) {
@@ -247,23 +242,6 @@ func (v *visit) optimizing() (found bool) {
 		})
 	})
 	return found
-}
-
-// save journals a note. Until all masters can read one, the status stays in memory.
-func (r *run) save(t *table, key job.TableKey, level int32, note job.NoteTable) error {
-	switch {
-	case level >= 2 && (note.Status != nil || note.Retained || note.SetWriters || note.SetAppBuilds || note.Point != nil):
-		return r.note(key, note)
-	case note.Status == nil:
-		return nil
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if note.Status.Rev() != t.volatile.Rev()+1 {
-		return &refuse.Refusal{Code: refuse.CodeRevisionMismatch}
-	}
-	t.volatile = note.Status
-	return nil
 }
 
 // noteTimeout bounds the wait for the journal.

@@ -40,7 +40,7 @@ func (s *Service) List(q report.Query) report.Listing {
 	})
 	for _, t := range page {
 		stored, _ := s.cfg.State.TableRecord(job.TargetIn(p.catalogs, t.Locator).TableKey()) // the list does without it
-		out.Tables = append(out.Tables, t.view(stored, cmp.Or(stored.PlannerStatus(), t.volatile), s.cfg.Now(), out.Summary.HaltedWhy))
+		out.Tables = append(out.Tables, t.view(stored, stored.PlannerStatus(), s.cfg.Now(), out.Summary.HaltedWhy))
 	}
 	return out
 }

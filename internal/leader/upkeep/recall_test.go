@@ -531,17 +531,11 @@ func TestAMeasurementEndsWithItsIndex(t *testing.T) {
 
 // Where nothing is measured, the share of new rows decides, and nothing alarms.
 func TestWithoutChecksNewRowsDecide(t *testing.T) {
-	for _, how := range []string{"never", "old worker", "level 1"} {
-		level := job.CurrentLevel
-		if how == "level 1" {
-			level = 1
-		}
-		playAt(t, level, func(w *world) {
+	for _, how := range []string{"never", "no worker for it"} {
+		play(t, func(w *world) {
 			rule := aiming(0, "vec")
-			if how != "old worker" {
-				measuring(w)
-			}
 			if how == "never" {
+				measuring(w)
 				rule.Never = append(rule.Never, "CHECK")
 			}
 			w.keep(rule)
@@ -549,8 +543,7 @@ func TestWithoutChecksNewRowsDecide(t *testing.T) {
 				w.fill(5)
 				w.wait(day)
 			}
-			want := map[bool]int{true: 2}[level > 1] // level 1 has no rebuild that is known to do no harm
-			if s, jobs := w.service.List(report.Query{Limit: 1}).Summary, w.jobs(); jobs["check t"] > 0 || jobs["replace t"] < want || jobs["replace t"] > 2 || s.Wrong+s.Waiting > 0 {
+			if s, jobs := w.service.List(report.Query{Limit: 1}).Summary, w.jobs(); jobs["check t"] > 0 || jobs["replace t"] != 2 || s.Wrong+s.Waiting > 0 {
 				t.Errorf("with %s the jobs were %v, and the summary is %+v", how, jobs, s)
 			}
 		})

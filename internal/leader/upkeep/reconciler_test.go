@@ -58,28 +58,26 @@ func (w *world) recreate(pause time.Duration) {
 }
 
 func TestEachIndexCountsItsOwnRows(t *testing.T) {
-	for _, level := range []int32{1, job.CurrentLevel} {
-		playAt(t, level, func(w *world) {
-			w.write("t", 1000)
-			w.index(lance.Index{Name: "id_idx", Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
-			for range 60 {
-				w.write("t", 20)
-			}
-			r := indexing("lake/t", "vec")
-			w.keep(rule.Rule{Tables: r.Tables, Indexes: r.Indexes, Never: []string{"CLEANUP", "COMPACT", "OPTIMIZE"}})
-			w.wait(hour)
-			w.write("t", 200)
-			w.reporting = hour // so that a poll sees the commit before the journal hears of it
-			w.keep(r)          // one job indexes the old rows of one index, and the new ones of both
-			w.wait(2 * day)
-			if jobs := w.jobs(); !maps.Equal(jobs, map[string]int{"create t": 1, "optimize t": 1}) {
-				t.Errorf("at level %d the jobs were %v", level, jobs)
-			}
-			if x := w.show("t").Status.Index("vec_idx"); x.TrainedRows != 2200 || x.AddedRows != 200 {
-				t.Errorf("at level %d the vector index is %+v", level, x)
-			}
-		})
-	}
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.index(lance.Index{Name: "id_idx", Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
+		for range 60 {
+			w.write("t", 20)
+		}
+		r := indexing("lake/t", "vec")
+		w.keep(rule.Rule{Tables: r.Tables, Indexes: r.Indexes, Never: []string{"CLEANUP", "COMPACT", "OPTIMIZE"}})
+		w.wait(hour)
+		w.write("t", 200)
+		w.reporting = hour // so that a poll sees the commit before the journal hears of it
+		w.keep(r)          // one job indexes the old rows of one index, and the new ones of both
+		w.wait(2 * day)
+		if jobs := w.jobs(); !maps.Equal(jobs, map[string]int{"create t": 1, "optimize t": 1}) {
+			t.Errorf("the jobs were %v", jobs)
+		}
+		if x := w.show("t").Status.Index("vec_idx"); x.TrainedRows != 2200 || x.AddedRows != 200 {
+			t.Errorf("the vector index is %+v", x)
+		}
+	})
 }
 
 // Whether the table grows or its rows are replaced, the count outlives the jobs and the leader.

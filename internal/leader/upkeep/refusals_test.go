@@ -97,27 +97,20 @@ func TestANewSettingEndsTheRefusalsOfAdmission(t *testing.T) {
 
 // A job that succeeds with other indexes does not hide the one that it has refused.
 func TestASkippedIndexIsRefused(t *testing.T) {
-	expectSkipped(t, 3, reason.Refused, func(w *world) { w.message = "indexed 1,000 rows in a; skipped b: too old; upgrade" })
-	expectSkipped(t, job.CurrentLevel, reason.ReaderTooOld, func(w *world) {
-		w.message = "text is not read; skipped a: wrong"
-		w.skipped = []job.SkippedIndex{{Index: "b", Code: reason.ReaderTooOld, Detail: "too old; upgrade"}}
-	})
-}
-
-func expectSkipped(t *testing.T, level int32, code reason.Code, answer func(*world)) {
-	playAt(t, level, func(w *world) {
+	play(t, func(w *world) {
 		w.write("t", 1000)
 		w.index(lance.Index{Name: "a", Covers: roaring.BitmapOf(0)})
 		w.index(lance.Index{Name: "b", Covers: roaring.BitmapOf(0)})
 		w.write("t", 1000)
-		answer(w)
+		w.message = "text is not read; skipped a: wrong"
+		w.skipped = []job.SkippedIndex{{Index: "b", Code: reason.ReaderTooOld, Detail: "too old; upgrade"}}
 		w.keep(rule.Rule{Tables: "lake/t"})
 		w.wait(5 * time.Minute)
 		w.write("t", 1000)
 		if got := w.refusals("t"); len(got) != 1 || !strings.HasSuffix(got[0].Detail, "in b: job 1 skipped it: too old; upgrade") {
 			t.Errorf("refused are %q", got)
 		}
-		if why := w.show("t").Why(); why.Code != code {
+		if why := w.show("t").Why(); why.Code != reason.ReaderTooOld {
 			t.Errorf("the reason is %+v", why)
 		}
 	})

@@ -36,9 +36,6 @@ type remembered struct {
 
 // toRemember returns what the journal is to remember of a plan.
 func (v *visit) toRemember(plan planner.Plan) (seen job.LastSeen) {
-	if v.places.level < reason.Level {
-		return seen
-	}
 	seen.Name = safetext.Cut(v.target.Name, safetext.MaxName)
 	for _, x := range cmp.Or(plan.Status, &job.PlannerStatus{}).Indexes {
 		if slices.Contains(plan.AppManaged, x.Name) && len(seen.AppManaged) < job.MaxAppManaged {

@@ -143,9 +143,6 @@ func (r *run) released(rec *job.Record, ended bool) {
 		r.offer(t)
 		return
 	}
-	if r.places.level < 2 {
-		t.volatile = t.volatile.After(rec, r.places.level, r.places.settings.UpkeepInterval)
-	}
 	t.Unused = unusedAfter(t.Unused, rec)
 	t.events.ended = max(t.events.ended, routineJob)
 	if reshapes(rec.Spec.Mutation) {

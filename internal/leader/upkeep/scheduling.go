@@ -139,7 +139,7 @@ func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
 			continue
 		}
 		r.withdraw(t)
-		room.take(kind, t.catalog.name)
+		room.take(kind)
 		r.ordering[kind]++
 		t.tasks = tasksSubmitting
 		t.DueSince = time.Time{}
@@ -191,21 +191,18 @@ const (
 
 // submit makes a task a job. One that admission refuses backs off like one that failed.
 func (v *visit) submit(s intake.Submission) verdict {
-	status := v.volatile
-	if v.places.level >= 2 {
-		stored, err := v.cfg.State.TableRecord(v.target.TableKey())
-		if err != nil {
-			return postponed
-		}
-		status = stored.PlannerStatus()
+	stored, err := v.cfg.State.TableRecord(v.target.TableKey())
+	if err != nil {
+		return postponed
 	}
+	status := stored.PlannerStatus()
 	if status.Rev() != v.before.Revision { // a job has ended since the plan, and may have done this
 		return outdated
 	}
 	ctx, cancel := context.WithTimeout(v.ctx, submitTime)
 	defer cancel()
 	outcome, err := v.cfg.Submit(ctx, s)
-	b := job.BackoffFor(s.Mutation, s.IndexName, s.Options, v.places.level)
+	b := job.BackoffFor(s.Mutation, s.IndexName, s.Options, job.CurrentLevel)
 	b.TriedAt = times.MillisOf(v.began)
 	b.Cause = job.CauseFailed
 	switch refusal, refused := refuse.As(err); {
@@ -231,13 +228,10 @@ func (v *visit) submit(s intake.Submission) verdict {
 		}
 		v.cfg.Logger.Warn("a maintenance job was refused; it is tried again", "table", s.Table, "mutation", s.Mutation.String(), "reason", refusal.Message)
 	}
-	if v.places.level < reason.Level {
-		b.Code = ""
-	}
 	b.Message = safetext.SanitizeMessage(b.Message)
 	status = status.Clone()
 	status.BackOff(b, times.MillisOf(v.cfg.Now()), v.places.settings.UpkeepInterval)
-	if v.run.save(v.table, v.target.TableKey(), v.places.level, job.NoteTable{Status: status.Next()}) != nil {
+	if v.run.note(v.target.TableKey(), job.NoteTable{Status: status.Next()}) != nil {
 		return postponed
 	}
 	return outdated

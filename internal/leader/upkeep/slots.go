@@ -94,8 +94,6 @@ type room struct {
 	// can do them, or for a refresh. So they hold up no other table, up to mayWait.
 	waiting map[string]int
 	mayWait int
-	// quota is what is left of half of the cluster's, until feature level 2. Then each job counts as waiting, too.
-	quota *int
 }
 
 func (r *run) updateFleet(l *job.Live, now time.Time) {
@@ -108,9 +106,6 @@ func (r *run) room(l *job.Live, now time.Time) *room {
 	r.updateFleet(l, now)
 	s, open := l.Settings(), l.Jobs()
 	m := &room{fleet: r.fleet, waiting: map[string]int{}, mayWait: max(s.MaxUnresolvedPerCatalog/2, 1)}
-	if l.Cluster().Level < 2 {
-		m.quota = new(max(s.MaxUnresolvedGlobal/2, 1) - r.ordering[buildSlot] - r.ordering[shortSlot])
-	}
 	for _, rec := range open {
 		if rec.HoldsSlot() && r.fleet.workers[rec.Dispatch.BackendID] {
 			m.jobs[slotOf(rec)]++
@@ -125,10 +120,7 @@ func (r *run) room(l *job.Live, now time.Time) *room {
 		if queued {
 			m.jobs[slotOf(rec)]++
 		}
-		if m.quota != nil {
-			*m.quota--
-		}
-		if m.quota != nil || !queued && !rec.HoldsSlot() && now.Sub(rec.UpdatedAt.Time()) >= retry {
+		if !queued && !rec.HoldsSlot() && now.Sub(rec.UpdatedAt.Time()) >= retry {
 			m.waiting[rec.Target.Catalog]++
 		}
 	}
@@ -136,7 +128,7 @@ func (r *run) room(l *job.Live, now time.Time) *room {
 		m.jobs[kind] += n
 	}
 	m.fleet.own[shortSlot] *= 2 // one job runs while the next is admitted; a build would hold its lock for too long meanwhile
-	m.recount()
+	m.slots = m.fleet.free(m.jobs)
 	return m
 }
 
@@ -147,17 +139,7 @@ func slotOf(rec *job.Record) slotKind {
 	return buildSlot
 }
 
-func (m *room) take(kind slotKind, catalog string) {
+func (m *room) take(kind slotKind) {
 	m.jobs[kind]++
-	if m.quota != nil {
-		*m.quota--
-		m.waiting[catalog]++
-	}
-	m.recount()
-}
-
-func (m *room) recount() {
-	if m.slots = m.fleet.free(m.jobs); m.quota != nil && *m.quota <= 0 {
-		m.slots = [slotKinds]int{}
-	}
+	m.slots = m.fleet.free(m.jobs)
 }

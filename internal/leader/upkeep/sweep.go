@@ -22,7 +22,7 @@ const (
 
 // sweepDue reports whether to sweep now. That needs all tables to be known.
 func (r *run) sweepDue(now time.Time) bool {
-	if now.Before(r.sweepAt) || r.places.level < 2 {
+	if now.Before(r.sweepAt) {
 		return false
 	}
 	for _, l := range r.listings {

@@ -47,8 +47,7 @@ type table struct {
 	ready  []planner.Chore // due when it was planned, and not yet submitted
 	putOff int             // submissions in a row that were postponed
 
-	volatile *job.PlannerStatus // its status until feature level 2, when the journal takes over
-	caughtUp time.Time          // the start of the last catch-up that is through with it
+	caughtUp time.Time // the start of the last catch-up that is through with it
 
 	auditing   bool      // for somebody who lists
 	askedAudit time.Time // when that last began

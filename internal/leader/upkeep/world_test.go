@@ -88,34 +88,28 @@ type world struct {
 
 const slots = 3
 
-// play runs a test in a bubble with a started service.
+// play runs a test in a bubble with a started service. Tests span months, and waking idle loops each minute takes most of
+// their time. So under -short those loops sleep for an hour, which also exposes a missing wake-up.
 func play(t *testing.T, test func(w *world)) {
-	t.Helper()
-	playAt(t, job.CurrentLevel, test)
-}
-
-// playAt is play at a feature level. Tests span months, and waking idle loops each minute takes most of their time.
-// So under -short those loops sleep for an hour, which also exposes a missing wake-up.
-func playAt(t *testing.T, level int32, test func(w *world)) {
 	t.Helper()
 	longestSleep := defaultIdle
 	if testing.Short() {
 		longestSleep = time.Hour
 	}
-	playWith(t, level, longestSleep, test)
+	playWith(t, longestSleep, test)
 }
 
 // playEveryRound is play for tests of what idle loops do or cost. It leaves out none of their rounds.
 func playEveryRound(t *testing.T, test func(w *world)) {
 	t.Helper()
-	playWith(t, job.CurrentLevel, defaultIdle, test)
+	playWith(t, defaultIdle, test)
 }
 
-func playWith(t *testing.T, level int32, longestSleep time.Duration, test func(w *world)) {
+func playWith(t *testing.T, longestSleep time.Duration, test func(w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
-			t: t, state: jobtest.FormedAt(level), changed: make(chan struct{}), slots: make(chan struct{}, slots), shortSlots: make(chan struct{}, slots),
+			t: t, state: jobtest.FormedAt(job.CurrentLevel), changed: make(chan struct{}), slots: make(chan struct{}, slots), shortSlots: make(chan struct{}, slots),
 			took: 20 * time.Second, longestSleep: longestSleep,
 			tables: map[string]*lance.Dataset{}, added: map[string]map[uint32]time.Time{}, stored: map[string][]time.Time{},
 		}

@@ -81,7 +81,7 @@ func (w *world) carryOut(rec *job.Record, before *lance.Dataset, end *job.Comple
 	code, done := end.Code, end.Work
 	var said job.WorkerOutcome
 	w.locked(func() {
-		if said = w.said; w.engine != nil && code == job.CodeNativeOK && w.state.Cluster().Level > 1 {
+		if said = w.said; w.engine != nil && code == job.CodeNativeOK {
 			if rec, end.Measurements = w.engine.do(rec, before); rec == nil {
 				code, end.Code, said = job.CodeResourceRejected, job.CodeResourceRejected, job.OutcomeRejected
 			}
@@ -91,9 +91,9 @@ func (w *world) carryOut(rec *job.Record, before *lance.Dataset, end *job.Comple
 		end.Work.Amount = cmp.Or(w.change(rec, before), done.Amount)
 	}
 	w.locked(func() {
-		if w.state.Cluster().Level > 1 && code == job.CodeNativeOK {
+		if code == job.CodeNativeOK {
 			end.Figures = figures(rec, before, done)
-		} else if w.state.Cluster().Level > 1 {
+		} else {
 			end.Outcome = said
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
@@ -84,9 +85,9 @@ func withoutTable(err error) error {
 // complete gives a REST catalog the root of its tables. A malformed one is refused before anything is sent.
 //
 // Releases have stored any URL as a root. Without a REST option, one that shows no namespace is still stored as it is.
-func complete(ctx context.Context, env source.Env, c *catalog.Catalog, level int32) error {
+func complete(ctx context.Context, env source.Env, c *catalog.Catalog) error {
 	next := c.Clone()
-	err := findRoot(ctx, env, next, level)
+	err := findRoot(ctx, env, next)
 	if err == nil {
 		*c = *next
 	} else if !c.HasRESTOptions() {
@@ -95,18 +96,18 @@ func complete(ctx context.Context, env source.Env, c *catalog.Catalog, level int
 	return err
 }
 
-func findRoot(ctx context.Context, env source.Env, c *catalog.Catalog, level int32) error {
-	if refusal := c.NormalizeREST(env.Catalogs(), level); refusal != nil {
+func findRoot(ctx context.Context, env source.Env, c *catalog.Catalog) error {
+	if refusal := c.NormalizeREST(env.Catalogs()); refusal != nil {
 		return refusal
 	}
 	if c.REST() == "" || c.Root != "" {
 		return nil
 	}
-	if refusal := c.NormalizeDynamoDB(level); refusal != nil {
+	if refusal := c.NormalizeDynamoDB(); refusal != nil {
 		return refusal
 	}
 	slices.SortFunc(c.Options, func(a, b catalog.Option) int { return strings.Compare(a.Key, b.Key) })
-	normal, refusal := c.Normalized(level)
+	normal, refusal := c.Normalized(job.CurrentLevel)
 	if refusal == nil {
 		refusal = catalog.Check(normal)
 	}
