@@ -9,17 +9,21 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // releasedNames are those of the schemas whose Go types are called otherwise. Generated clients have them as class names.
 var releasedNames = map[reflect.Type]string{
-	reflect.TypeFor[job.TableRecord]():    "Care",
-	reflect.TypeFor[job.MaintenanceDay](): "CareDay",
-	reflect.TypeFor[job.LatestJob]():      "CareJob",
-	reflect.TypeFor[job.PlannerStatus]():  "TableStatus",
-	reflect.TypeFor[rule.Index]():         "RuleIndex",
-	reflect.TypeFor[rule.Edit]():          "RuleEdit",
-	reflect.TypeFor[rule.Unprotected]():   "UnprotectedRule",
+	reflect.TypeFor[job.TableRecord]():       "Care",
+	reflect.TypeFor[job.MaintenanceDay]():    "CareDay",
+	reflect.TypeFor[job.LatestJob]():         "CareJob",
+	reflect.TypeFor[job.PlannerStatus]():     "TableStatus",
+	reflect.TypeFor[planner.TaskJSON]():      "Chore",
+	reflect.TypeFor[report.PlannedJobJSON](): "PlannedJob",
+	reflect.TypeFor[rule.Index]():            "RuleIndex",
+	reflect.TypeFor[rule.Edit]():             "RuleEdit",
+	reflect.TypeFor[rule.Unprotected]():      "UnprotectedRule",
 }
 
 func schemaName(t reflect.Type, hint string) string {

@@ -36,6 +36,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
 	"github.com/lancemaster/lancemaster/internal/leader/leases"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 	"github.com/lancemaster/lancemaster/internal/leader/webhook"
@@ -211,6 +213,8 @@ func document() huma.Config {
 	}
 	schemas := huma.NewMapRegistry("#/components/schemas/", schemaName)
 	schemas.RegisterTypeAlias(reflect.TypeFor[reason.Remark](), reflect.TypeFor[reason.Notice]())
+	schemas.RegisterTypeAlias(reflect.TypeFor[planner.Task](), reflect.TypeFor[planner.TaskJSON]())
+	schemas.RegisterTypeAlias(reflect.TypeFor[report.PlannedJob](), reflect.TypeFor[report.PlannedJobJSON]())
 	return huma.Config{
 		OpenAPI: &huma.OpenAPI{
 			OpenAPI: "3.1.0",

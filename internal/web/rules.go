@@ -238,7 +238,7 @@ func (v *visit) preview(changes rule.Edit, digest string) (*preview, error) {
 		return nil, err
 	}
 	for _, w := range p.Work {
-		if w.Stuck {
+		if w.State.Stopped() {
 			p.Stuck++
 		} else {
 			p.Jobs++

@@ -236,7 +236,7 @@ func (r *runner) deadTable(ctx context.Context, rules ruleSet, locator string) D
 	protecting := cmp.Or(rules.protecting(table), &rule.Rule{})
 	t := DeadTable{Table: table.Name, Keeps: protecting.Keeps(), Waits: forbids(protecting, mutation.Cleanup, r.Now())}
 	t.Protected = t.Waits != "" || protecting.KeepVersions != 0
-	if slices.ContainsFunc(table.Next, func(c planner.Chore) bool { return c.Why.Code == reason.FirstCleanup }) {
+	if slices.ContainsFunc(table.Next, func(c planner.Task) bool { return c.Why.Code == reason.FirstCleanup }) {
 		t.Waits = planner.FirstCleanupWaits
 	}
 	request := intake.Submission{Mutation: mutation.Cleanup, Table: locator, Options: job.Options{Reclaim: true, OlderThan: t.Keeps, OrphanAge: DefaultOrphanAge}}

@@ -255,10 +255,10 @@ func (l *Learner) report() error {
 	res.Log.Unreadable -= l.placed
 	l.adapt(&res.Plan)
 	for _, t := range only(l.tables, (*watchedTable).isSeen) {
-		var tasks []planner.Chore
+		var tasks []planner.Task
 		for _, w := range res.Plan.Work {
 			if w.Locator == t.content.Locator {
-				tasks = append(tasks, w.Chore)
+				tasks = append(tasks, w.Task)
 			}
 		}
 		t.seen.Ended = l.Wrapped

@@ -155,9 +155,12 @@ func TestGoldenRuns(t *testing.T) {
 		return left(report.Remainder{Warnings: []string{table + ": index vector_idx has recall " + recall + "; to have it rebuilt, add --recall 0.95"}})
 	}
 	task := func(refused bool, why reason.Reason) flow.RunResult {
-		c := planner.Chore{Mutation: mutation.Compact, Text: "compact 101 fragments", Refused: refused, At: times.MillisOf(time.Unix(1e9+7200, 0))}
+		c := planner.Task{Mutation: mutation.Compact, Text: "compact 101 fragments", At: times.MillisOf(time.Unix(1e9+7200, 0))}
 		c.WaitFor(why)
-		r := report.Remainder{Later: []report.PlannedJob{{Table: "local/items", Chore: c}}}
+		if refused {
+			c.State = planner.Retrying
+		}
+		r := report.Remainder{Later: []report.PlannedJob{{Table: "local/items", Task: c}}}
 		if refused {
 			r.Refused = r.Later
 		}

@@ -74,7 +74,7 @@ func forbids(rule *rule.Rule, do mutation.Kind, now time.Time) string {
 // SubmitDrops starts the jobs of apply --prune.
 func SubmitDrops(ctx context.Context, c *client.Client, plan report.Plan) error {
 	for _, w := range plan.Work {
-		if w.Mutation != mutation.Drop || w.Stuck {
+		if w.Mutation != mutation.Drop || w.State.Stopped() {
 			continue
 		}
 		s := intake.Submission{RequestID: client.NewRequestID(), Table: w.Locator, Mutation: mutation.Drop, IndexName: w.Index, IfExists: true}

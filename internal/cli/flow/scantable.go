@@ -37,7 +37,7 @@ type ScannedTable struct {
 	degree   float64    // of the worst problem
 	blocked  bool       // it gets no new index: it is damaged, or no type is safe for its application
 	rule     *rule.Rule // of the journal, or nil
-	refusals []planner.Chore
+	refusals []planner.Task
 
 	newerWriter readers.LanceVersion
 }
@@ -99,8 +99,8 @@ func examine(address string, found discover.Found, now time.Time) ScannedTable {
 }
 
 // cure returns the command that helps against a problem, or nil.
-func cure(table string, p health.Problem, tasks []planner.Chore, blocked bool) remedy.Command {
-	planned := slices.ContainsFunc(tasks, func(task planner.Chore) bool { return cures(task, p) && !task.Stuck })
+func cure(table string, p health.Problem, tasks []planner.Task, blocked bool) remedy.Command {
+	planned := slices.ContainsFunc(tasks, func(task planner.Task) bool { return cures(task, p) && !task.State.Stopped() })
 	switch {
 	case p.Cure == health.Repair:
 		return hint.RepairCommand(table)
@@ -115,7 +115,7 @@ func cure(table string, p health.Problem, tasks []planner.Chore, blocked bool) r
 }
 
 // cures reports whether a task is the one against a problem.
-func cures(task planner.Chore, p health.Problem) bool {
+func cures(task planner.Task, p health.Problem) bool {
 	if task.Mutation.Builds() {
 		return p.Column != "" && strings.EqualFold(lance.PlainPath(task.Column), p.Column)
 	}
@@ -123,8 +123,8 @@ func cures(task planner.Chore, p health.Problem) bool {
 }
 
 // refuse lists the tasks that are refused, and takes away the commands that would meet the same refusal.
-func (t *ScannedTable) refuse(tasks []planner.Chore) {
-	t.refusals = only(tasks, func(task planner.Chore) bool { return task.Refusal().Code != "" })
+func (t *ScannedTable) refuse(tasks []planner.Task) {
+	t.refusals = only(tasks, func(task planner.Task) bool { return task.Refusal().Code != "" })
 	t.Refused = nil
 	t.Notices = nil
 	for _, task := range t.refusals {
@@ -132,7 +132,7 @@ func (t *ScannedTable) refuse(tasks []planner.Chore) {
 		t.Notices = append(t.Notices, task.Refusal().For(t.Table).As(reason.Warning))
 	}
 	for i, p := range t.Problems {
-		possible := slices.ContainsFunc(tasks, func(task planner.Chore) bool { return cures(task, p.problem) && task.Refusal().Code == "" })
+		possible := slices.ContainsFunc(tasks, func(task planner.Task) bool { return cures(task, p.problem) && task.Refusal().Code == "" })
 		if !possible && t.isRefused(p.problem) {
 			t.Problems[i].Step = remedy.Step{}
 		}
@@ -140,7 +140,7 @@ func (t *ScannedTable) refuse(tasks []planner.Chore) {
 }
 
 func (t *ScannedTable) isRefused(p health.Problem) bool {
-	return slices.ContainsFunc(t.refusals, func(task planner.Chore) bool { return cures(task, p) })
+	return slices.ContainsFunc(t.refusals, func(task planner.Task) bool { return cures(task, p) })
 }
 
 // buildable returns the table's report without the unindexed columns whose build is refused.

@@ -29,7 +29,7 @@ func (c Call) IsPast() bool {
 }
 
 // Explain says of each call which columns it scans. r is the rule that follows, and tasks are those of the table under it.
-func (t *Table) Explain(r *rule.Rule, tasks []planner.Chore) {
+func (t *Table) Explain(r *rule.Rule, tasks []planner.Task) {
 	sortCalls(t.Calls)
 	t.noteMetrics(r, tasks)
 	for i := range t.Calls {
@@ -52,7 +52,7 @@ func (t *Table) Explain(r *rule.Rule, tasks []planner.Chore) {
 }
 
 // noteMetrics says where the searches do not show one metric.
-func (t *Table) noteMetrics(r *rule.Rule, tasks []planner.Chore) {
+func (t *Table) noteMetrics(r *rule.Rule, tasks []planner.Task) {
 	for _, c := range t.Calls {
 		var note string
 		switch metrics := r.UseOf(c.Column).Metrics; {
@@ -66,8 +66,8 @@ func (t *Table) noteMetrics(r *rule.Rule, tasks []planner.Chore) {
 				" Only a log from before the index was built shows their own", c.Column, t.reader)
 		case len(metrics) == 0:
 			note = fmt.Sprintf("searches of %s use the index's metric; the log does not show whether they set it, or get it by default", c.Column)
-		case slices.ContainsFunc(tasks, func(task planner.Chore) bool {
-			return t.path(task.Column) == c.Column && !task.Stuck && task.MetricSource.IsSent(task.Metric)
+		case slices.ContainsFunc(tasks, func(task planner.Task) bool {
+			return t.path(task.Column) == c.Column && !task.State.Stopped() && task.MetricSource.IsSent(task.Metric)
 		}):
 			note = fmt.Sprintf("with the new index on %s, searches without distance_type() will return %s distances", c.Column, metrics[0])
 		}
@@ -77,7 +77,7 @@ func (t *Table) noteMetrics(r *rule.Rule, tasks []planner.Chore) {
 	}
 }
 
-func (t *Table) explainCondition(c *Call, condition predicate.Condition, tasks []planner.Chore) {
+func (t *Table) explainCondition(c *Call, condition predicate.Condition, tasks []planner.Task) {
 	x, indexed := t.indexOn(condition.Column)
 	scan := Scan{Column: condition.Column}
 	switch {
@@ -106,7 +106,7 @@ const (
 )
 
 // planned says what the rule does about a column's index, or nothing.
-func (t *Table) planned(column string, tasks []planner.Chore) string {
+func (t *Table) planned(column string, tasks []planner.Task) string {
 	for _, task := range tasks {
 		switch {
 		case t.path(task.Column) != column:
@@ -123,9 +123,9 @@ func (t *Table) planned(column string, tasks []planner.Chore) string {
 	return ""
 }
 
-func (t *Table) unusedBySearch(c *Call, tasks []planner.Chore) Scan {
+func (t *Table) unusedBySearch(c *Call, tasks []planner.Task) Scan {
 	x, indexed := t.indexOn(c.Column)
-	isForOthers := func(task planner.Chore) bool {
+	isForOthers := func(task planner.Task) bool {
 		return t.path(task.Column) == c.Column && task.Waits == "" && task.Metric != "" && c.Metric != "" && task.Metric != c.Metric
 	}
 	switch why := t.planned(c.Column, tasks); {
@@ -139,7 +139,7 @@ func (t *Table) unusedBySearch(c *Call, tasks []planner.Chore) Scan {
 	return t.bypassed(c, c.Column, x)
 }
 
-func (t *Table) unusedByText(c *Call, column string, tasks []planner.Chore) Scan {
+func (t *Table) unusedByText(c *Call, column string, tasks []planner.Task) Scan {
 	why := t.planned(column, tasks)
 	if x, indexed := t.textIndexOn(column); indexed && why == "" {
 		return t.bypassed(c, column, x)

@@ -55,7 +55,7 @@ func TestAPlannedIndexIsAnnouncedWithItsMetric(t *testing.T) {
 	table.indexes = nil
 	r := rule.Rule{Learned: table.AddQueries(scan("cosine")).Learned}
 
-	table.Explain(&r, []planner.Chore{{Index: "vector_idx", Column: "vector", Metric: "cosine", MetricSource: indextype.MetricOfQueries}})
+	table.Explain(&r, []planner.Task{{Index: "vector_idx", Column: "vector", Metric: "cosine", MetricSource: indextype.MetricOfQueries}})
 
 	if why := table.Calls[0].Scans[0].Why; why != "vector_idx will be built, for the metric cosine" || len(table.Notes) != 1 || !strings.Contains(table.Notes[0], "will return cosine") {
 		t.Errorf("it scans since %q, with the notes %q", why, table.Notes)
@@ -67,7 +67,7 @@ func TestAPlannedIndexIsNotPromisedToSearchesOfAnotherMetric(t *testing.T) {
 	table.indexes = nil
 	r := rule.Rule{Learned: table.AddQueries(scan("cosine")).Learned}
 
-	table.Explain(&r, []planner.Chore{{Index: "vector_idx", Column: "vector", Metric: "dot"}})
+	table.Explain(&r, []planner.Task{{Index: "vector_idx", Column: "vector", Metric: "dot"}})
 
 	if why := table.Calls[0].Scans[0].Why; why != "vector_idx will be built, for the metric dot, so these searches will still scan" {
 		t.Errorf("it scans since %q", why)

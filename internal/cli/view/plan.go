@@ -41,7 +41,7 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 	forbiddenText(out, p.Forbidden, dryRun)
 	jobs := len(p.Work) + p.More
 	for _, w := range p.Work {
-		if w.Stuck {
+		if w.State.Stopped() {
 			jobs--
 		}
 	}
@@ -72,7 +72,7 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 		t.End()
 	}
 	out.More("", len(p.Work)+p.More-len(shown))
-	if slices.ContainsFunc(p.Work, func(w report.PlannedJob) bool { return !w.Stuck && w.MetricSource == indextype.MetricUnknown }) {
+	if slices.ContainsFunc(p.Work, func(w report.PlannedJob) bool { return !w.State.Stopped() && w.MetricSource == indextype.MetricUnknown }) {
 		out.Printf("note: an index goes unused if your queries use another metric; lancemaster learn finds out which one they use\n")
 	}
 	workWarningsText(out, p.Plan)
@@ -192,7 +192,7 @@ func plannedWork(w report.PlannedJob) string {
 	if w.Metric != "" && !strings.Contains(text, "metric="+w.Metric) {
 		text += ", for " + w.Metric + " " + w.MetricSource.Words()
 	}
-	if w.Refused && w.Why.Code != "" {
+	if w.State.IsRefusal() && w.Why.Code != "" {
 		text += "; this waits because " + inOneLine(w.Why)
 	} else if w.Waits != "" {
 		text += "; this waits because " + w.Waits

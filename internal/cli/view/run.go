@@ -218,7 +218,7 @@ func lossNotice(subject string, repair api.Job) output.Notice {
 func laterNotice(out *output.Page, task report.PlannedJob) output.Notice {
 	why := task.Why.For(task.Table).Or(reason.Reason{Detail: cmp.Or(task.Waits, task.Reason)})
 	what := strings.TrimSpace(strings.ToLower(task.Mutation.String()) + " " + task.Index)
-	if task.Refused {
+	if task.State.IsRefusal() {
 		return output.Notice{Label: output.Refused, Subject: task.Table + ": " + what, Reason: why}
 	}
 	if task.Declined() {
@@ -227,7 +227,7 @@ func laterNotice(out *output.Page, task report.PlannedJob) output.Notice {
 	if why.Code != reason.TableBusy {
 		why.Step = remedy.Step{}
 	}
-	if why.Code == reason.TooFewRows || why.Code == reason.JobUndone || task.Optional && task.Stuck { // it may wait for ever, and that is fine
+	if why.Code == reason.TooFewRows || why.Code == reason.JobUndone || task.Optional && task.State.Stopped() { // it may wait for ever, and that is fine
 		return output.Notice{Label: output.Note, Subject: task.Table + ", " + task.Index, Reason: why}
 	}
 	if out.Wide {
@@ -236,7 +236,7 @@ func laterNotice(out *output.Page, task report.PlannedJob) output.Notice {
 	} else if !task.AwaitsHold() { // whose detail names the holder
 		why.Detail = cmp.Or(why.Message, why.Detail)
 	}
-	if !task.Stuck && task.At.Time().After(out.Now) {
+	if !task.State.Stopped() && task.At.Time().After(out.Now) {
 		what += " in " + out.Age(task.At)
 	}
 	return output.Notice{Label: output.Deferred, Subject: task.Table + ": " + what, Reason: why}
@@ -250,7 +250,7 @@ func runSummary(res *flow.RunResult) string {
 	case len(res.Jobs)+len(res.Attention) == 0 && res.Finished && !slices.ContainsFunc(res.Later, func(w report.PlannedJob) bool { return !w.Optional }):
 		did = "nothing was due"
 	}
-	if res.Finished && slices.ContainsFunc(res.Later, func(w report.PlannedJob) bool { return !w.Refused && !w.Optional }) {
+	if res.Finished && slices.ContainsFunc(res.Later, func(w report.PlannedJob) bool { return !w.State.IsRefusal() && !w.Optional }) {
 		did += ", some work deferred"
 	}
 	if len(res.Refused) > 0 {

@@ -280,8 +280,8 @@ func verifiedText(out *output.Page, v report.TableHealth) string {
 // nextLines says what will be done for a table, or why nothing is.
 func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 	for i, n := range v.Next {
-		if n.Refused { // a finding says why
-			if !n.Stuck && n.At.Time().After(out.Now) {
+		if n.State.IsRefusal() { // a finding says why
+			if !n.State.Stopped() && n.At.Time().After(out.Now) {
 				c.Addf("next", "%s; it is tried again in %s", n.Text, out.Age(n.At))
 			}
 			continue

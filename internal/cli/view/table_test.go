@@ -21,7 +21,7 @@ func TestTableShowDoesNotAdviseItself(t *testing.T) {
 				{Severity: report.SeverityAttention, Reason: why}, {Severity: report.SeverityDegraded, Reason: why, Refused: true},
 				{Severity: report.SeverityWarning, Reason: why},
 			},
-			Next: []planner.Chore{{Why: why, Waits: why.Line()}, {Why: why, Refused: true}},
+			Next: []planner.Task{{Why: why, Waits: why.Line()}, {Why: why, State: planner.Retrying}},
 		})
 		if page := out.String(); strings.Count(page, string(code)) != 4 || strings.Contains(page, "table show") {
 			t.Errorf("the page is:\n%s", page)

@@ -79,8 +79,8 @@ func (p *planner) mayHaveStaleWords(x health.IndexHealth) bool {
 }
 
 // dropStaleWords returns the optimize that makes sure of that.
-func (p *planner) dropStaleWords(x health.IndexHealth) Chore {
-	c := Chore{
+func (p *planner) dropStaleWords(x health.IndexHealth) Task {
+	c := Task{
 		Mutation: mutation.Optimize, Index: x.Name, At: times.MillisOf(p.Now), Text: "look for stale words in " + x.Name,
 		Reason: "an older segment may have words that its rows no longer have",
 	}

@@ -61,7 +61,7 @@ func TestATextIndexIsLookedAtOnceAfterItsNewestSegment(t *testing.T) {
 
 		tasks := For(in).Tasks
 
-		if got := slices.ContainsFunc(tasks, func(c Chore) bool { return c.Mutation == mutation.Optimize && c.Due(in.Now) }); got != c.want {
+		if got := slices.ContainsFunc(tasks, func(c Task) bool { return c.Mutation == mutation.Optimize && c.Due(in.Now) }); got != c.want {
 			t.Errorf("%s: %+v", name, tasks)
 		}
 	}
@@ -85,9 +85,9 @@ func TestAnIndexThatHasKeptItsNewRowsOut(t *testing.T) {
 
 		tasks := For(in).Tasks
 
-		rebuilds := slices.ContainsFunc(tasks, func(c Chore) bool { return c.Mutation == mutation.Replace && c.Due(in.Now) })
-		waits := slices.ContainsFunc(tasks, func(c Chore) bool {
-			return c.Mutation == mutation.Optimize && c.Refused && c.At.Time().Equal(tried.Add(job.LongestBackoff))
+		rebuilds := slices.ContainsFunc(tasks, func(c Task) bool { return c.Mutation == mutation.Replace && c.Due(in.Now) })
+		waits := slices.ContainsFunc(tasks, func(c Task) bool {
+			return c.Mutation == mutation.Optimize && c.State.IsRefusal() && c.At.Time().Equal(tried.Add(job.LongestBackoff))
 		})
 		if rebuilds != (target != 0) || !waits {
 			t.Errorf("with the target %g: %+v", target, tasks)
@@ -129,7 +129,7 @@ func TestFragmentsThatCannotBeRewrittenKeepTheirWorkersAdvice(t *testing.T) {
 
 		tasks := For(in).Tasks
 
-		if !slices.ContainsFunc(tasks, func(c Chore) bool { return c.Refused && strings.HasPrefix(c.Why.Next, want) }) {
+		if !slices.ContainsFunc(tasks, func(c Task) bool { return c.State.IsRefusal() && strings.HasPrefix(c.Why.Next, want) }) {
 			t.Errorf("after the advice %q: %+v", given, tasks)
 		}
 	}

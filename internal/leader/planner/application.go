@@ -32,23 +32,23 @@ func (p *planner) needsExact(column string) bool {
 }
 
 // metricOf returns the metric for one of the table's indexes, or for one that it is to get.
-func (p *planner) metricOf(column, index string) MetricChoice {
-	x := askedFor(p.Rule, column, index)
+func (t *table) metricOf(column, index string) MetricChoice {
+	x := askedFor(t.Rule, column, index)
 	x.Column = column
-	if _, there := p.health(index); there {
+	if _, there := t.health(index); there {
 		x.Name = index
 	}
-	return MetricEvidence{Manifest: p.Manifest, Rule: p.Rule, Status: p.status, Reader: p.reader}.Choose(x)
+	return MetricEvidence{Manifest: t.Manifest, Rule: t.Rule, Status: t.status, Reader: t.reader}.Choose(x)
 }
 
 // withMetric gives an index of the rule the metric that the queries are known to send. Any other is inherited, or the default.
-func (p *planner) withMetric(x rule.Index) rule.Index {
-	choice := p.metricOf(x.Column, x.IndexName())
+func (t *table) withMetric(x rule.Index) rule.Index {
+	choice := t.metricOf(x.Column, x.IndexName())
 	sent := choice.Source == indextype.MetricOfQueries || choice.Source == indextype.MetricOfApplication
 	if !sent || choice.Metric == "" || sets(x.Set, indextype.Metric) {
 		return x
 	}
-	if m, found := seek(x, p.Manifest, map[string]bool{}); found { // a search would not use a second index on the column
+	if m, found := seek(x, t.Manifest, map[string]bool{}); found { // a search would not use a second index on the column
 		x.Name = m.index.Name
 	}
 	x.Set = append(slices.Clip(x.Set), indextype.Metric+"="+choice.Metric)
@@ -56,24 +56,24 @@ func (p *planner) withMetric(x rule.Index) rule.Index {
 }
 
 // changesScores says why a new index could give the application distances that it has not asked for, or nothing.
-func (p *planner) changesScores(x rule.Index) reason.Reason {
-	switch choice := p.metricOf(x.Column, x.Name); {
-	case choice.Source == indextype.MetricOfQueries && choice.Metric == "" && len(p.Rule.UseOf(x.Column).Metrics) == 1:
-		why := reason.MetricUnknown.With(p.observedMetrics(x.Column) + ", and an index of multivectors would give them cosine")
-		return why.Then(remedy.Run("to accept that, run", p.metricCommand(x.Column, string(lance.Cosine))))
+func (t *table) changesScores(x rule.Index) reason.Reason {
+	switch choice := t.metricOf(x.Column, x.Name); {
+	case choice.Source == indextype.MetricOfQueries && choice.Metric == "" && len(t.Rule.UseOf(x.Column).Metrics) == 1:
+		why := reason.MetricUnknown.With(t.observedMetrics(x.Column) + ", and an index of multivectors would give them cosine")
+		return why.Then(remedy.Run("to accept that, run", t.metricCommand(x.Column, string(lance.Cosine))))
 	case choice.Source == indextype.MetricOfQueries && choice.Metric == "":
-		why := reason.MetricUnknown.With(p.observedMetrics(x.Column) + ", so any index would change the distances that some of them return")
-		return why.Then(p.sameMetric(x.Column))
-	case choice.Source == indextype.MetricUnknown && p.reader.IgnoresMetric() && !sets(x.Set, indextype.Metric):
-		return reason.MetricUnknown.With(p.ignoresMetric()).Then(remedy.Do(findMetric))
+		why := reason.MetricUnknown.With(t.observedMetrics(x.Column) + ", so any index would change the distances that some of them return")
+		return why.Then(t.sameMetric(x.Column))
+	case choice.Source == indextype.MetricUnknown && t.reader.IgnoresMetric() && !sets(x.Set, indextype.Metric):
+		return reason.MetricUnknown.With(t.ignoresMetric()).Then(remedy.Do(findMetric))
 	}
 	return reason.Reason{}
 }
 
 const findMetric = "find the metric with lancemaster learn, or give the rule --metric cosine if your queries use cosine, or --metric l2 if they set no metric"
 
-func (p *planner) ignoresMetric() string {
-	return p.reader.String() + " ignores the metric of a query once the column has an index, and returns distances in the index's metric"
+func (t *table) ignoresMetric() string {
+	return t.reader.String() + " ignores the metric of a query once the column has an index, and returns distances in the index's metric"
 }
 
 // metricWarnings names the indexes that are, or may be, for another metric than the application sends, and that stay.
@@ -109,12 +109,12 @@ func (p *planner) otherMetric(st job.IndexStatus) reason.Reason {
 }
 
 // sentMetrics returns whose queries on a column are known to name which metrics.
-func (p *planner) sentMetrics(column string) (sender string, metrics []string) {
-	if observed := p.Rule.UseOf(column).Metrics; len(observed) > 0 {
+func (t *table) sentMetrics(column string) (sender string, metrics []string) {
+	if observed := t.Rule.UseOf(column).Metrics; len(observed) > 0 {
 		return "the observed queries", observed
 	}
-	if sent := p.app.MetricOn(column); sent != application.NoMetric && sent != application.UnknownMetric {
-		return "the queries of " + p.app.Name, []string{sent}
+	if sent := t.app.MetricOn(column); sent != application.NoMetric && sent != application.UnknownMetric {
+		return "the queries of " + t.app.Name, []string{sent}
 	}
 	return "", nil
 }

@@ -17,12 +17,12 @@ const manyRows = 10_000_000
 
 // build creates the indexes that the rule asks for, and rebuilds those that optimize does not help. One that the rule does
 // not name is rebuilt only for the goal that it was built with, or for wrong rows.
-func (p *planner) build() (list []Chore) {
+func (p *planner) build() (list []Task) {
 	for _, m := range p.missing {
 		list = append(list, p.create(m))
 	}
-	add := func(c Chore, needed bool) {
-		if needed && !slices.ContainsFunc(list, func(o Chore) bool { return o.Index == c.Index }) {
+	add := func(c Task, needed bool) {
+		if needed && !slices.ContainsFunc(list, func(o Task) bool { return o.Index == c.Index }) {
 			list = append(list, c)
 		}
 	}
@@ -40,7 +40,7 @@ func (p *planner) build() (list []Chore) {
 }
 
 // describe adds the column of a build, and its metric with the evidence for it.
-func (p *planner) describe(c *Chore) {
+func (p *planner) describe(c *Task) {
 	choice := p.metricOf(c.build.Column, c.Index)
 	c.Column = c.build.Column
 	c.Metric = choice.Metric
@@ -48,11 +48,11 @@ func (p *planner) describe(c *Chore) {
 	c.against = p.contradicted(c.Column, choice)
 }
 
-func (p *planner) create(m missing) Chore {
+func (p *planner) create(m missing) Task {
 	name := m.index.Name
-	c := Chore{
+	c := Task{
 		Mutation: mutation.Create, Index: name, Text: fmt.Sprintf("create index %s on %s", name, m.index.Column),
-		Reason: "the rule asks for an index on " + m.index.Column, Stuck: m.waits.Code != "", Wrong: m.wrong, Refused: m.refused,
+		Reason: "the rule asks for an index on " + m.index.Column, State: m.state,
 		Rows: max(p.report.Rows, 0), build: &m.index, kind: m.kind,
 	}
 	c.WaitFor(m.waits)
@@ -75,10 +75,10 @@ func (p *planner) create(m missing) Chore {
 }
 
 // rebuild returns the task for an index that optimize does not help. kept says that its quality is the rule's concern.
-func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
+func (p *planner) rebuild(want rule.Index, kept bool) (c Task, needed bool) {
 	x, there := p.health(want.IndexName())
 	st, rows := p.index(x.Name), p.report.Rows
-	c = Chore{Mutation: mutation.Replace, Index: x.Name, Rows: max(rows, 0), build: new(p.aimed(want))}
+	c = Task{Mutation: mutation.Replace, Index: x.Name, Rows: max(rows, 0), build: new(p.aimed(want))}
 	var short string
 	q := p.quality(x.Name)
 	switch {
@@ -117,7 +117,7 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
 }
 
 // rebuilds reports whether one of the builds is about to replace an index.
-func (p *planner) rebuilds(builds []Chore, index string) bool {
+func (p *planner) rebuilds(builds []Task, index string) bool {
 	return p.Rule.Allows(mutation.Replace) && !p.rejected(mutation.Replace, index) &&
-		slices.ContainsFunc(builds, func(c Chore) bool { return c.Index == index && !c.Stuck })
+		slices.ContainsFunc(builds, func(c Task) bool { return c.Index == index && !c.State.Stopped() })
 }

@@ -22,7 +22,7 @@ const (
 )
 
 // waitForQuiet puts off a compaction of just the fragments that the last one has left to other writers.
-func (p *planner) waitForQuiet(c *Chore) {
+func (p *planner) waitForQuiet(c *Task) {
 	last, interval := p.status.Compaction, p.Settings.UpkeepInterval
 	if p.worseThan(last.Left) || last.Busy == "" {
 		return
@@ -33,7 +33,7 @@ func (p *planner) waitForQuiet(c *Chore) {
 }
 
 // waitAfterLosses puts a compaction off while the files of earlier ones that lost are still there.
-func (p *planner) waitAfterLosses(c *Chore) {
+func (p *planner) waitAfterLosses(c *Task) {
 	wasted, interval := p.wasted(), p.Settings.UpkeepInterval
 	if wasted == 0 {
 		return
@@ -54,18 +54,18 @@ func (p *planner) waitAfterLosses(c *Chore) {
 }
 
 // wasted returns how many bytes of lost commits the table may still have.
-func (p *planner) wasted() int64 {
-	recent := p.Record.Wasted(times.MillisOf(p.Now.Add(-liveness.OrphanAge)))
-	return min(recent, p.status.Compaction.Wasted)
+func (t *table) wasted() int64 {
+	recent := t.Record.Wasted(times.MillisOf(t.Now.Add(-liveness.OrphanAge)))
+	return min(recent, t.status.Compaction.Wasted)
 }
 
 // observeWaste forgets the files of lost commits that have expired, or that a later listing has not found.
-func (p *planner) observeWaste(c *job.CompactionStatus) {
-	c.Wasted = min(c.Wasted, p.wasted())
-	if p.Audited.After(c.WastedAt.Time()) && !p.Loss.Partial {
-		unexplained := p.Loss.Unused
-		for _, charge := range p.status.Charges {
-			if charge.Last.Time().Before(p.Audited) { // old versions have these files
+func (t *table) observeWaste(c *job.CompactionStatus) {
+	c.Wasted = min(c.Wasted, t.wasted())
+	if t.Audited.After(c.WastedAt.Time()) && !t.Loss.Partial {
+		unexplained := t.Loss.Unused
+		for _, charge := range t.status.Charges {
+			if charge.Last.Time().Before(t.Audited) { // old versions have these files
 				unexplained -= charge.Replaced
 			}
 		}

@@ -31,11 +31,11 @@ func TestALastingErrorNeedsAttentionAtOnce(t *testing.T) {
 		})
 
 		for _, task := range plan.Tasks {
-			if task.Wrong != (want && task.Mutation == mutation.Compact) {
+			if task.State.NeedsPerson() != (want && task.Mutation == mutation.Compact) {
 				t.Errorf("after %s: %+v", code, task)
 			}
 		}
-		if !slices.ContainsFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == mutation.Compact }) {
+		if !slices.ContainsFunc(plan.Tasks, func(c Task) bool { return c.Mutation == mutation.Compact }) {
 			t.Errorf("after %s, no compaction is planned: %+v", code, plan.Tasks)
 		}
 	}
@@ -59,8 +59,8 @@ func TestAPostponedCompactionSitsOutNoLongBackoff(t *testing.T) {
 			Settings: settings, Now: now,
 		})
 
-		i := slices.IndexFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == mutation.Compact })
-		if i < 0 || plan.Tasks[i].At.Time().Sub(now) != want || plan.Tasks[i].Wrong {
+		i := slices.IndexFunc(plan.Tasks, func(c Task) bool { return c.Mutation == mutation.Compact })
+		if i < 0 || plan.Tasks[i].At.Time().Sub(now) != want || plan.Tasks[i].State.NeedsPerson() {
 			t.Errorf("after %s: %+v, want a compaction in %v", code, plan.Tasks, want)
 		}
 	}

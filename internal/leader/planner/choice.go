@@ -28,8 +28,8 @@ const (
 )
 
 // mayChoose reports whether a type is safe to build and to maintain for the table's application.
-func (p *planner) mayChoose(t indextype.Type, features ...string) bool {
-	return slices.Concat(p.Manifest.Features(), features, readers.Features{readers.Chosen}).Check(p.reader, mutation.Create, t) == nil
+func (t *table) mayChoose(kind indextype.Type, features ...string) bool {
+	return slices.Concat(t.Manifest.Features(), features, readers.Features{readers.Chosen}).Check(t.reader, mutation.Create, kind) == nil
 }
 
 // mayIndex reports whether some type of vector index is safe: for one of the columns without an index, if there are any.
@@ -41,15 +41,15 @@ func (p *planner) mayIndex() bool {
 }
 
 // choosesNew reports whether the task creates an index whose type is left to the worker.
-func (c *Chore) choosesNew() bool { return c.Mutation == mutation.Create && c.leavesChoice() }
+func (c *Task) choosesNew() bool { return c.Mutation == mutation.Create && c.leavesChoice() }
 
 // noTypeIsSafe reports whether a worker has refused such a task for the application's sake. Only it sees NULLs and partial upserts.
-func (c *Chore) noTypeIsSafe(b job.Backoff) bool {
+func (c *Task) noTypeIsSafe(b job.Backoff) bool {
 	return c.choosesNew() && b.Code == reason.ReaderTooOld
 }
 
 // optimizesBloomFilter reports whether the task is for a type that releases up to 0.5.0 chose for older applications.
-func (p *planner) optimizesBloomFilter(c *Chore) bool {
+func (p *planner) optimizesBloomFilter(c *Task) bool {
 	x, _ := p.health(c.Index)
 	return c.Mutation == mutation.Optimize && p.typeOf(x) == indextype.BloomFilter
 }

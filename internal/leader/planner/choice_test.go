@@ -72,7 +72,7 @@ func TestWhenAnIndexIsChosenAgain(t *testing.T) {
 			}},
 			Settings: job.NewLive().Settings(), Now: now,
 		})
-		if slices.ContainsFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == mutation.Replace && c.Due(now) }) != c.again {
+		if slices.ContainsFunc(plan.Tasks, func(c Task) bool { return c.Mutation == mutation.Replace && c.Due(now) }) != c.again {
 			t.Errorf("%s: the tasks are %+v", name, plan.Tasks)
 		}
 	}
@@ -136,8 +136,8 @@ func TestWithoutASafeScalarIndexATableIsOnlyDegraded(t *testing.T) {
 			Status:   &job.PlannerStatus{Backoffs: c.backoffs},
 			Settings: job.NewLive().Settings(), Now: now,
 		})
-		left := slices.DeleteFunc(plan.Tasks, func(c Chore) bool { return !c.Refused })
-		if len(left) != 1 || left[0].Wrong || !strings.Contains(left[0].Waits, c.says) {
+		left := slices.DeleteFunc(plan.Tasks, func(c Task) bool { return !c.State.IsRefusal() })
+		if len(left) != 1 || left[0].State.NeedsPerson() || !strings.Contains(left[0].Waits, c.says) {
 			t.Errorf("%s: the refused tasks are %+v", name, left)
 		}
 	}
@@ -163,8 +163,8 @@ func TestAnIndexThatAwaitsAnUpgradeIsNotTriedInEachRun(t *testing.T) {
 		},
 		Settings: job.NewLive().Settings(), Now: now, Evidence: Evidence{CatchUp: now},
 	})
-	left := slices.DeleteFunc(plan.Tasks, func(c Chore) bool { return c.Mutation != mutation.Optimize })
-	if len(left) != 1 || left[0].Due(now) || left[0].Wrong || !left[0].Refused || left[0].Why.Code != reason.ExposesBug {
+	left := slices.DeleteFunc(plan.Tasks, func(c Task) bool { return c.Mutation != mutation.Optimize })
+	if len(left) != 1 || left[0].Due(now) || left[0].State.NeedsPerson() || !left[0].State.IsRefusal() || left[0].Why.Code != reason.ExposesBug {
 		t.Errorf("the optimizes are %+v", left)
 	}
 }

@@ -49,7 +49,7 @@ func (p *planner) unchosenRetention() times.Duration {
 }
 
 // cleanup removes old versions at least once a day, if there can be some. It is overdue when it has missed a turn.
-func (p *planner) cleanup() (list []Chore, overdue bool) {
+func (p *planner) cleanup() (list []Task, overdue bool) {
 	keep := p.retention()
 	last := p.last(mutation.Cleanup)
 	cleaned := cmp.Or(p.status.CleanedBefore.Time(), last.Add(-time.Duration(keep)))
@@ -64,7 +64,7 @@ func (p *planner) cleanup() (list []Chore, overdue bool) {
 		return p.orphans(keep), false
 	}
 	turn, every := rule.CleanupTurn(keep), rule.CleanupEvery(keep)
-	c := Chore{
+	c := Task{
 		Mutation: mutation.Cleanup, Text: "remove versions older than " + keep.InDays(), Reason: p.keeper() + " keeps versions for " + keep.InDays(),
 		Options: job.Options{OlderThan: keep},
 	}
@@ -79,21 +79,21 @@ func (p *planner) cleanup() (list []Chore, overdue bool) {
 		c.At = times.MillisOf(p.FirstWritten.Add(time.Duration(keep)))
 	}
 	p.delayFirst(&c)
-	return []Chore{c}, c.At != 0 && p.Now.Sub(c.At.Time()) > every
+	return []Task{c}, c.At != 0 && p.Now.Sub(c.At.Time()) > every
 }
 
 // searchesPerTurn is how often the cleanups of a large catalog share a search for clones.
 const searchesPerTurn = 6
 
 // inSteps lets a cleanup leave its files to a second job, and plans that one if the last cleanup has done so.
-func (p *planner) inSteps(cleanups []Chore) []Chore {
+func (p *planner) inSteps(cleanups []Task) []Task {
 	if p.status.RetiredAt == 0 || !p.Rule.Allows(mutation.Cleanup) {
 		for i := range cleanups {
 			cleanups[i].Options.Step = job.StepVersions
 		}
 		return cleanups
 	}
-	c := Chore{
+	c := Task{
 		Mutation: mutation.Cleanup, Text: "delete the files of removed versions", Reason: "the last cleanup has left them for a search for clones",
 		At: times.MillisOf(p.nextSearch()), Rows: -1, // after the other tables have retired theirs
 	}
@@ -102,7 +102,7 @@ func (p *planner) inSteps(cleanups []Chore) []Chore {
 	}
 	c.Options.OlderThan = p.retention()
 	c.Options.Step = job.StepFiles
-	return []Chore{c}
+	return []Task{c}
 }
 
 // nextSearch is the same moment for all tables of a rule, or an earlier one if that would miss a run or the rule's hours.
@@ -122,21 +122,21 @@ func (p *planner) nextSearch() time.Time {
 }
 
 // orphans is the cleanup of a table that has no version to remove, but files that have expired since its last one.
-func (p *planner) orphans(keep times.Duration) []Chore {
+func (p *planner) orphans(keep times.Duration) []Task {
 	expired := p.Loss.UnusedAt.Add(max(time.Duration(keep), liveness.OrphanAge))
 	if p.Loss.UnusedAt.IsZero() || expired.After(p.Now) || p.last(mutation.Cleanup).After(expired) {
 		return nil
 	}
-	c := Chore{
+	c := Task{
 		Mutation: mutation.Cleanup, Text: "remove files that no version needs", Reason: "the table has files of failed writes", Options: job.Options{OlderThan: keep},
 	}
 	p.delayFirst(&c)
-	return []Chore{c}
+	return []Task{c}
 }
 
 // FirstCleanupWaits is why a cleanup with the default retention is not due on a table's first day.
 const FirstCleanupWaits = "a table's first cleanup waits a day"
 
-func (p *planner) delayFirst(c *Chore) {
+func (p *planner) delayFirst(c *Task) {
 	c.notBefore(p.Record.CleanupFrom(p.given, times.MillisOf(cmp.Or(p.Retained, p.Now))).Time(), reason.FirstCleanup.With(FirstCleanupWaits))
 }

@@ -24,7 +24,7 @@ func TestCleanupsKeepPaceWithTheRetention(t *testing.T) {
 			Evidence: Evidence{CatchUp: catchUp},
 			Settings: job.NewLive().Settings(), Now: now,
 		})
-		return slices.ContainsFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == mutation.Cleanup && c.Due(now) })
+		return slices.ContainsFunc(plan.Tasks, func(c Task) bool { return c.Mutation == mutation.Cleanup && c.Due(now) })
 	}
 	for _, c := range []struct{ keep, underUp, underRun time.Duration }{
 		{30 * day, day, day / 2},
@@ -92,7 +92,7 @@ func TestTheLongerRetentionCountsUnlessTheRuleSetsOne(t *testing.T) {
 			Settings: job.NewLive().Settings(), Now: now,
 		})
 
-		i := slices.IndexFunc(plan.Tasks, func(task Chore) bool { return task.Mutation == mutation.Cleanup })
+		i := slices.IndexFunc(plan.Tasks, func(task Task) bool { return task.Mutation == mutation.Cleanup })
 		if i < 0 || plan.Tasks[i].Options.OlderThan != c.want || len(plan.Warnings) > 0 != c.warns {
 			t.Errorf("%s: the plan has %+v and the warnings %v", name, plan.Tasks, plan.Warnings)
 		} else if waits := plan.Tasks[i].Why.Code == reason.FirstCleanup; waits != c.rule.DefaultRetention() {

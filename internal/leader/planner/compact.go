@@ -17,34 +17,34 @@ import (
 // worthAllRoom is the share of deleted rows from which a rewrite may take all that is left of the space budget.
 const worthAllRoom = 0.5
 
-func (p *planner) fragments() job.Fragments {
-	return job.Fragments{Small: int32(p.report.SmallFragments), ManyDeleted: int32(p.report.WornFragments)} //nolint:gosec // a manifest's are bounded
+func (t *table) fragments() job.Fragments {
+	return job.Fragments{Small: int32(t.report.SmallFragments), ManyDeleted: int32(t.report.WornFragments)} //nolint:gosec // a manifest's are bounded
 }
 
 // worseThan reports whether the fragments beyond these are worth a compaction.
-func (p *planner) worseThan(f job.Fragments) bool {
-	now := p.fragments()
-	return !p.report.Tiered && now.Small-f.Small >= health.SmallFragments || now.ManyDeleted > f.ManyDeleted
+func (t *table) worseThan(f job.Fragments) bool {
+	now := t.fragments()
+	return !t.report.Tiered && now.Small-f.Small >= health.SmallFragments || now.ManyDeleted > f.ManyDeleted
 }
 
 // compact returns the compaction that the table needs. While there is none, or it waits, small fragments are merged.
-func (p *planner) compact(builds, optimizes []Chore) []Chore {
+func (p *planner) compact(builds, optimizes []Task) []Task {
 	needed := p.neededCompaction(builds)
-	if len(needed) > 0 && (needed[0].Stuck || needed[0].Due(p.Now) || needed[0].Why.Code != reason.SpaceBudget) {
+	if len(needed) > 0 && (needed[0].State.Stopped() || needed[0].Due(p.Now) || needed[0].Why.Code != reason.SpaceBudget) {
 		return needed
 	}
 	if merge, pays := p.mergeFragments(builds, optimizes); pays && p.isFree(merge) && (len(needed) == 0 || merge.At < needed[0].At) {
-		return []Chore{merge}
+		return []Task{merge}
 	}
 	return needed
 }
 
-func (p *planner) neededCompaction(builds []Chore) []Chore {
+func (p *planner) neededCompaction(builds []Task) []Task {
 	small, manyDeleted := p.report.SmallFragments, p.report.WornFragments
 	if !p.worseThan(job.Fragments{}) {
 		return nil
 	}
-	c := Chore{
+	c := Task{
 		Mutation: mutation.Compact, At: times.MillisOf(p.paced(p.last(mutation.Compact), p.interval())),
 		Text: "compact " + counted(small, "small fragment"), Reason: fmt.Sprintf("the table has %d small fragments, and the limit is %d", small, health.SmallFragments),
 	}
@@ -55,8 +55,9 @@ func (p *planner) neededCompaction(builds []Chore) []Chore {
 		c.Text = "compact " + counted(manyDeleted, "fragment") + " with many deleted rows"
 		c.Reason = fmt.Sprintf("over %.0f %% of the rows are deleted in %s", 100*health.DeletedShare, counted(manyDeleted, "fragment"))
 	}
-	if p.stopFutile(&c); c.Stuck {
-		return []Chore{c}
+	p.stopFutile(&c)
+	if c.State.Stopped() {
+		return []Task{c}
 	}
 	p.waitForQuiet(&c)
 	p.waitAfterLosses(&c)
@@ -66,7 +67,7 @@ func (p *planner) neededCompaction(builds []Chore) []Chore {
 	// A busy table always has small fragments, so a large one that waited for those would never get its turn.
 	all := health.NextCompaction(p.Manifest, health.Policy{Floor: p.floor, Spared: c.spared, AllWorn: true})
 	c.Options.Routine.AllWorn = all == next || !p.roomToCompact(all, p.gainOfWorn()).After(p.Now)
-	return []Chore{c}
+	return []Task{c}
 }
 
 // gainOfWorn returns the share of the room that a rewrite for deleted rows may take.
@@ -76,7 +77,7 @@ func (p *planner) gainOfWorn() float64 {
 
 // sparedIndexes returns those that a compaction must not rewrite, if it has work outside of them. It waits for one that is
 // about to be rebuilt as a safe type.
-func (p *planner) sparedIndexes(builds []Chore) (names []string) {
+func (p *planner) sparedIndexes(builds []Task) (names []string) {
 	for _, x := range p.report.Indexes {
 		if p.Manifest.Features().CompactsAround(p.reader, p.typeOf(x)) && (!p.needsOtherType(x) || !p.rebuilds(builds, x.Name)) {
 			names = append(names, x.Name)
@@ -107,7 +108,7 @@ func (p *planner) isPartitioning(problem health.Problem) bool {
 }
 
 // stopFutile stops a compaction that would achieve nothing. It stays in the plan, so that reports can say why.
-func (p *planner) stopFutile(c *Chore) {
+func (p *planner) stopFutile(c *Task) {
 	next := remedy.Do("write the table again with larger fragments, or give the rule --never compact")
 	switch last := p.status.Compaction; {
 	case p.report.Rows == indextype.RowsUnknown:

@@ -36,10 +36,10 @@ func mayBeWhole(st job.IntegrityStatus) bool {
 
 // filesAreBack reports whether a listing has found the files that the last verification missed. The master need not have
 // seen them go: nothing polls a folder between two runs.
-func (p *planner) filesAreBack(symptom string) bool {
-	st := p.status.Integrity
+func (t *table) filesAreBack(symptom string) bool {
+	st := t.status.Integrity
 	missed := st.Last.Damage != nil && st.Last.Damage.Missing && st.Doubt.Since == 0
-	return missed && symptom == "" && !p.Loss.Partial && p.Audited.After(st.Last.At.Time())
+	return missed && symptom == "" && !t.Loss.Partial && t.Audited.After(st.Last.At.Time())
 }
 
 // damage says what the last verification found and what to do, or nothing.

@@ -15,11 +15,11 @@ import (
 )
 
 // remembered returns the index that has answered to a rule's and is gone, as after an overwrite.
-func (p *planner) remembered(x rule.Index) (was job.IndexStatus, found bool) {
-	for _, st := range p.status.Indexes {
-		_, there := p.health(st.Name)
-		taken := slices.ContainsFunc(p.wanted, func(w rule.Index) bool { return w.Name == st.Name }) ||
-			slices.ContainsFunc(p.Rule.Indexes, func(o rule.Index) bool { return o.Name == st.Name })
+func (t *table) remembered(x rule.Index, earlier []rule.Index) (was job.IndexStatus, found bool) {
+	for _, st := range t.status.Indexes {
+		_, there := t.health(st.Name)
+		taken := slices.ContainsFunc(earlier, func(w rule.Index) bool { return w.Name == st.Name }) ||
+			slices.ContainsFunc(t.Rule.Indexes, func(o rule.Index) bool { return o.Name == st.Name })
 		if there || !strings.EqualFold(st.Column, strings.ReplaceAll(x.Column, "`", "")) {
 			continue
 		}
@@ -38,7 +38,7 @@ var tuning = []string{"num_bits", "num_sub_vectors", "m", "ef_construction"}
 
 // restore gives a missing index the definition and the goal that it had, where the rule says nothing else. What the worker
 // chose, it chooses again. An index that would answer differently is not built.
-func (p *planner) restore(m *missing, was job.IndexStatus, choose func(rule.Index) (indextype.Type, *refuse.Refusal)) {
+func (t *table) restore(m *missing, was job.IndexStatus, choose func(rule.Index) (indextype.Type, *refuse.Refusal)) {
 	x, goal := &m.index, was.Quality.Goal
 	chosen := leftToWorker(*x, goal)
 	if _, refusal := choose(rule.Index{Type: indextype.Type(was.Type)}); x.Type == "" && !chosen && refusal == nil { // else the column has changed
@@ -50,7 +50,7 @@ func (p *planner) restore(m *missing, was job.IndexStatus, choose func(rule.Inde
 	}
 	if kind.Takes("metric") {
 		x.Recall, x.MaxSize = cmp.Or(x.Recall, goal.Recall), cmp.Or(x.MaxSize, goal.MaxSize)
-		x.Filters = filtersOf(p.Manifest, x.Filters, goal.Filters)
+		x.Filters = filtersOf(t.Manifest, x.Filters, goal.Filters)
 	}
 	for _, pair := range was.Set {
 		name, _, _ := strings.Cut(pair, "=")
@@ -68,7 +68,7 @@ func (p *planner) restore(m *missing, was job.IndexStatus, choose func(rule.Inde
 		}
 	}
 	if kind.Takes("metric") && !sets(x.Set, "metric") && was.Set == nil && (was.Type == "" || indextype.Type(was.Type).Takes("metric")) {
-		step := remedy.Run("set one in the rule, or run", hint.CreateCommand(p.Table, x.Column, x.Name).With("--metric", "METRIC"))
+		step := remedy.Run("set one in the rule, or run", hint.CreateCommand(t.Table, x.Column, x.Name).With("--metric", "METRIC"))
 		m.escalate(reason.MetricUnknown.With("the metric of the former index is not known").Then(step))
 	}
 }

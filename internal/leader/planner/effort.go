@@ -27,7 +27,7 @@ const (
 )
 
 // Effort returns roughly how long the task occupies a worker.
-func (c *Chore) Effort(table *health.Report) time.Duration {
+func (c *Task) Effort(table *health.Report) time.Duration {
 	return effort(table, c.Mutation, c.Index, c.kind)
 }
 

@@ -16,14 +16,14 @@ func TestEffortIsWithinTwiceOfWhatWasMeasured(t *testing.T) {
 		{Name: "text", Type: indextype.Inverted, Coverage: &health.Coverage{UncoveredRows: 100_000}},
 	}}
 	for _, c := range []struct {
-		task     Chore
+		task     Task
 		measured time.Duration
 	}{
-		{Chore{Mutation: mutation.Replace, Index: "vec"}, 79 * time.Second},
-		{Chore{Mutation: mutation.Replace, Index: "text"}, 28 * time.Second},
-		{Chore{Mutation: mutation.Create, Index: "id", kind: indextype.BTree}, 4 * time.Second},
-		{Chore{Mutation: mutation.Optimize}, 8 * time.Second},
-		{Chore{Mutation: mutation.Compact}, 45 * time.Second},
+		{Task{Mutation: mutation.Replace, Index: "vec"}, 79 * time.Second},
+		{Task{Mutation: mutation.Replace, Index: "text"}, 28 * time.Second},
+		{Task{Mutation: mutation.Create, Index: "id", kind: indextype.BTree}, 4 * time.Second},
+		{Task{Mutation: mutation.Optimize}, 8 * time.Second},
+		{Task{Mutation: mutation.Compact}, 45 * time.Second},
 	} {
 		if got := c.task.Effort(table); got < c.measured/2 || got > 2*c.measured {
 			t.Errorf("%s %s: %s, and it took %s", c.task.Mutation, c.task.Index, got, c.measured)

@@ -4,23 +4,22 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
-// speakToEngine words a plan for the users of the engine that writes its table.
-func (p *Plan) speakToEngine() {
-	if p.Engine == "" {
-		return
+// reword puts a reason into the words of the engine that writes the table, if one is known to.
+func (p *planner) reword(why *reason.Reason) {
+	if p.engine != "" {
+		why.Detail = p.engine.Words(why.Detail)
+		why.Step = why.Reworded(p.engine.Words)
 	}
-	reword := func(why *reason.Reason) {
-		why.Detail = p.Engine.Words(why.Detail)
-		why.Step = why.Reworded(p.Engine.Words)
+}
+
+// inEngineWords is reword for what tasks wait for.
+func (p *planner) inEngineWords(tasks []Task) []Task {
+	if p.engine == "" {
+		return tasks
 	}
-	for i := range p.Tasks {
-		reword(&p.Tasks[i].Why)
-		p.Tasks[i].Waits = p.Engine.Words(p.Tasks[i].Waits)
+	for i := range tasks {
+		p.reword(&tasks[i].Why)
+		tasks[i].Waits = p.engine.Words(tasks[i].Waits)
 	}
-	for i := range p.Problems {
-		reword(&p.Problems[i].Reason)
-	}
-	for i := range p.Warnings {
-		reword(&p.Warnings[i].Reason)
-	}
+	return tasks
 }

@@ -37,26 +37,26 @@ func (d Deadline) Missed(now time.Time) reason.Reason {
 }
 
 // observeErasure starts the clock for commits that no cleanup has read. They may have removed values.
-func (p *planner) observeErasure() {
-	e := &p.status.Erasure
-	if p.Rule.EraseWithin == 0 {
+func (t *table) observeErasure() {
+	e := &t.status.Erasure
+	if t.Rule.EraseWithin == 0 {
 		*e = job.ErasureStatus{}
 		return
 	}
-	e.Since = cmp.Or(e.Since, times.MillisOf(p.Now))
-	if e.Unchecked == 0 && (p.Manifest.Version != e.CheckedVersion || times.MillisOf(p.Written) > e.CheckedAt) {
-		e.Unchecked = max(times.MillisOf(times.Earlier(p.changedAt(), p.Written)), e.CheckedAt, 1)
+	e.Since = cmp.Or(e.Since, times.MillisOf(t.Now))
+	if e.Unchecked == 0 && (t.Manifest.Version != e.CheckedVersion || times.MillisOf(t.Written) > e.CheckedAt) {
+		e.Unchecked = max(times.MillisOf(times.Earlier(t.changedAt(), t.Written)), e.CheckedAt, 1)
 	}
-	if due := p.due(); !due.IsZero() && p.Now.After(due) && e.MissedAt < times.MillisOf(due) {
-		e.MissedAt = times.MillisOf(p.Now)
+	if due := t.due(); !due.IsZero() && t.Now.After(due) && e.MissedAt < times.MillisOf(due) {
+		e.MissedAt = times.MillisOf(t.Now)
 	}
 }
 
-func (p *planner) deadline(tasks []Chore) Deadline {
+func (p *planner) deadline(tasks []Task) Deadline {
 	e := p.status.Erasure
 	d := Deadline{At: p.due(), Why: p.overdue(), ErasedUntil: e.ErasedUntil}
-	waits := func(c Chore) bool { return c.Options.Erase && c.Why.Code != "" }
-	if i := slices.IndexFunc(tasks, func(c Chore) bool { return c.Options.Erase && c.AwaitsHold() }); i >= 0 {
+	waits := func(c Task) bool { return c.Options.Erase && c.Why.Code != "" }
+	if i := slices.IndexFunc(tasks, func(c Task) bool { return c.Options.Erase && c.AwaitsHold() }); i >= 0 {
 		d.Why = tasks[i].Explain(d.Why).Then(remedy.Do("let that job end, or stop it; the erasure then starts at once"))
 	} else if i := slices.IndexFunc(tasks, waits); i >= 0 && (e.Holder == nil || e.Holder.Severity != reason.Warning) {
 		d.Why = tasks[i].Explain(d.Why)
@@ -71,13 +71,13 @@ func (p *planner) deadline(tasks []Chore) Deadline {
 }
 
 // due is the deadline of the oldest removal, or zero.
-func (p *planner) due() time.Time {
-	e := p.status.Erasure
+func (t *table) due() time.Time {
+	e := t.status.Erasure
 	oldest := cmp.Or(e.Unerased, e.Unchecked)
 	if oldest == 0 {
 		return time.Time{}
 	}
-	return max(oldest, e.Since).Time().Add(time.Duration(p.Rule.EraseWithin))
+	return max(oldest, e.Since).Time().Add(time.Duration(t.Rule.EraseWithin))
 }
 
 func (p *planner) overdue() reason.Reason {
@@ -112,12 +112,12 @@ func (p *planner) holderWarnings() reason.Notices {
 }
 
 // withErasure adds the compaction that erases to the other work. It comes first, unless new rows have had no turn since the last one.
-func (p *planner) withErasure(compactions, indexing []Chore) []Chore {
+func (p *planner) withErasure(compactions, indexing []Task) []Task {
 	e := p.status.Erasure
 	if e.Unwritten == 0 {
 		return slices.Concat(compactions, indexing)
 	}
-	c := Chore{
+	c := Task{
 		Mutation: mutation.Compact, Text: "rewrite the fragments and indexes that have removed values",
 		Reason: "the rule erases them within " + p.Rule.EraseWithin.InDays(),
 		At:     times.MillisOf(max(e.Unwritten, e.Since).Time().Add(p.Rule.RewriteAfter())), Options: job.Options{Erase: true},
@@ -125,20 +125,20 @@ func (p *planner) withErasure(compactions, indexing []Chore) []Chore {
 	c.spared = p.sparedIndexes(nil)
 	switch {
 	case c.Due(p.Now) && slices.ContainsFunc(indexing, p.waitedForErasure):
-		return slices.Concat(indexing, []Chore{c}, compactions)
+		return slices.Concat(indexing, []Task{c}, compactions)
 	case !c.Due(p.Now):
-		return slices.Concat(compactions, []Chore{c}, indexing)
+		return slices.Concat(compactions, []Task{c}, indexing)
 	}
-	return slices.Concat([]Chore{c}, compactions, indexing)
+	return slices.Concat([]Task{c}, compactions, indexing)
 }
 
 // waitedForErasure reports whether a task would index new rows now, for the first time since an erasure was tried.
-func (p *planner) waitedForErasure(c Chore) bool {
+func (p *planner) waitedForErasure(c Task) bool {
 	return c.Mutation == mutation.Optimize && p.index(c.Index).OptimizedAt < p.status.Erasure.TriedAt && p.beginsNow(c)
 }
 
 // retryAt is when a backoff ends for a task. A failed erasure does not sit out a deadline that it can still meet.
-func (p *planner) retryAt(b job.Backoff, c Chore) time.Time {
+func (p *planner) retryAt(b job.Backoff, c Task) time.Time {
 	tried := b.TriedAt.Time()
 	if FailedItsTest(b.Mutation, b.Code) && b.Index != "" { // each try includes a rebuild
 		return tried.Add(job.LongestBackoff)
@@ -153,12 +153,12 @@ func (p *planner) retryAt(b job.Backoff, c Chore) time.Time {
 }
 
 // erasing has the cleanup of a plan erase, and adds one or brings it forward where the deadline needs that.
-func (p *planner) erasing(cleanups []Chore) []Chore {
+func (p *planner) erasing(cleanups []Task) []Task {
 	if p.Rule.EraseWithin == 0 || p.novelty.Code != "" { // an unreadable index may hold any value
 		return cleanups
 	}
 	keep := p.retention()
-	c := Chore{
+	c := Task{
 		Mutation: mutation.Cleanup, Text: "remove versions older than " + keep.InDays(), Options: job.Options{OlderThan: keep},
 		Reason: "the rule erases removed values within " + p.Rule.EraseWithin.InDays(), At: times.MillisOf(p.nextErasingCleanup(keep)),
 	}
@@ -169,7 +169,7 @@ func (p *planner) erasing(cleanups []Chore) []Chore {
 	if time.Duration(keep) < liveness.OrphanAge { // the files of a lost compaction must not outlast the versions
 		c.Options.OrphanAge = max(keep, times.Duration(times.Day))
 	}
-	return []Chore{c}
+	return []Task{c}
 }
 
 func (p *planner) nextErasingCleanup(keep times.Duration) time.Time {

@@ -45,7 +45,7 @@ func successor(x lance.Index, d *lance.Dataset) string {
 }
 
 // dropSuperseded returns the task that drops an index that has a successor, unless the rule names it. The next plan has the next one.
-func (p *planner) dropSuperseded() []Chore {
+func (p *planner) dropSuperseded() []Task {
 	for _, x := range p.Manifest.Indexes {
 		isNamed := slices.ContainsFunc(p.Rule.Indexes, func(named rule.Index) bool { return named.Name == x.Name })
 		other := successor(x, p.Manifest)

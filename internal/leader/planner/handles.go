@@ -22,24 +22,24 @@ const (
 	firstSight = 10 * time.Minute
 )
 
-// appBuilds returns the recent builds of the application. Those that may be an optimize of ours count only after the last.
-func (p *planner) appBuilds() []job.AppBuild {
-	optimized := cmp.Or(p.last(mutation.Optimize), p.Now.Add(-firstSight))
-	for _, b := range p.status.Backoffs {
+// recentAppBuilds returns those of the application. Those that may be an optimize of ours count only after the last.
+func (t *table) recentAppBuilds() []job.AppBuild {
+	optimized := cmp.Or(t.last(mutation.Optimize), t.Now.Add(-firstSight))
+	for _, b := range t.status.Backoffs {
 		if b.Mutation == mutation.Optimize { // a job that failed may have committed, too
 			optimized = times.Later(optimized, b.RetryAt.Time())
 		}
 	}
-	return p.History.AppBuilds(p.Record.SafetyFacts().AppBuilds, optimized.Add(clockSkew))
+	return t.History.AppBuilds(t.Record.SafetyFacts().AppBuilds, optimized.Add(clockSkew))
 }
 
 // freshHandles reports whether the rule says that the application refreshes its handles, or that is known of it.
-func (p *planner) freshHandles() bool { return p.Rule.FreshHandles || p.app.FreshHandles() }
+func (t *table) freshHandles() bool { return t.Rule.FreshHandles || t.app.FreshHandles() }
 
-// appManaged returns the indexes that the application keeps replacing.
-func (p *planner) appManaged(builds []job.AppBuild) (names []string) {
-	for _, x := range p.report.Indexes {
-		if job.KeepsReplacing(builds, x.Name, x.Type) || !p.freshHandles() && p.replacedInSearches(x) {
+// appManaged returns the indexes that the application keeps replacing. extra are those that the rule does not ask for.
+func (t *table) appManaged(builds []job.AppBuild, extra []string) (names []string) {
+	for _, x := range t.report.Indexes {
+		if job.KeepsReplacing(builds, x.Name, x.Type) || !t.freshHandles() && t.replacedInSearches(x) && slices.Contains(extra, x.Name) {
 			names = append(names, x.Name)
 		}
 	}
@@ -47,14 +47,14 @@ func (p *planner) appManaged(builds []job.AppBuild) (names []string) {
 }
 
 // replacedInSearches reports whether a recognized application replaces an index within its searches. The history would show
-// that only after one has failed. An index that the rule asks for is ours.
-func (p *planner) replacedInSearches(x health.IndexHealth) bool {
-	return p.app.ReplacesTextIndex && x.Type == indextype.Inverted && slices.Contains(p.extra, x.Name)
+// that only after one has failed.
+func (t *table) replacedInSearches(x health.IndexHealth) bool {
+	return t.app.ReplacesTextIndex && x.Type == indextype.Inverted
 }
 
 // leaveAlone stops a task that would make the application's next replacement of an index lose its commit. Lance does not
 // retry that, so the handle fails until it is reopened. A fresh handle can only lose a race, as it can against optimize().
-func (p *planner) leaveAlone(c *Chore) {
+func (p *planner) leaveAlone(c *Task) {
 	if len(p.managed) == 0 || c.Mutation.Def().ReadOnly {
 		return
 	}
@@ -73,10 +73,12 @@ func (p *planner) leaveAlone(c *Chore) {
 }
 
 // withoutRepeatedAdvice leaves out the optimize of a replaced index beside a compaction that is refused for the same index.
-func (p *planner) withoutRepeatedAdvice(tasks []Chore) []Chore {
-	leftAlone := func(c Chore) bool { return c.Refused && !c.Wrong && len(p.managed) > 0 && !p.freshHandles() }
-	if !slices.ContainsFunc(tasks, func(c Chore) bool { return c.Mutation == mutation.Compact && leftAlone(c) }) {
+func (p *planner) withoutRepeatedAdvice(tasks []Task) []Task {
+	leftAlone := func(c Task) bool {
+		return c.State.IsRefusal() && !c.State.NeedsPerson() && len(p.managed) > 0 && !p.freshHandles()
+	}
+	if !slices.ContainsFunc(tasks, func(c Task) bool { return c.Mutation == mutation.Compact && leftAlone(c) }) {
 		return tasks
 	}
-	return slices.DeleteFunc(tasks, func(c Chore) bool { return c.Mutation == mutation.Optimize && c.Index == p.managed[0] && leftAlone(c) })
+	return slices.DeleteFunc(tasks, func(c Task) bool { return c.Mutation == mutation.Optimize && c.Index == p.managed[0] && leftAlone(c) })
 }

@@ -9,12 +9,12 @@ import (
 )
 
 // observeHolds ends those about which the rule says something new.
-func (p *planner) observeHolds() {
-	p.status.EndHolds(func(h job.Hold) bool { return !h.Stands(p.Rule) })
+func (t *table) observeHolds() {
+	t.status.EndHolds(func(h job.Hold) bool { return !h.Stands(t.Rule) })
 }
 
 // HoldBack stops a task that builds or drops an index, if a person has undone such a job. The status may be nil.
-func (c *Chore) HoldBack(status *job.PlannerStatus) {
+func (c *Task) HoldBack(status *job.PlannerStatus) {
 	if h := status.HoldOn(c.Index); h != nil {
 		c.Suspend(reason.JobUndone.With(HoldText(*h)))
 	}

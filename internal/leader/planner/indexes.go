@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -21,40 +22,59 @@ type missing struct {
 	kind    indextype.Type // that it would get
 	instead string         // how the one in its place differs
 	former  string         // the name under which the table had it before
-	waits   reason.Reason  // why it cannot be built yet
-	wrong   bool           // and never will be
-	refused bool           // until a person has chosen, but nothing fails meanwhile
+	state   State          // of the task that builds it
+	waits   reason.Reason  // why that is stopped
 	because string         // who asks for the difference
 }
 
 // escalate says why the index will not be built before a person has acted.
 func (m *missing) escalate(why reason.Reason) {
+	m.state = Escalated
 	m.waits = why
-	m.wrong = true
 }
 
-// compare finds the indexes of the rule that the table does not have, and those that only the table has.
-func (p *planner) compare() {
+// stop says why the index cannot be built yet. The first reason counts, and an empty one stops nothing.
+func (m *missing) stop(state State, why reason.Reason) {
+	if m.state == Scheduled && why.Code != "" {
+		m.state = state
+		m.waits = why
+	}
+}
+
+// comparison is how the indexes of a table relate to those of its rule and of its application.
+type comparison struct {
+	wanted    []rule.Index // of the rule, with the names that they have in the table
+	missing   []missing
+	extra     []string       // indexes that the rule does not ask for
+	appBuilds []job.AppBuild // the recent ones
+	managed   []string       // indexes that the application keeps replacing
+}
+
+// compareIndexes finds the indexes of the rule that the table does not have, and those that only the table has.
+func (t *table) compareIndexes() (c comparison) {
 	asked := map[string]bool{}
-	for _, x := range wantedIndexes(p.Rule, p.Manifest, p.Status) {
-		x = forColumn(x, p.Manifest)
-		m, found := seek(p.withMetric(x), p.Manifest, asked)
+	for _, x := range wantedIndexes(t.Rule, t.Manifest, t.Status) {
+		x = forColumn(x, t.Manifest)
+		m, found := seek(t.withMetric(x), t.Manifest, asked)
 		if !found {
 			m.because = "the rule says "
 			if isMetric(m.instead) && !sets(x.Set, indextype.Metric) {
-				sender, _ := p.sentMetrics(x.Column)
+				sender, _ := t.sentMetrics(x.Column)
 				m.because = sender + " send "
 			}
-			p.define(&m)
-			p.missing = append(p.missing, m)
+			t.define(&m, c.wanted)
+			c.missing = append(c.missing, m)
 		}
-		p.wanted = append(p.wanted, m.index)
+		c.wanted = append(c.wanted, m.index)
 	}
-	for _, x := range p.report.Indexes {
+	for _, x := range t.report.Indexes {
 		if !asked[x.Name] {
-			p.extra = append(p.extra, x.Name)
+			c.extra = append(c.extra, x.Name)
 		}
 	}
+	c.appBuilds = t.recentAppBuilds()
+	c.managed = t.appManaged(c.appBuilds, c.extra)
+	return c
 }
 
 // seek finds the index that a rule asks for. What the table has because of it is marked as asked for.
@@ -96,20 +116,25 @@ func difference(x rule.Index, has lance.Index) string {
 	return ""
 }
 
-func (p *planner) differs(name string) bool {
-	return slices.ContainsFunc(p.missing, func(m missing) bool { return m.instead != "" && m.index.Name == name })
+func (c *comparison) differs(name string) bool {
+	return slices.ContainsFunc(c.missing, func(m missing) bool { return m.instead != "" && m.index.Name == name })
+}
+
+// restores reports whether the rule is about to bring back an index that is gone.
+func (c *comparison) restores(name string) bool {
+	return slices.ContainsFunc(c.missing, func(m missing) bool { return m.former == name })
 }
 
 // enoughRows are enough for every type of index.
 const enoughRows = 1 << 20
 
-// define says what a missing index is to be, or why it cannot be built yet. That is wrong if more rows do not help. A rule
-// for many tables may name a column that some of them lack.
-func (p *planner) define(m *missing) {
-	was, remembered := p.remembered(m.index)
+// define says what a missing index is to be, or why it cannot be built yet. A person has to act if more rows do not help.
+// earlier are the indexes that come before it in the rule.
+func (t *table) define(m *missing, earlier []rule.Index) {
+	was, remembered := t.remembered(m.index, earlier)
 	m.index.Name = m.index.IndexName()
-	m.waits = m.waits.Or(p.notYet(m.index))
-	if m.waits.Code != "" {
+	m.stop(Suspended, t.notYet(m.index))
+	if m.state.Stopped() {
 		return
 	}
 	if remembered && m.instead == "" {
@@ -117,52 +142,60 @@ func (p *planner) define(m *missing) {
 			m.index.Name = was.Name
 		}
 	}
-	column, err := p.Manifest.Column(m.index.Column)
+	column, err := t.Manifest.Column(m.index.Column)
 	var contract lance.Contract
 	if err == nil {
 		contract, err = lance.SchemaContract(column)
 	}
 	if err != nil {
-		m.waits, m.wrong = reason.Column.With(err.Error()), true
-		if problem, ok := errors.AsType[*lance.Error](err); ok {
-			forOthersToo := p.Rule.Pattern() || len(p.Rule.Learned) > 0 // a learned rule has the indexes of a wider one
-			m.waits, m.wrong = reason.Column.With(problem.Reason), !forOthersToo || problem.Code != lance.ColumnMissing
-		}
+		m.stop(t.unusableColumn(err))
 		return
 	}
 	choose := func(x rule.Index, rows int64) (indextype.Type, *refuse.Refusal) {
-		return p.kindOf(x, contract.Fields[0].Column(column.Path, rows))
+		return t.kindOf(x, contract.Fields[0].Column(column.Path, rows))
 	}
 	if m.former != "" {
-		p.restore(m, was, func(x rule.Index) (indextype.Type, *refuse.Refusal) { return choose(x, enoughRows) })
+		t.restore(m, was, func(x rule.Index) (indextype.Type, *refuse.Refusal) { return choose(x, enoughRows) })
 	}
 	if _, permanent := choose(m.index, enoughRows); permanent != nil {
 		m.escalate(m.waits.Or(reason.Of(permanent)))
-	} else if kind, refusal := choose(m.index, p.Manifest.Rows); refusal != nil {
-		m.waits = m.waits.Or(reason.TooFewRows.With(refusal.Message).Then(remedy.Step{}))
+	} else if kind, refusal := choose(m.index, t.Manifest.Rows); refusal != nil {
+		m.stop(Suspended, reason.TooFewRows.With(refusal.Message).Then(remedy.Step{}))
 	} else {
 		m.kind = kind
 	}
-	if m.waits.Code == "" && m.instead == "" && p.checkReader(mutation.Create, m.kind) == nil {
-		m.waits = p.changesScores(m.index)
-		m.refused = m.waits.Code != ""
+	if m.state == Scheduled && m.instead == "" && t.checkReader(mutation.Create, m.kind) == nil {
+		m.stop(Refused, t.changesScores(m.index))
 	}
-	if len(m.index.Filters) == 0 && p.measures() {
-		m.index.Filters = filtersOf(p.Manifest, appFilters(p.Manifest, m.index, indextype.Goal{Choose: true}))
+	if len(m.index.Filters) == 0 && t.measures() {
+		m.index.Filters = filtersOf(t.Manifest, appFilters(t.Manifest, m.index, indextype.Goal{Choose: true}))
 	}
 }
 
+// unusableColumn says why a column gets no index. A rule for many tables may name a column that some of them lack.
+func (t *table) unusableColumn(err error) (State, reason.Reason) {
+	problem, ok := errors.AsType[*lance.Error](err)
+	if !ok {
+		return Escalated, reason.Column.With(err.Error())
+	}
+	forOthersToo := t.Rule.Pattern() || len(t.Rule.Learned) > 0 // a learned rule has the indexes of a wider one
+	if forOthersToo && problem.Code == lance.ColumnMissing {
+		return Suspended, reason.Column.With(problem.Reason)
+	}
+	return Escalated, reason.Column.With(problem.Reason)
+}
+
 // kindOf returns the type that an index would get. Where the worker chooses, any that it can build for the readers will do.
-func (p *planner) kindOf(x rule.Index, column indextype.Column) (indextype.Type, *refuse.Refusal) {
-	usual, _, refusal := indextype.Choose(string(x.Type), x.Properties(), column, p.Settings, true)
+func (t *table) kindOf(x rule.Index, column indextype.Column) (indextype.Type, *refuse.Refusal) {
+	usual, _, refusal := indextype.Choose(string(x.Type), x.Properties(), column, t.Settings, true)
 	if !indextype.LeavesChoice(string(x.Type), x.Properties()) {
 		return usual, refusal
 	}
-	choices := indextype.Choices("", x.Properties(), column, p.Settings)
-	if refusal != nil && (len(choices) > 0 || indextype.LacksOnlyRows(x.Properties(), column, p.Settings)) {
+	choices := indextype.Choices("", x.Properties(), column, t.Settings)
+	if refusal != nil && (len(choices) > 0 || indextype.LacksOnlyRows(x.Properties(), column, t.Settings)) {
 		return "", &refuse.Refusal{Code: refusal.Code, Message: fmt.Sprintf("the table has %s, too few to gain from an index", counted(column.Rows, "row"))}
 	}
-	if i := slices.IndexFunc(choices, func(t indextype.Type) bool { return p.mayChoose(t, column.Features()...) }); i >= 0 {
+	if i := slices.IndexFunc(choices, func(kind indextype.Type) bool { return t.mayChoose(kind, column.Features()...) }); i >= 0 {
 		return choices[i], nil
 	}
 	return usual, refusal

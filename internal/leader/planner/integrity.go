@@ -22,49 +22,49 @@ const (
 // ForUnopened returns the plan for a table whose newest manifest is damaged, and so is missing from the input. Nobody can use
 // such a table, so its tasks do not wait for the rule's hours.
 func ForUnopened(in Input, symptom string) Plan {
-	p := &planner{Input: in, status: in.Status.Clone()}
-	p.observeSymptom(symptom)
-	p.observeHolds()
-	p.status.Backoffs = p.currentBackoffs()
-	out := Plan{Damage: p.damage(), Tasks: p.againstDamage(), Leases: in.Leases}
-	out.Blocked = out.Damage.Or(reason.TableDamaged.With("").Then(repairStep(p.Table)))
-	for i := range out.Tasks {
-		out.Tasks[i].AnyHour = true
-		p.schedule(&out.Tasks[i])
-		out.Tasks[i].WaitFor(out.Tasks[i].Why.For(p.Table))
+	t := &table{Input: in, status: in.Status.Clone()}
+	t.observeSymptom(symptom)
+	t.observeHolds()
+	t.status.Backoffs = t.currentBackoffs()
+	p := &planner{table: t}
+	tasks := p.againstDamage()
+	for i := range tasks {
+		tasks[i].AnyHour = true
+		p.schedule(&tasks[i])
 	}
-	p.awaitHolds(out.Tasks)
+	out := Plan{Damage: p.damage(), Tasks: p.awaitHolds(p.finish(tasks)), Leases: in.Leases}
+	out.Blocked = out.Damage.Or(reason.TableDamaged.With("").Then(repairStep(p.Table)))
 	out.Status, out.Transition = p.nextStatus()
 	return out
 }
 
 // verifies reports whether there are workers that verify and repair.
-func (p *planner) verifies() bool { return !p.NoVerify }
+func (t *table) verifies() bool { return !t.NoVerify }
 
 // observeSymptom calls for a verification when the damage that the master sees by itself has changed.
-func (p *planner) observeSymptom(symptom string) {
-	st := &p.status.Integrity
+func (t *table) observeSymptom(symptom string) {
+	st := &t.status.Integrity
 	symptom = safetext.Cut(symptom, safetext.MaxMessage)
-	if !p.verifies() || symptom == st.Symptom && !p.filesAreBack(symptom) {
+	if !t.verifies() || symptom == st.Symptom && !t.filesAreBack(symptom) {
 		return
 	}
 	st.Symptom = symptom
 	switch {
 	case symptom != "":
-		st.Question(times.MillisOf(p.Now), "the table looks damaged")
+		st.Question(times.MillisOf(t.Now), "the table looks damaged")
 	case st.Last.Damage != nil:
-		st.Question(times.MillisOf(p.Now), "the table no longer looks damaged")
+		st.Question(times.MillisOf(t.Now), "the table no longer looks damaged")
 	}
 }
 
 // againstDamage returns the task for a table that is damaged or may be: a verification, or the repair that follows it. A rule
 // that repairs needs this verification, also if it forbids the routine ones.
-func (p *planner) againstDamage() []Chore {
+func (p *planner) againstDamage() []Task {
 	st := p.status.Integrity
 	if !p.verifies() || !p.Rule.Allows(mutation.Verify) && !p.Rule.Repair {
 		return nil
 	}
-	c := Chore{Mutation: mutation.Verify, Text: "verify the table", Rows: max(p.report.Rows, 0), Options: job.Options{Integrity: integrity.Options{Suspects: st.Suspects}}}
+	c := Task{Mutation: mutation.Verify, Text: "verify the table", Rows: max(p.report.Rows, 0), Options: job.Options{Integrity: integrity.Options{Suspects: st.Suspects}}}
 	found := st.Last.Damage
 	switch {
 	case st.Doubt.Since != 0:
@@ -96,7 +96,7 @@ func (p *planner) againstDamage() []Chore {
 	default:
 		return nil
 	}
-	return []Chore{c}
+	return []Task{c}
 }
 
 // writtenByOthers reports whether the table was written after its last verification, and after our last job.
@@ -128,9 +128,9 @@ func (p *planner) nextVerification() time.Time {
 }
 
 // verify returns the verification that is due for a table that is not known to be damaged. cleanup is that of the same plan.
-func (p *planner) verify(cleanup []Chore) []Chore {
+func (p *planner) verify(cleanup []Task) []Task {
 	st := p.status.Integrity
-	c := Chore{Mutation: mutation.Verify, Text: "verify the table"}
+	c := Task{Mutation: mutation.Verify, Text: "verify the table"}
 	switch next := p.nextVerification(); {
 	case next.IsZero(), st.Doubt.Since != 0:
 		return nil
@@ -142,12 +142,12 @@ func (p *planner) verify(cleanup []Chore) []Chore {
 	default:
 		return nil
 	}
-	return []Chore{c}
+	return []Task{c}
 }
 
 // keepsVerified reports whether the version that was last verified outlives a cleanup. Then a repair can go back to it, so a
 // busy table needs one verification for each retention period, and not one for each cleanup.
-func (p *planner) keepsVerified(cleanup Chore) bool {
+func (p *planner) keepsVerified(cleanup Task) bool {
 	verified := p.status.Integrity.Last.At.Time()
 	return p.Written.Before(verified) || p.Now.Sub(verified) < max(time.Duration(cleanup.Options.OlderThan), verifiedFor)
 }

@@ -31,10 +31,10 @@ func AuthorEvidence(st job.IndexStatus) job.ID {
 }
 
 // observeAuthor notes who has wanted an index. One that the application may have built again since is the application's.
-func (p *planner) observeAuthor(st *job.IndexStatus) {
+func (t *table) observeAuthor(st *job.IndexStatus, appBuilds []job.AppBuild) {
 	if id := AuthorEvidence(*st); id != 0 {
 		st.Quality.Author = job.AuthorOther
-		if slices.Contains(p.UnnamedBuilds, id) {
+		if slices.Contains(t.UnnamedBuilds, id) {
 			st.Quality.Author = job.AuthorRule
 		}
 	}
@@ -43,7 +43,7 @@ func (p *planner) observeAuthor(st *job.IndexStatus) {
 	}
 	since := times.MillisOf(st.TrainedAt.Time().Add(-clockSkew))
 	isLater := func(b job.AppBuild) bool { return b.Key == indextype.NormalizeName(st.Name) && b.At > since }
-	if p.History.Rebuilt[st.Name] > since || slices.ContainsFunc(p.appBuilds(), isLater) {
+	if t.History.Rebuilt[st.Name] > since || slices.ContainsFunc(appBuilds, isLater) {
 		st.Quality.Author = job.AuthorOther
 	}
 }
@@ -78,8 +78,8 @@ func (p *planner) onLearnedKey() (found []health.IndexHealth) {
 }
 
 // dropUnsafe returns the task that drops an unnamed index which harms the application. The next plan has the next one.
-func (p *planner) dropUnsafe() []Chore {
-	drop := func(x health.IndexHealth, harm string) []Chore {
+func (p *planner) dropUnsafe() []Task {
+	drop := func(x health.IndexHealth, harm string) []Task {
 		if p.mayLoseRows(x) {
 			harm += "; rows that were upserted with a NULL key may be missing"
 		}
@@ -101,10 +101,10 @@ func (p *planner) dropUnsafe() []Chore {
 	return nil
 }
 
-func (p *planner) dropIndex(name, short, why string) []Chore {
-	c := Chore{Mutation: mutation.Drop, Index: name, Text: "drop index " + name + ", as " + short, Reason: why, exclusive: true}
+func (p *planner) dropIndex(name, short, why string) []Task {
+	c := Task{Mutation: mutation.Drop, Index: name, Text: "drop index " + name + ", as " + short, Reason: why, exclusive: true}
 	c.HoldBack(p.status)
-	return []Chore{c}
+	return []Task{c}
 }
 
 // needsKeyCheck reports whether no worker has yet said if the column of an unnamed index can be a key.

@@ -9,13 +9,13 @@ import (
 const lateDeleteSeen = "a commit has deleted rows of a fragment that was gone"
 
 // observeLateDelete calls for a verification once for each such commit that the master sees.
-func (p *planner) observeLateDelete() {
-	st := &p.status.Integrity
-	if !p.verifies() || p.LateDelete == "" || p.LateDelete == st.LateDelete {
+func (t *table) observeLateDelete() {
+	st := &t.status.Integrity
+	if !t.verifies() || t.LateDelete == "" || t.LateDelete == st.LateDelete {
 		return
 	}
-	st.LateDelete = p.LateDelete
-	st.Question(times.MillisOf(p.Now), lateDeleteSeen)
+	st.LateDelete = t.LateDelete
+	st.Question(times.MillisOf(t.Now), lateDeleteSeen)
 }
 
 // appliesLateDeletes returns which late deletes the rule's repair is to apply, or nothing. Those that a compaction of ours

@@ -122,36 +122,36 @@ func scalarIndex(use rule.Use) (x rule.Index, serves bool) {
 }
 
 // optional reports whether a scalar index is wanted only for observed queries. Nobody has named it, so it may wait for ever.
-func (p *planner) optional(x rule.Index) bool {
-	return p.onlyLearned(x.Column) && !holdsVectors(p.Manifest, x.Column)
+func (t *table) optional(x rule.Index) bool {
+	return t.onlyLearned(x.Column) && !holdsVectors(t.Manifest, x.Column)
 }
 
 // onlyLearned reports whether a column has observed queries, and the rule does not name it.
-func (p *planner) onlyLearned(column string) bool {
-	return p.Rule.UseOf(column).Column != "" && !p.Rule.Names(column)
+func (t *table) onlyLearned(column string) bool {
+	return t.Rule.UseOf(column).Column != "" && !t.Rule.Names(column)
 }
 
 // decline stops the build of an index that has not earned its place.
-func (p *planner) decline(c *Chore, b job.Backoff) {
+func (p *planner) decline(c *Task, b job.Backoff) {
 	command := hint.KeepCommand(p.Table).With(hint.IndexFlags(append(slices.Clip(p.Rule.Indexes), *c.build))...)
 	c.Suspend(b.Why().Then(remedy.Run("no action is needed; to build the index anyway, run", command)))
 }
 
 // Declined reports whether the task's index has failed its trial. Its reason then names the index.
-func (c *Chore) Declined() bool {
+func (c *Task) Declined() bool {
 	return c.Optional && c.Mutation.Builds() && c.Why.Code == reason.NotWorthwhile
 }
 
 // changesTextSearches says why a full-text index would change the application's hits in a way that no trial shows, or nothing.
-func (p *planner) changesTextSearches(use rule.Use) reason.Reason {
-	if p.reader.Before(scoresLikeAnIndex) {
-		return reason.ScoresChange.Withf("%s ranks texts differently with an index", p.reader)
+func (t *table) changesTextSearches(use rule.Use) reason.Reason {
+	if t.reader.Before(scoresLikeAnIndex) {
+		return reason.ScoresChange.Withf("%s ranks texts differently with an index", t.reader)
 	}
-	if len(use.Filters) > 0 && p.reader.Before(filtersLikeAnIndex) {
-		return reason.ScoresChange.Withf("%s ranks texts under a prefilter differently with an index", p.reader)
+	if len(use.Filters) > 0 && t.reader.Before(filtersLikeAnIndex) {
+		return reason.ScoresChange.Withf("%s ranks texts under a prefilter differently with an index", t.reader)
 	}
-	for _, x := range p.Manifest.Indexes {
-		if x.Type == indextype.Inverted && !p.useOf(x).Text {
+	for _, x := range t.Manifest.Indexes {
+		if x.Type == indextype.Inverted && !t.useOf(x).Text {
 			return reason.ScoresChange.Withf("text searches that name no column use %s now, and would search this column too if it had an index", x.Name)
 		}
 	}
@@ -163,17 +163,17 @@ func paysFrom(rows int64) reason.Reason {
 }
 
 // notYet says why a learned index has to wait, or nothing.
-func (p *planner) notYet(x rule.Index) reason.Reason {
-	if !p.optional(x) {
-		if p.onlyLearned(x.Column) && p.report.Rows != indextype.RowsUnknown && p.report.Rows < rule.VectorRows {
+func (t *table) notYet(x rule.Index) reason.Reason {
+	if !t.optional(x) {
+		if t.onlyLearned(x.Column) && t.report.Rows != indextype.RowsUnknown && t.report.Rows < rule.VectorRows {
 			return paysFrom(rule.VectorRows)
 		}
 		return reason.Reason{}
 	}
-	if p.report.Rows < rule.ScalarRows {
+	if t.report.Rows < rule.ScalarRows {
 		return paysFrom(rule.ScalarRows)
 	}
-	if why := p.changesTextSearches(p.Rule.UseOf(x.Column)); x.Type == indextype.Inverted && why.Code != "" {
+	if why := t.changesTextSearches(t.Rule.UseOf(x.Column)); x.Type == indextype.Inverted && why.Code != "" {
 		return why.Then(remedy.Step{})
 	}
 	types := []indextype.Type{x.Type}
@@ -181,23 +181,23 @@ func (p *planner) notYet(x rule.Index) reason.Reason {
 		types = []indextype.Type{indextype.BTree, indextype.Bitmap}
 	}
 	// Nobody has asked for the index, and the writes that it would be unsafe with may never come. So there is no step, and no detail.
-	if needs := p.possibleFeatures(x.Column).Needs(p.reader, mutation.Create, types...); needs == readers.Unreleased {
+	if needs := t.possibleFeatures(x.Column).Needs(t.reader, mutation.Create, types...); needs == readers.Unreleased {
 		return reason.ReaderTooOld.With("no Lance is known to be safe with this index").Then(remedy.Step{})
-	} else if p.reader.Before(needs) {
-		return reason.ReaderTooOld.Withf("the table is used with %s, and this index is safe from %s on", p.reader, needs).Then(remedy.Step{})
+	} else if t.reader.Before(needs) {
+		return reason.ReaderTooOld.Withf("the table is used with %s, and this index is safe from %s on", t.reader, needs).Then(remedy.Step{})
 	}
 	return reason.Reason{}
 }
 
 // possibleFeatures are those that the application's later writes can give an index's table. A worker sees only the present rows,
 // which is not enough for an index that nobody has named.
-func (p *planner) possibleFeatures(path string) readers.Features {
-	have := append(p.Manifest.Features(), readers.Chosen, readers.RewrittenColumns)
-	column, _ := p.Manifest.Column(path) // wantedIndexes has found it
+func (t *table) possibleFeatures(path string) readers.Features {
+	have := append(t.Manifest.Features(), readers.Chosen, readers.RewrittenColumns)
+	column, _ := t.Manifest.Column(path) // wantedIndexes has found it
 	if column.Nullable {
 		have = append(have, readers.Nulls)
 	}
-	if slices.ContainsFunc(p.Manifest.Fields, func(f lance.Field) bool { return f.ParentID == lance.TopLevel && f.ID != column.ID && f.Nullable }) {
+	if slices.ContainsFunc(t.Manifest.Fields, func(f lance.Field) bool { return f.ParentID == lance.TopLevel && f.ID != column.ID && f.Nullable }) {
 		have = append(have, readers.LeadingNulls)
 	}
 	return have

@@ -9,27 +9,24 @@ import (
 )
 
 // AwaitsHold reports whether the task begins as soon as the holds on its table have ended.
-func (c *Chore) AwaitsHold() bool { return c.Why.Code == reason.TableHeld }
+func (c *Task) AwaitsHold() bool { return c.Why.Code == reason.TableHeld }
 
 // awaitHolds stops the tasks that are due, and could harm a batch job which holds the table. It comes last, so the plan shows
 // all that will start when the holds have ended.
-func (p *planner) awaitHolds(tasks []Chore) {
+func (p *planner) awaitHolds(tasks []Task) []Task {
 	for i := range tasks {
-		c := &tasks[i]
-		if len(p.Leases) == 0 || !lease.Blocks(c.Mutation) || !c.Due(p.Now) {
-			continue
-		}
-		c.Stuck = true
-		if !c.Wrong && !c.Refused {
-			c.WaitFor(p.Leases.Why())
+		if c := &tasks[i]; len(p.Leases) > 0 && lease.Blocks(c.Mutation) && c.Due(p.Now) {
+			c.State = c.State.stop()
+			c.waitUnlessRefused(p.Leases.Why())
 		}
 	}
+	return tasks
 }
 
 // observeLeases ends the backoffs of the jobs that found the table busy. A worker may have met the hold before the leader did,
 // and its end is the time for them in any case.
-func (p *planner) observeLeases() {
-	if len(p.Leases) > 0 {
-		p.status.Backoffs = slices.DeleteFunc(p.status.Backoffs, func(b job.Backoff) bool { return b.Code == reason.TableBusy && lease.Blocks(b.Mutation) })
+func (t *table) observeLeases() {
+	if len(t.Leases) > 0 {
+		t.status.Backoffs = slices.DeleteFunc(t.status.Backoffs, func(b job.Backoff) bool { return b.Code == reason.TableBusy && lease.Blocks(b.Mutation) })
 	}
 }

@@ -29,10 +29,10 @@ const (
 )
 
 // measures reports whether there are workers that keep goals and do checks.
-func (p *planner) measures() bool { return !p.NoChecks }
+func (t *table) measures() bool { return !t.NoChecks }
 
 // measure orders the checks of indexes, of the one that has waited longest first. builds are those of the same plan.
-func (p *planner) measure(builds []Chore) (list []Chore) {
+func (p *planner) measure(builds []Task) (list []Task) {
 	if !p.measures() || !p.Rule.Allows(mutation.Check) || p.report.Rows < health.FewRows {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (p *planner) measure(builds []Chore) (list []Chore) {
 			continue
 		}
 		if p.needsKeyCheck(x) { // it comes once, and any upsert until then may lose a row
-			list = append(list, Chore{Mutation: mutation.Check, Index: x.Name, Text: "check index " + x.Name, Reason: "upserts could drop rows through it"})
+			list = append(list, Task{Mutation: mutation.Check, Index: x.Name, Text: "check index " + x.Name, Reason: "upserts could drop rows through it"})
 			continue
 		}
 		c := p.safetyCheck(x)
@@ -59,14 +59,14 @@ func (p *planner) measure(builds []Chore) (list []Chore) {
 			list = append(list, c)
 		}
 	}
-	measured := func(c Chore) times.Millis { return cmp.Or(p.index(c.Index).Quality.Newest(), &job.Sample{}).At }
-	slices.SortStableFunc(list, func(a, b Chore) int { return cmp.Compare(measured(a), measured(b)) })
+	measured := func(c Task) times.Millis { return cmp.Or(p.index(c.Index).Quality.Newest(), &job.Sample{}).At }
+	slices.SortStableFunc(list, func(a, b Task) int { return cmp.Compare(measured(a), measured(b)) })
 	return list
 }
 
 // checkOf says why and when an index is to be measured. Without a reason, it is not.
-func (p *planner) checkOf(st job.IndexStatus) Chore {
-	c := Chore{Mutation: mutation.Check, Index: st.Name, Text: "measure the recall of " + st.Name, Options: job.Options{Routine: job.Routine{Target: p.quality(st.Name).Target}}}
+func (p *planner) checkOf(st job.IndexStatus) Task {
+	c := Task{Mutation: mutation.Check, Index: st.Name, Text: "measure the recall of " + st.Name, Options: job.Options{Routine: job.Routine{Target: p.quality(st.Name).Target}}}
 	last := st.Quality.Newest()
 	if last == nil || last.Version == 0 {
 		c.Reason = "it has not been measured"
@@ -97,13 +97,13 @@ func (p *planner) checkOf(st job.IndexStatus) Chore {
 
 // changedSince returns about how many rows were added to an index, deleted or updated, since the table had some rows and
 // optimize had added some. New rows count once they are indexed: until then they are searched exactly.
-func (p *planner) changedSince(st job.IndexStatus, rows, addedRows int64) int64 {
-	indexed := p.report.Rows
-	if x, there := p.health(st.Name); there {
-		indexed = p.covered(x)
+func (t *table) changedSince(st job.IndexStatus, rows, addedRows int64) int64 {
+	indexed := t.report.Rows
+	if x, there := t.health(st.Name); there {
+		indexed = t.covered(x)
 	}
 	added := max(st.AddedRows-addedRows, 0)
-	return max(added, indexed-rows, rows+added-p.report.Rows)
+	return max(added, indexed-rows, rows+added-t.report.Rows)
 }
 
 func (p *planner) quality(index string) IndexQuality { return QualityOf(p.qualities, index) }

@@ -29,9 +29,9 @@ const (
 var rebasesSince = readers.Lance(0, 39)
 
 // mergeFragments returns the best compaction of fragments that are too few to need one.
-func (p *planner) mergeFragments(builds, optimizes []Chore) (c Chore, pays bool) {
+func (p *planner) mergeFragments(builds, optimizes []Task) (c Task, pays bool) {
 	last := p.last(mutation.Compact)
-	c = Chore{Mutation: mutation.Compact, At: times.MillisOf(p.paced(last, mergePauses*p.interval()))}
+	c = Task{Mutation: mutation.Compact, At: times.MillisOf(p.paced(last, mergePauses*p.interval()))}
 	if p.report.Deferred || last.After(p.Written) || p.reader.Before(rebasesSince) {
 		return c, false
 	}
@@ -88,8 +88,8 @@ func (p *planner) freesWhatItReplaces() bool {
 }
 
 // mergeSegments returns the optimize of an index without new rows, if it has segments that are worth one.
-func (p *planner) mergeSegments(x health.IndexHealth) (c Chore, pays bool) {
-	c = Chore{Mutation: mutation.Optimize, Index: x.Name, At: times.MillisOf(p.Now), Reason: "each segment of an index slows its queries down"}
+func (p *planner) mergeSegments(x health.IndexHealth) (c Task, pays bool) {
+	c = Task{Mutation: mutation.Optimize, Index: x.Name, At: times.MillisOf(p.Now), Reason: "each segment of an index slows its queries down"}
 	c.Options.Routine = job.Routine{MergeFloor: p.floor, MergeOnly: true}
 	count := p.segmentsToMerge(x)
 	idle := p.appWrote().Add(idleAfter)
@@ -120,13 +120,13 @@ func (p *planner) segmentsToMerge(x health.IndexHealth) int {
 }
 
 // isFree reports whether nothing stands in the way of a task.
-func (p *planner) isFree(c Chore) bool {
+func (p *planner) isFree(c Task) bool {
 	p.judge(&c)
-	return !c.Stuck && !c.Wrong && !c.Refused
+	return c.State == Scheduled
 }
 
 // beginsNow reports whether a task is due, and nothing stands in its way.
-func (p *planner) beginsNow(c Chore) bool {
+func (p *planner) beginsNow(c Task) bool {
 	p.judge(&c)
 	return c.Due(p.Now)
 }

@@ -168,7 +168,7 @@ func TestAnIndexThatIsProbedWholeIsMergedOnceItsTableIsIdle(t *testing.T) {
 		in.Status.Indexes = []job.IndexStatus{{Name: "x", Column: "id", Quality: job.Quality{Set: "metric=l2 num_partitions=1"}}}
 		in.CatchUp = in.Now
 		c.change(&in)
-		merged := slices.ContainsFunc(For(in).Tasks, func(task Chore) bool {
+		merged := slices.ContainsFunc(For(in).Tasks, func(task Task) bool {
 			return task.Options.Routine.MergeOnly && task.Options.Routine.MergeRoom > 0 && task.At == times.MillisOf(in.Manifest.Timestamp.Add(idleAfter))
 		})
 		if merged != c.merged {

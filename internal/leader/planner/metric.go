@@ -53,9 +53,9 @@ func DropChangesMetric(d *lance.Dataset, index string) reason.Notices {
 }
 
 // Warn notes that the task changes the metric of queries that name none.
-func (c *Chore) Warn(d *lance.Dataset) {
+func (c *Task) Warn(d *lance.Dataset) {
 	switch {
-	case c.Stuck && c.Why.Code == reason.ReaderTooOld: // it is not built
+	case c.State.Stopped() && c.Why.Code == reason.ReaderTooOld: // it is not built
 	case c.against.Code != "":
 		c.Notices = reason.Notices{c.against.As(reason.Warning)}
 	case c.Mutation == mutation.Drop:

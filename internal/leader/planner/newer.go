@@ -24,8 +24,8 @@ func (p *planner) newerWriter() readers.LanceVersion {
 }
 
 // despiteNovelty returns the tasks that the workers' Lance can do.
-func (p *planner) despiteNovelty(tasks []Chore) []Chore {
-	return slices.DeleteFunc(tasks, func(c Chore) bool { return !p.novelty.Allows(c.Mutation) })
+func (p *planner) despiteNovelty(tasks []Task) []Task {
+	return slices.DeleteFunc(tasks, func(c Task) bool { return !p.novelty.Allows(c.Mutation) })
 }
 
 // coversColumns reports whether an index holds the values of further columns. pylance reads such an index, and cannot write it.

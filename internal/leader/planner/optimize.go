@@ -19,7 +19,7 @@ const ruinedByOptimize = "Lance's optimize ruins the recall of PQ with the metri
 
 // optimize has new rows indexed. While nothing fails, the indexes keep one pace, so that one job serves them all. After a
 // failure each goes its own way; also beside one that an optimize would ruin. builds are those of the same plan.
-func (p *planner) optimize(builds []Chore) (list []Chore) {
+func (p *planner) optimize(builds []Task) (list []Task) {
 	apart := len(p.Loss.Indexes)+len(p.managed) > 0 || p.damage().Code != "" || slices.ContainsFunc(p.report.Indexes, p.unoptimizable)
 	together := !apart && !slices.ContainsFunc(p.status.Backoffs, func(b job.Backoff) bool {
 		return b.Mutation == mutation.Optimize && (b.Index != "" || b.Cause == job.CauseFailed || b.Cause == job.CausePermanent)
@@ -33,7 +33,9 @@ func (p *planner) optimize(builds []Chore) (list []Chore) {
 		if p.unoptimizable(x) {
 			if !p.rebuilds(builds, x.Name) && p.stale(x) {
 				c.refuse(reason.RebuildNeeded.With(ruinedByOptimize).Then(Retarget(p.Table, p.Rule, st.Column, x.Name)))
-				c.Wrong = p.excess(x) != ""
+				if p.excess(x) != "" {
+					c.State = Escalated
+				}
 				list = append(list, c)
 			}
 			continue
@@ -51,13 +53,15 @@ func (p *planner) optimize(builds []Chore) (list []Chore) {
 			why := reason.TooFewRows.With("it covered nothing after the last optimize").Then(remedy.Do("see whether its column has values"))
 			c.notBefore(st.OptimizedAt.Time().Add(min(p.Settings.UpkeepInterval<<min(st.Futile-1, 10), job.LongestBackoff)), why)
 			c.WaitFor(why)
-			c.Wrong = st.Futile >= attention
+			if st.Futile >= attention {
+				c.State = Failing
+			}
 		}
 		if !c.Options.Routine.MergeOnly || p.isFree(c) {
 			list = append(list, c)
 		}
 	}
-	slices.SortStableFunc(list, func(a, b Chore) int { return cmp.Compare(p.index(a.Index).StaleSince, p.index(b.Index).StaleSince) })
+	slices.SortStableFunc(list, func(a, b Task) int { return cmp.Compare(p.index(a.Index).StaleSince, p.index(b.Index).StaleSince) })
 	return list
 }
 
@@ -67,8 +71,8 @@ func (p *planner) unoptimizable(x health.IndexHealth) bool {
 }
 
 // optimizeOf says what an index needs, and when: at once if many rows are unindexed, else before they lag too long.
-func (p *planner) optimizeOf(x health.IndexHealth) (c Chore, needed bool) {
-	c = Chore{Mutation: mutation.Optimize, Index: x.Name, Text: "index new rows in " + x.Name}
+func (p *planner) optimizeOf(x health.IndexHealth) (c Task, needed bool) {
+	c = Task{Mutation: mutation.Optimize, Index: x.Name, Text: "index new rows in " + x.Name}
 	c.Options.Routine = job.Routine{MergeFloor: p.floor, MergeRoom: int64(p.roomToMerge())}
 	st, lag := p.index(x.Name), p.Rule.MaxLag()
 	var at time.Time

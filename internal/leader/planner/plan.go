@@ -2,9 +2,7 @@ package planner
 
 import (
 	"cmp"
-	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -84,7 +82,7 @@ type Plan struct {
 	Problems []health.Problem // the worst first
 	Quality  []IndexQuality
 	// Tasks are in the order in which to do them: what is compacted first is indexed only once.
-	Tasks        []Chore
+	Tasks        []Task
 	Blocked      reason.Reason // what is damaged or needs a newer Lance; most work stops until a person has acted
 	TooNew       reason.Reason // Blocked, unless damage comes first
 	Damage       reason.Reason // Blocked, if a verification has found it
@@ -126,249 +124,147 @@ func (p *Plan) Remember(seen job.LastSeen) {
 	p.Status.Seen = seen
 }
 
-// attention is after how many failures in a row a person is asked to look.
-const attention = 3
-
-// planner is the work on one plan.
-type planner struct {
-	Input
-	report  health.Report
-	status  *job.PlannerStatus
-	reader  readers.LanceVersion
-	app     application.Application
-	novelty lance.Novelty
-	wanted  []rule.Index // of the rule, with the names that they have in the table
-	missing []missing
-	extra   []string // indexes that the rule does not ask for
-	managed []string // indexes that the application keeps replacing
-	floor   int64    // below which segments and fragments are merged eagerly
-
-	qualities []IndexQuality
-	given     *rule.Rule // before the table's own retention has lengthened it
-}
-
 // For returns the plan for a table.
 func For(in Input) Plan {
-	in.Written = times.Earlier(cmp.Or(in.Written, in.Manifest.Timestamp), in.Now)
-	p := &planner{Input: in, report: health.Of(in.Manifest), status: in.Status.Clone(), given: in.Rule}
-	p.Rule = in.Rule.ForRetention(in.Manifest.Retention)
-	p.reader = job.OldestReader(in.History.Recent(in.Record.SafetyFacts().Writers, in.Now), in.Rule)
-	p.app = in.Manifest.Application()
-	p.novelty = in.Manifest.Novelty()
-	p.compare()
-	appBuilds := p.appBuilds()
-	p.managed = p.appManaged(appBuilds)
-	p.observe()
-	p.observeLeases()
-	p.floor = p.mergeFloor()
-	p.qualities = Qualities(in.Rule, in.Manifest, p.status)
-	out := Plan{Report: p.report, Problems: p.report.Problems(in.StoredBytes), Blocked: p.blocked(), OldestReader: p.reader, Prunable: p.prunable()}
-	out.Quality, out.Problems = p.qualities, append(out.Problems, p.qualityProblems()...)
-	drops, unsafe := p.unsafeIndexes()
-	out.Problems = slices.Concat(p.lockOut(), drops, p.unsafeKeys(), p.slowedUpserts(), p.bypassedIndexes(), out.Problems)
-	out.IndexesKey = len(p.keyIndexes()) > 0
-	out.AppBuilds, out.AppManaged = appBuilds, p.managed
-	if out.Tasks = p.tasks(); p.dropBackoffs(out.Tasks) {
-		out.Tasks = p.tasks()
-	}
-	p.awaitHolds(out.Tasks)
-	out.Problems = append(out.Problems, p.replacedIndexes(out.Tasks)...)
-	slices.SortStableFunc(out.Problems, func(a, b health.Problem) int { return cmp.Compare(b.Degree, a.Degree) })
-	out.Problems = slices.DeleteFunc(out.Problems, p.isPartitioning)
-	out.Usage = in.Usage
-	out.Leases = in.Leases
-	out.Indexable = out.Blocked.Code == "" && p.mayIndex()
-	out.Application = p.app
-	out.TooNew = p.novelty.Reason
-	out.NewerWriter = p.newerWriter()
-	out.Warnings = slices.Concat(p.metricWarnings(), p.scaleWarnings(), UnknownColumns(in.Manifest, p.ownUses()), p.guessedMetrics(), p.holderWarnings())
-	out.Warnings = slices.Concat(out.Warnings, unsafe, p.retentionWarnings())
-	for i, q := range out.Quality {
-		out.Quality[i].MetricSource = p.metricOf(p.index(q.Index).Column, q.Index).Source
-	}
-	out.UnchosenRetention = p.unchosenRetention()
-	out.Damage = p.damage()
-	out.Engine = cmp.Or(in.Manifest.Engine, in.History.Engine)
-	out.speakToEngine()
-	out.Erasure = p.deadline(out.Tasks)
-	out.VerifyAt = p.nextVerification()
-	out.Status, out.Transition = p.nextStatus()
-	return out
+	stored := tableOf(in)
+	indexes := stored.compareIndexes()
+	current := observed(stored, indexes)
+	p, tasks := settle(plannerFor(current, indexes))
+	return p.planWith(p.inEngineWords(p.awaitHolds(tasks)))
 }
 
-// nextStatus returns that of the input, unless the plan has changed it.
-func (p *planner) nextStatus() (_ *job.PlannerStatus, changed bool) {
-	if reflect.DeepEqual(p.status.Next(), p.Status.Clone().Next()) {
-		return p.Status, false
-	}
-	return p.status, true
+// planner has all that tasks follow from. None of its methods changes it.
+type planner struct {
+	*table // with a status that is up to date
+	comparison
+	floor     int64 // below which segments and fragments are merged eagerly
+	qualities []IndexQuality
 }
 
-func (p *planner) tasks() []Chore {
-	builds := p.build()
-	optimizes := p.optimize(builds)
-	list := p.withErasure(p.compact(builds, optimizes), slices.Concat(builds, optimizes))
-	cleanup, overdue := p.cleanup()
-	cleanup = p.inSteps(p.erasing(cleanup))
-	overdue = overdue || len(cleanup) > 0 && cleanup[0].Options.Erase && cleanup[0].Due(p.Now)
-	cleanup = append(p.verify(cleanup), cleanup...)
-	if overdue {
-		list = slices.Concat(cleanup, list, p.measure(builds)) // or it would never have its turn while workers are busy
-	} else {
-		list = slices.Concat(list, cleanup, p.measure(builds))
+func plannerFor(t *table, indexes comparison) *planner {
+	qualities := Qualities(t.given, t.Manifest, t.status)
+	for i, q := range qualities {
+		qualities[i].MetricSource = t.metricOf(t.index(q.Index).Column, q.Index).Source
 	}
-	list = slices.Concat(p.dropUnsafe(), p.dropSuperseded(), list)
-	if p.damaged().Code != "" {
-		list = p.despiteDamage(list)
+	return &planner{table: t, comparison: indexes, floor: t.mergeFloor(), qualities: qualities}
+}
+
+// settle returns the tasks, and the planner that has made them. Only tasks show which backoffs are spent, and without
+// those the tasks may be others.
+func settle(p *planner) (*planner, []Task) {
+	tasks := p.tasks()
+	if next := p.withoutSpentBackoffs(tasks); next != p {
+		return next, next.tasks()
 	}
-	for i := range list {
-		p.judge(&list[i])
-	}
-	first := p.againstDamage()
-	if len(first) == 0 {
-		first = p.findKey()
-	}
+	return p, tasks
+}
+
+// tasks returns all that the table needs, in the order in which to do it.
+func (p *planner) tasks() []Task {
+	first := p.firstOfAll()
+	rest := p.despiteDamage(p.maintenance())
 	if len(first) > 0 && first[0].Mutation == mutation.Verify { // one at a time; the next plan has the other, if it is still due
-		list = slices.DeleteFunc(list, func(c Chore) bool { return c.Mutation == mutation.Verify })
+		rest = slices.DeleteFunc(rest, func(c Task) bool { return c.Mutation == mutation.Verify })
 	}
 	for i := range first {
 		p.schedule(&first[i])
 	}
-	list = p.despiteNovelty(slices.Concat(first, p.withoutRepeatedAdvice(list)))
-	for i, c := range list {
-		list[i].Wrong = c.Wrong && !c.Optional
-		list[i].Refused = (c.Refused || c.Wrong) && !c.Optional
-		list[i].WaitFor(c.Why.For(p.Table))
+	for i := range rest {
+		p.judge(&rest[i])
+	}
+	return p.finish(p.despiteNovelty(slices.Concat(first, p.withoutRepeatedAdvice(rest))))
+}
+
+// firstOfAll returns the task on whose result the others depend, if there is one.
+func (p *planner) firstOfAll() []Task {
+	if tasks := p.againstDamage(); len(tasks) > 0 {
+		return tasks
+	}
+	return p.findKey()
+}
+
+// maintenance returns the tasks of each kind of work, before they are judged.
+func (p *planner) maintenance() []Task {
+	drops := slices.Concat(p.dropUnsafe(), p.dropSuperseded())
+	builds := p.build()
+	optimizes := p.optimize(builds)
+	rewrites := p.withErasure(p.compact(builds, optimizes), slices.Concat(builds, optimizes))
+	routine, overdue := p.cleanup()
+	cleanups := p.inSteps(p.erasing(routine))
+	erasesNow := len(cleanups) > 0 && cleanups[0].Options.Erase && cleanups[0].Due(p.Now)
+	if overdue || erasesNow { // or it would never have its turn while workers are busy
+		return slices.Concat(drops, p.verify(cleanups), cleanups, rewrites, p.measure(builds))
+	}
+	return slices.Concat(drops, rewrites, p.verify(cleanups), cleanups, p.measure(builds))
+}
+
+// finish names the table in the next steps. It also takes back the refusals of optional tasks, for which nobody has asked.
+func (p *planner) finish(tasks []Task) []Task {
+	for i := range tasks {
+		c := &tasks[i]
+		c.WaitFor(c.Why.For(p.Table))
+		if c.Optional && c.State.Stopped() {
+			c.State = Suspended
+		} else if c.Optional {
+			c.State = Scheduled
+		}
+	}
+	return tasks
+}
+
+// planWith returns the plan that has some tasks.
+func (p *planner) planWith(tasks []Task) Plan {
+	blocked := p.blocked()
+	status, changed := p.nextStatus()
+	return Plan{
+		Usage:             p.Usage,
+		Leases:            p.Leases,
+		Report:            p.report,
+		Problems:          p.problems(tasks),
+		Quality:           p.qualities,
+		Tasks:             tasks,
+		Blocked:           blocked,
+		TooNew:            p.novelty.Reason,
+		Damage:            p.damage(),
+		OldestReader:      p.reader,
+		NewerWriter:       p.newerWriter(),
+		VerifyAt:          p.nextVerification(),
+		Erasure:           p.deadline(tasks),
+		Indexable:         blocked.Code == "" && p.mayIndex(),
+		IndexesKey:        len(p.keyIndexes()) > 0,
+		Application:       p.app,
+		Engine:            p.engine,
+		Warnings:          p.warnings(),
+		UnchosenRetention: p.unchosenRetention(),
+		AppBuilds:         p.appBuilds,
+		AppManaged:        p.managed,
+		Prunable:          p.prunable(),
+		Status:            status,
+		Transition:        changed,
+	}
+}
+
+// problems returns what is wrong with the table, the worst first.
+func (p *planner) problems(tasks []Task) []health.Problem {
+	unsafe, _ := p.unsafeIndexes()
+	list := slices.Concat(p.lockOut(), unsafe, p.unsafeKeys(), p.slowedUpserts(), p.bypassedIndexes(),
+		p.report.Problems(p.StoredBytes), p.qualityProblems(), p.replacedIndexes(tasks))
+	slices.SortStableFunc(list, func(a, b health.Problem) int { return cmp.Compare(b.Degree, a.Degree) })
+	for i := range list {
+		p.reword(&list[i].Reason)
+	}
+	return slices.DeleteFunc(list, p.isPartitioning)
+}
+
+func (p *planner) warnings() reason.Notices {
+	_, unsafe := p.unsafeIndexes()
+	list := slices.Concat(p.metricWarnings(), p.scaleWarnings(), UnknownColumns(p.Manifest, p.ownUses()), p.guessedMetrics(),
+		p.holderWarnings(), unsafe, p.retentionWarnings())
+	for i := range list {
+		p.reword(&list[i].Reason)
 	}
 	return list
 }
-
-// judge stops a task that must not be done, and schedules any other.
-func (p *planner) judge(c *Chore) {
-	kind := c.Mutation
-	if kind == mutation.Drop {
-		kind = mutation.Replace
-	}
-	if !p.Rule.Allows(kind) {
-		c.Suspend(reason.RuleForbids.With("the rule says never " + strings.ToLower(kind.String())))
-		c.Refused = false
-		return
-	}
-	p.leaveAlone(c)
-	if !c.Stuck {
-		p.check(c)
-	}
-	if c.Stuck {
-		c.At = times.MillisOf(p.Now)
-	} else {
-		p.schedule(c)
-	}
-}
-
-// schedule puts a task off while it backs off, until the hours of the rule, and while deletions are held.
-func (p *planner) schedule(c *Chore) {
-	c.At = max(c.At, times.MillisOf(p.Now))
-	for _, b := range p.status.Backoffs {
-		if b.Cause != job.CausePreempted && !p.holdsBack(b, *c) {
-			continue
-		}
-		c.TriedAt = max(c.TriedAt, b.TriedAt)
-		if b.Declined() && c.build != nil {
-			p.decline(c, b)
-			return
-		}
-		if b.Cause == job.CauseRejected {
-			c.At = times.MillisOf(p.Now)
-			why := reason.IndexRejected.With(b.Why().Text() + "; it is tried again when the rule or half of the rows have changed")
-			c.Escalate(why.Then(b.Why().Step))
-			return
-		}
-		if b.TriedAt.Time().Before(p.CatchUp) && worthRetrying(b) {
-			continue
-		}
-		c.notBefore(p.retryAt(b, *c), b.Why())
-		if c.noTypeIsSafe(b) || b.Code == reason.ExposesBug || FailedItsTest(b.Mutation, b.Code) {
-			c.Refused = !c.Due(p.Now)
-			c.WaitFor(b.Why()) // the interval may end later, but is not the reason
-		} else if needsPerson(b) {
-			c.Wrong = true
-			c.WaitFor(b.Why())
-		} else if keepsFailing(b) {
-			c.Refused = true
-			c.WaitFor(b.Why())
-		}
-	}
-	if !c.AnyHour {
-		c.notBefore(p.Rule.Opens(c.At.Time()), reason.OutsideHours.With("work may begin only in the hours "+p.Rule.HoursText()))
-	}
-	if c.Due(p.Now) && !c.Wrong && !c.Refused {
-		c.WaitFor(reason.Reason{})
-	}
-	c.asked = p.Asked.Covers(p.Rule, c.Mutation, c.Options.Erase)
-	if !c.asked && p.Hold.Stops(job.ActorSystem, c.Mutation, c.Options.Erase) {
-		c.Suspend(reason.DeletionsHeld.With(""))
-	}
-}
-
-// worthRetrying reports whether a catch-up ignores a backoff, since its cause may be gone. A refusal costs little to repeat,
-// except that of a build, which may come at its end. Each run may have another --job-memory.
-func worthRetrying(b job.Backoff) bool {
-	lasts := b.Code == reason.ExposesBug || FailedItsTest(b.Mutation, b.Code)
-	if lasts && b.Index != "" { // it lasts for days; that of a job on all indexes holds back others, too
-		return false
-	}
-	cheap := b.Outcome == job.OutcomeRefused && !b.Mutation.Builds() || b.Postponed()
-	return b.Cause != job.CauseCancelled && (b.Failures < attention || cheap || b.OutOfMemory)
-}
-
-// needsPerson reports whether retries are unlikely to end a backoff.
-func needsPerson(b job.Backoff) bool {
-	if b.Cause != job.CauseFailed {
-		return b.Cause == job.CausePermanent
-	}
-	// A compaction loses for as long as others write, which is no fault unless a deadline depends on it.
-	mayHaveLost := b.Mutation == mutation.Compact && !b.Erasure && (b.Outcome == job.OutcomeConflict || b.Outcome == "" && !b.OutOfMemory)
-	yields := b.Postponed() && !b.Erasure
-	return b.Outcome == job.OutcomeRefused || b.Code == reason.LastingError || keepsFailing(b) && !mayHaveLost && !yields
-}
-
-func keepsFailing(b job.Backoff) bool { return b.Cause == job.CauseFailed && b.Failures >= attention }
-
-// holdsBack reports whether a backoff is about a task. That of a job on all indexes is about each, until it was tried alone.
-func (p *planner) holdsBack(b job.Backoff, c Chore) bool {
-	if b.Mutation != c.Mutation || b.Index != "" || c.Index == "" {
-		return b.SameTask(job.BackoffFor(c.Mutation, c.Index, c.Options, job.CurrentLevel))
-	}
-	return max(p.index(c.Index).OptimizedAt, p.status.Backoff(c.Mutation, c.Index).TriedAt) <= b.TriedAt
-}
-
-// index returns the status of an index. Beyond job.MaxIndexStatuses, it is empty.
-func (p *planner) index(name string) job.IndexStatus {
-	if x := p.status.Index(name); x != nil {
-		return *x
-	}
-	return job.IndexStatus{}
-}
-
-func (p *planner) health(name string) (health.IndexHealth, bool) {
-	if i := slices.IndexFunc(p.report.Indexes, func(x health.IndexHealth) bool { return x.Name == name }); i >= 0 {
-		return p.report.Indexes[i], true
-	}
-	return health.IndexHealth{}, false
-}
-
-// interval is the least time between two jobs of the same kind. It must leave time to keep the rule.
-func (p *planner) interval() time.Duration { return min(p.Settings.UpkeepInterval, p.Rule.MaxLag()/2) }
-
-// paced returns when a task may be done again, after a pause.
-func (p *planner) paced(last time.Time, pause time.Duration) time.Time {
-	if last.Before(p.CatchUp) {
-		return last
-	}
-	return last.Add(pause)
-}
-
-func (p *planner) last(m mutation.Kind) time.Time { return p.Record.Last(m).Time() }
 
 // Overdue is by how much an index that is stale since a time lags more than a rule allows; 0 or less is on time. Only the
 // hours in which the rule lets work begin count.

@@ -42,7 +42,7 @@ func drawManifest(t *rapid.T, now time.Time) *lance.Dataset {
 	return d
 }
 
-func drawEnd(t *rapid.T, c Chore, now time.Time) *job.Record {
+func drawEnd(t *rapid.T, c Task, now time.Time) *job.Record {
 	r := &job.Record{
 		Creator: job.ActorSystem, CreatedAt: times.MillisOf(now), Target: job.Target{IndexName: c.Index}, Spec: job.Spec{Mutation: c.Mutation},
 		Dispatch: job.Dispatch{StartedAt: times.MillisOf(now)}, State: rapid.SampledFrom([]job.State{job.StateCommitted, job.StateNotCommitted}).Draw(t, "end"),
@@ -79,7 +79,7 @@ func TestPlansArePureAndSettle(t *testing.T) {
 				t.Fatalf("after %+v with %+v comes %+v with %+v", plan.Status, plan.Tasks, again.Status, again.Tasks)
 			}
 			due := Candidates(plan.Tasks, in.Now)
-			if i := slices.IndexFunc(due, func(c Chore) bool {
+			if i := slices.IndexFunc(due, func(c Task) bool {
 				return c.Reason == "" || !in.Rule.Allows(c.Mutation) || in.Rule.Opens(in.Now).After(in.Now)
 			}); i >= 0 {
 				t.Fatalf("%+v is due", due[i])

@@ -52,7 +52,7 @@ func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
 const ScaleAdvice = "adjust the application's thresholds to the corrected scale; then either upgrade LanceDB past 0.40 and check the index again, or "
 
 // heldForScale keeps distances of another scale from causing a rebuild, and says what a person can do.
-func (p *planner) heldForScale(c *Chore, column string) {
+func (p *planner) heldForScale(c *Task, column string) {
 	rebuild := retargetTo(cmp.Or(p.quality(c.Index).Target, indextype.DefaultRecall), p.Table, p.Rule, column, c.Index)
 	c.Escalate(reason.IndexWrong.With("correcting the scale changes the application's scores").Then(rebuild.Preceded(ScaleAdvice)))
 }
@@ -100,8 +100,8 @@ func slow(s, first job.Sample) bool {
 	return s.Rows >= outgrown*first.Rows || s.ScanMillis > 0 && own*first.ScanMillis >= slower*first.QueryMillis*s.ScanMillis
 }
 
-func (p *planner) changedMuch(st job.IndexStatus, rows, addedRows int64) bool {
-	return float64(p.changedSince(st, rows, addedRows)) >= muchChanged*float64(max(rows, p.report.Rows, 1))
+func (t *table) changedMuch(st job.IndexStatus, rows, addedRows int64) bool {
+	return float64(t.changedSince(st, rows, addedRows)) >= muchChanged*float64(max(rows, t.report.Rows, 1))
 }
 
 func (p *planner) rejected(m mutation.Kind, index string) bool {
@@ -109,16 +109,16 @@ func (p *planner) rejected(m mutation.Kind, index string) bool {
 }
 
 // observeRejections notes how the table was when a build was rejected, and lets it be tried again once that has changed much.
-func (p *planner) observeRejections() {
-	for i := range p.status.Backoffs {
-		if b := &p.status.Backoffs[i]; b.Cause == job.CauseRejected && b.Rows == 0 {
-			b.Rows, b.AddedRows = max(p.report.Rows, 0), p.index(b.Index).AddedRows
+func (t *table) observeRejections() {
+	for i := range t.status.Backoffs {
+		if b := &t.status.Backoffs[i]; b.Cause == job.CauseRejected && b.Rows == 0 {
+			b.Rows, b.AddedRows = max(t.report.Rows, 0), t.index(b.Index).AddedRows
 		}
 	}
-	p.status.Backoffs = slices.DeleteFunc(p.status.Backoffs, func(b job.Backoff) bool {
-		if b.Declined() && p.Written.Sub(b.TriedAt.Time()) > harmMemory { // the application may write otherwise by now
+	t.status.Backoffs = slices.DeleteFunc(t.status.Backoffs, func(b job.Backoff) bool {
+		if b.Declined() && t.Written.Sub(b.TriedAt.Time()) > harmMemory { // the application may write otherwise by now
 			return true
 		}
-		return b.Cause == job.CauseRejected && p.report.Rows > 0 && p.changedMuch(p.index(b.Index), b.Rows, b.AddedRows)
+		return b.Cause == job.CauseRejected && t.report.Rows > 0 && t.changedMuch(t.index(b.Index), b.Rows, b.AddedRows)
 	})
 }

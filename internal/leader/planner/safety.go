@@ -57,12 +57,15 @@ func (p *planner) contradiction() reason.Reason {
 }
 
 // despiteDamage returns the tasks that go on: if no rows are affected, the whole indexes stay fresh.
-func (p *planner) despiteDamage(tasks []Chore) []Chore {
+func (p *planner) despiteDamage(tasks []Task) []Task {
+	if p.damaged().Code == "" {
+		return tasks
+	}
 	found := cmp.Or(p.status.Integrity.Last.Damage, &job.Damage{})
 	if p.contradiction().Code != "" || p.Loss.Files > 0 || found.Rows {
 		return nil
 	}
-	return slices.DeleteFunc(tasks, func(c Chore) bool {
+	return slices.DeleteFunc(tasks, func(c Task) bool {
 		x, _ := p.health(c.Index)
 		isFound := slices.Contains(found.Indexes, c.Index) && !p.mayHaveStaleWords(x) // an optimize cures those
 		return c.Mutation != mutation.Optimize || slices.Contains(p.Loss.Indexes, c.Index) || isFound
@@ -70,7 +73,7 @@ func (p *planner) despiteDamage(tasks []Chore) []Chore {
 }
 
 // check stops a task that could leave the table worse off, or that admission would refuse.
-func (p *planner) check(c *Chore) {
+func (p *planner) check(c *Task) {
 	if c.Mutation.Def().ReadOnly {
 		return
 	}
@@ -109,7 +112,7 @@ func (p *planner) check(c *Chore) {
 }
 
 // writtenTypes returns those of the indexes that a task cannot do without writing.
-func (p *planner) writtenTypes(c *Chore) []indextype.Type {
+func (p *planner) writtenTypes(c *Task) []indextype.Type {
 	if c.leavesChoice() && c.build.Recall != 0 && p.checkReader(c.Mutation, indextype.IVFFlat) == nil { // the worker can fall back on that
 		if !c.choosesNew() || p.mayChoose(indextype.IVFFlat, p.columnFeatures(c.build.Column)...) {
 			return nil
@@ -125,7 +128,7 @@ func (p *planner) writtenTypes(c *Chore) []indextype.Type {
 }
 
 // otherCure says how a rule gets past a task that the table's application rules out, as the end of a sentence.
-func (p *planner) otherCure(c *Chore) remedy.Step {
+func (p *planner) otherCure(c *Task) remedy.Step {
 	column := p.index(c.Index).Column
 	switch {
 	case c.Optional: // it may wait for ever
@@ -151,8 +154,8 @@ func (p *planner) otherCure(c *Chore) remedy.Step {
 }
 
 // checkReader refuses work on indexes of these types that is measured to harm the table's application.
-func (p *planner) checkReader(m mutation.Kind, types ...indextype.Type) *refuse.Refusal {
-	return p.Manifest.Features().Check(p.reader, m, types...)
+func (t *table) checkReader(m mutation.Kind, types ...indextype.Type) *refuse.Refusal {
+	return t.Manifest.Features().Check(t.reader, m, types...)
 }
 
 // typeOf returns the type of an index. A vector index whose files do not tell is in the first format, whose usual type is IVF_PQ.

@@ -68,34 +68,34 @@ func LastSeen(at times.Millis) string {
 	return at.Time().UTC().Format(" (last seen 2006-01-02 15:04 MST)")
 }
 
-func (p *planner) searches(column, metric string) usage.Searches {
-	return p.Usage.Value().SearchesOf(column, metric)
+func (t *table) searches(column, metric string) usage.Searches {
+	return t.Usage.Value().SearchesOf(column, metric)
 }
 
 // observedMetrics says which the queries on a column send, and when each was last seen.
-func (p *planner) observedMetrics(column string) string {
-	metrics := slices.Clone(p.Rule.UseOf(column).Metrics)
+func (t *table) observedMetrics(column string) string {
+	metrics := slices.Clone(t.Rule.UseOf(column).Metrics)
 	for i, metric := range metrics {
-		metrics[i] += LastSeen(p.searches(column, metric).LastAt)
+		metrics[i] += LastSeen(t.searches(column, metric).LastAt)
 	}
 	return fmt.Sprintf("the queries on %s use %s", column, strings.Join(metrics, " and "))
 }
 
 // metricCommand changes the metric of this table alone, since others under its rule may be searched with another.
-func (p *planner) metricCommand(column, metric string) remedy.Command {
-	return hint.MetricCommand(rule.OnlyTable(p.Table), p.Rule.Indexes, column, metric)
+func (t *table) metricCommand(column, metric string) remedy.Command {
+	return hint.MetricCommand(rule.OnlyTable(t.Table), t.Rule.Indexes, column, metric)
 }
 
 // sameMetric is the step for a column with several metrics. It takes the one that was seen last.
-func (p *planner) sameMetric(column string) remedy.Step {
+func (t *table) sameMetric(column string) remedy.Step {
 	seenAt := func(metric string) times.Millis {
-		if !slices.Contains(rule.UseIn(p.Usage.Value().Learned, column).Metrics, metric) { // a preview of learn has just seen it
-			return times.MillisOf(p.Now)
+		if !slices.Contains(rule.UseIn(t.Usage.Value().Learned, column).Metrics, metric) { // a preview of learn has just seen it
+			return times.MillisOf(t.Now)
 		}
-		return p.searches(column, metric).LastAt
+		return t.searches(column, metric).LastAt
 	}
-	last := slices.MaxFunc(p.Rule.UseOf(column).Metrics, func(a, b string) int { return cmp.Compare(seenAt(a), seenAt(b)) })
-	return remedy.Run("once all searches use "+last+", switch this table with", p.metricCommand(column, last))
+	last := slices.MaxFunc(t.Rule.UseOf(column).Metrics, func(a, b string) int { return cmp.Compare(seenAt(a), seenAt(b)) })
+	return remedy.Run("once all searches use "+last+", switch this table with", t.metricCommand(column, last))
 }
 
 // contradicted says that a rule's metric is not what the queries were seen to send, or nothing.
@@ -114,7 +114,7 @@ func (p *planner) contradicted(column string, choice MetricChoice) reason.Reason
 
 // replacedIndexes returns a problem for each index that the application has built in the place of ours, and that finds too little.
 // Its last measurement still counts when it has been replaced once more.
-func (p *planner) replacedIndexes(tasks []Chore) (list []health.Problem) {
+func (p *planner) replacedIndexes(tasks []Task) (list []health.Problem) {
 	for _, q := range p.qualities {
 		quality := p.index(q.Index).Quality
 		last := quality.Newest()
@@ -122,7 +122,7 @@ func (p *planner) replacedIndexes(tasks []Chore) (list []health.Problem) {
 			continue
 		}
 		theirs := slices.Contains(p.managed, q.Index) || !quality.Built() && len(quality.Builds(0)) > 0
-		mended := slices.ContainsFunc(tasks, func(c Chore) bool { return c.Index == q.Index && c.Mutation.Builds() && !c.Stuck })
+		mended := slices.ContainsFunc(tasks, func(c Task) bool { return c.Index == q.Index && c.Mutation.Builds() && !c.State.Stopped() })
 		if theirs && !mended {
 			why := reason.RecallLow.Withf("the application replaces index %s with its own, which had recall %s", q.Index, job.FormatRecall(*last.Recall))
 			step := remedy.Run("have it call create_index only if the index is missing; then rebuild once with",

@@ -45,22 +45,22 @@ type account struct {
 }
 
 // account is false where nothing was spent, or the size of the table's data is not known.
-func (p *planner) account() (a account, binds bool) {
-	for _, c := range p.status.Charges {
+func (t *table) account() (a account, binds bool) {
+	for _, c := range t.status.Charges {
 		a.spent = a.spent.Plus(c)
 	}
-	for _, f := range p.Manifest.Fragments {
+	for _, f := range t.Manifest.Fragments {
 		switch {
 		case f.Bytes != lance.BytesUnknown:
 			a.data += f.Bytes
-		case p.UnsizedRowBytes > 0:
-			a.data += int64(p.UnsizedRowBytes * float64(f.Rows))
+		case t.UnsizedRowBytes > 0:
+			a.data += int64(t.UnsizedRowBytes * float64(f.Rows))
 		default:
 			return a, false
 		}
 	}
 	live, byName := a.data, map[string][]int64{}
-	for _, x := range p.Manifest.Indexes {
+	for _, x := range t.Manifest.Indexes {
 		if x.Bytes != lance.BytesUnknown {
 			live, byName[x.Name] = live+x.Bytes, append(byName[x.Name], x.Bytes)
 		}
@@ -70,29 +70,29 @@ func (p *planner) account() (a account, binds bool) {
 			a.merge += sizes[i]
 		}
 	}
-	a.optimize = float64(p.status.OptimizeBytes) * p.growth()
-	appends := float64(min(p.Manifest.Version, a.spent.Fragments+int64(p.report.Fragments)))
+	a.optimize = float64(t.status.OptimizeBytes) * t.growth()
+	appends := float64(min(t.Manifest.Version, a.spent.Fragments+int64(t.report.Fragments)))
 	a.budget = max(float64(live-a.spent.Written+a.spent.Replaced)+manifestEntry*appends*appends/2, leastBudget)
 	return a, a.data > 0 && a.spent.Written > 0
 }
 
 // roomToMerge returns the bytes that are left for merges which the table can do without. New rows come first.
-func (p *planner) roomToMerge() float64 {
-	a, _ := p.account()
+func (t *table) roomToMerge() float64 {
+	a, _ := t.account()
 	return max(mergeShare*max(a.budget, leastBudget)-float64(a.spent.Written)-2*a.optimize, 0)
 }
 
 // mergeFloor returns the size below which pieces are merged eagerly, or 0. One job may merge in each of its indexes.
-func (p *planner) mergeFloor() int64 {
-	return int64(min(p.roomToMerge()/float64(max(floorParts, 2*len(p.report.Indexes))), health.HighestFloor))
+func (t *table) mergeFloor() int64 {
+	return int64(min(t.roomToMerge()/float64(max(floorParts, 2*len(t.report.Indexes))), health.HighestFloor))
 }
 
 // growth is by what factor the unindexed rows enlarge an index. It is bounded, as one that covers few rows is small.
-func (p *planner) growth() float64 {
+func (t *table) growth() float64 {
 	most := 1.0
-	for _, x := range p.report.Indexes {
-		if covered := p.covered(x); covered > 0 {
-			most = max(most, float64(p.report.Rows)/float64(covered))
+	for _, x := range t.report.Indexes {
+		if covered := t.covered(x); covered > 0 {
+			most = max(most, float64(t.report.Rows)/float64(covered))
 		}
 	}
 	return min(most, 2)
@@ -106,15 +106,15 @@ func (a account) reserved() float64 { return indexShare*a.budget - float64(a.spe
 
 // lapsed reports whether the files that a charge stands for are gone, or have counted long enough. Its last commit came
 // neither after the end of its jobs nor after the table's last write.
-func (p *planner) lapsed(c job.Charge) bool {
-	committed := times.Later(c.First.Time(), times.Earlier(c.Last.Time(), p.Written))
-	return committed.Before(p.status.CleanedBefore.Time()) || c.Last < p.History.Created || p.expiry(c.Last).Before(p.Now)
+func (t *table) lapsed(c job.Charge) bool {
+	committed := times.Later(c.First.Time(), times.Earlier(c.Last.Time(), t.Written))
+	return committed.Before(t.status.CleanedBefore.Time()) || c.Last < t.History.Created || t.expiry(c.Last).Before(t.Now)
 }
 
 // expiry is when a charge ends without a cleanup.
-func (p *planner) expiry(charged times.Millis) time.Time {
-	at := charged.Time().Add(time.Duration(p.Rule.Keeps()))
-	if p.Rule.Allows(mutation.Cleanup) {
+func (t *table) expiry(charged times.Millis) time.Time {
+	at := charged.Time().Add(time.Duration(t.Rule.Keeps()))
+	if t.Rule.Allows(mutation.Cleanup) {
 		return at.Add(cleanupGrace)
 	}
 	return at

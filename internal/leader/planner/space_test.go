@@ -29,7 +29,7 @@ func (s spent) waitsWith(m mutation.Kind, change func(*Input)) bool {
 	return s.task(m, change).Why.Detail == waitsForSpace
 }
 
-func (s spent) task(m mutation.Kind, change func(*Input)) Chore {
+func (s spent) task(m mutation.Kind, change func(*Input)) Task {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	d := &lance.Dataset{
 		Version: 1, Timestamp: now, Rows: 10_000 + s.newRows, Fields: []lance.Field{{ParentID: -1, Name: "id", LogicalType: "int64"}},
@@ -51,7 +51,7 @@ func (s spent) task(m mutation.Kind, change func(*Input)) Chore {
 	in := Input{Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Now: now}
 	change(&in)
 	plan := For(in)
-	return plan.Tasks[slices.IndexFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == m })]
+	return plan.Tasks[slices.IndexFunc(plan.Tasks, func(c Task) bool { return c.Mutation == m })]
 }
 
 func TestSmallFragmentsDoNotStarveALargeOne(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-// Chore is a task: something that a table needs, now or later. The API has released this name.
-type Chore struct {
+// Task is something that a table needs, now or later.
+type Task struct { //nolint:recvcheck // MarshalJSONTo must also work on a value
 	Mutation mutation.Kind  `json:"mutation"`
 	Index    string         `json:"index,omitzero"`
 	Text     string         `json:"text" doc:"what will be done"`
@@ -24,9 +24,7 @@ type Chore struct {
 	At       times.Millis   `json:"at" doc:"when it is due"`
 	Waits    string         `json:"waits,omitzero" doc:"why it is not done yet"`
 	Why      reason.Reason  `json:"why,omitzero" doc:"the same, with its code and its next step"`
-	Stuck    bool           `json:"stuck,omitzero" doc:"not before the table or its rule changes"`
-	Wrong    bool           `json:"wrong,omitzero" doc:"a person has to change something"`
-	Refused  bool           `json:"refused,omitzero" doc:"the rule asks for it, and waiting does not get it done; waits has the reason and the next step"`
+	State    State          `json:"-"` // see TaskJSON
 	Warnings []string       `json:"warnings,omitzero" doc:"what applications will notice of it; only where a table was read for the answer"`
 	Notices  reason.Notices `json:"notices,omitzero" doc:"the warnings with their codes, and notes"`
 
@@ -61,16 +59,16 @@ const (
 )
 
 // Due reports whether the task can begin.
-func (c *Chore) Due(now time.Time) bool { return !c.Stuck && c.At <= times.MillisOf(now) }
+func (c *Task) Due(now time.Time) bool { return !c.State.Stopped() && c.At <= times.MillisOf(now) }
 
 // Held reports whether the task would be due if deletions were not held.
-func (c *Chore) Held(now time.Time) bool {
+func (c *Task) Held(now time.Time) bool {
 	return c.Why.Code == reason.DeletionsHeld && c.At <= times.MillisOf(now)
 }
 
 // Refusal says what is not done and why, or nothing if the task is not refused.
-func (c *Chore) Refusal() reason.Reason {
-	if !c.Refused && !c.Wrong {
+func (c *Task) Refusal() reason.Reason {
+	if !c.State.IsRefusal() {
 		return reason.Reason{}
 	}
 	why := c.Why
@@ -79,8 +77,8 @@ func (c *Chore) Refusal() reason.Reason {
 }
 
 // Delay says what waits and why, if the table needs the task and other writers or its space budget put it off. That can last for days.
-func (c *Chore) Delay() reason.Reason {
-	if c.Refused || c.Options.Routine.MergeOnly || c.Why.Code != reason.TableBusy && c.Why.Code != reason.SpaceBudget && !c.AwaitsHold() {
+func (c *Task) Delay() reason.Reason {
+	if c.State.IsRefusal() || c.Options.Routine.MergeOnly || c.Why.Code != reason.TableBusy && c.Why.Code != reason.SpaceBudget && !c.AwaitsHold() {
 		return reason.Reason{}
 	}
 	why := c.Why
@@ -89,7 +87,7 @@ func (c *Chore) Delay() reason.Reason {
 }
 
 // Explain adds to a trouble what the task against it waits for, if anything.
-func (c *Chore) Explain(trouble reason.Reason) reason.Reason {
+func (c *Task) Explain(trouble reason.Reason) reason.Reason {
 	if c.Why.Code == "" {
 		return trouble
 	}
@@ -101,7 +99,7 @@ func (c *Chore) Explain(trouble reason.Reason) reason.Reason {
 var asAsked = []reason.Code{reason.FirstCleanup, reason.OutsideHours, reason.RuleForbids, reason.JobUndone, reason.RunEnded}
 
 // WaitFor says why the task is not done yet.
-func (c *Chore) WaitFor(why reason.Reason) {
+func (c *Task) WaitFor(why reason.Reason) {
 	c.Why = why
 	c.Waits = why.Line()
 	if slices.Contains(asAsked, why.Code) {
@@ -109,47 +107,55 @@ func (c *Chore) WaitFor(why reason.Reason) {
 	}
 }
 
-// Suspend stops a task until the table or its rule changes. Nobody has to act.
-func (c *Chore) Suspend(why reason.Reason) {
-	c.Stuck = true
-	c.Wrong = false
-	c.WaitFor(why)
-}
-
-// Escalate stops a task until a person has acted.
-func (c *Chore) Escalate(why reason.Reason) {
-	c.Suspend(why)
-	c.Wrong = true
-}
-
-// refuse stops a task because of how the table is laid out or used. That is reported, but fails no run.
-func (c *Chore) refuse(why reason.Reason) {
-	c.Suspend(why)
-	c.Refused = true
-}
-
-// Builds reports whether the task builds an index on a column.
-func (c *Chore) Builds(column string) bool {
-	return c.build != nil && strings.EqualFold(c.build.Column, column)
-}
-
-// leavesChoice reports whether the task builds an index whose type the worker may choose.
-func (c *Chore) leavesChoice() bool {
-	return c.build != nil && indextype.LeavesChoice(string(c.build.Type), c.build.Properties())
-}
-
-// notBefore puts the task off.
-func (c *Chore) notBefore(at time.Time, why reason.Reason) {
-	if times.MillisOf(at) <= c.At {
-		return
-	}
-	if c.At = times.MillisOf(at); !c.Wrong && !c.Refused {
+// waitUnlessRefused is WaitFor, but a refusal keeps its own reason.
+func (c *Task) waitUnlessRefused(why reason.Reason) {
+	if !c.State.IsRefusal() {
 		c.WaitFor(why)
 	}
 }
 
+// Suspend stops a task until the table or its rule changes. Nobody has to act then, but refused work is still reported.
+func (c *Task) Suspend(why reason.Reason) {
+	if c.State.NeedsPerson() {
+		c.State = Suspended
+	}
+	c.State = c.State.stop()
+	c.WaitFor(why)
+}
+
+// Escalate stops a task until a person has acted.
+func (c *Task) Escalate(why reason.Reason) {
+	c.State = Escalated
+	c.WaitFor(why)
+}
+
+// refuse stops a task because of how the table is laid out or used. That is reported, but fails no run.
+func (c *Task) refuse(why reason.Reason) {
+	c.State = Refused
+	c.WaitFor(why)
+}
+
+// Builds reports whether the task builds an index on a column.
+func (c *Task) Builds(column string) bool {
+	return c.build != nil && strings.EqualFold(c.build.Column, column)
+}
+
+// leavesChoice reports whether the task builds an index whose type the worker may choose.
+func (c *Task) leavesChoice() bool {
+	return c.build != nil && indextype.LeavesChoice(string(c.build.Type), c.build.Properties())
+}
+
+// notBefore puts the task off.
+func (c *Task) notBefore(at time.Time, why reason.Reason) {
+	if times.MillisOf(at) <= c.At {
+		return
+	}
+	c.At = times.MillisOf(at)
+	c.waitUnlessRefused(why)
+}
+
 // Submission returns the request that does the task on a table.
-func (c *Chore) Submission(table job.Target, rule *rule.Rule) intake.Submission {
+func (c *Task) Submission(table job.Target, rule *rule.Rule) intake.Submission {
 	s := intake.Submission{
 		Actor: job.ActorSystem, Table: table.Locator, Catalog: table.Catalog, Mutation: c.Mutation, IndexName: c.Index, Options: c.Options,
 		Origin: job.Origin{Rule: rule.Tables, Reason: safetext.SanitizeMessage(c.Reason)}, Mandate: job.Mandate{Rule: *rule, AnyHour: c.AnyHour},
@@ -170,15 +176,15 @@ func (c *Chore) Submission(table job.Target, rule *rule.Rule) intake.Submission 
 // Candidates returns the tasks that are due, the best first. Before the first of several optimizes stands one of all
 // indexes, which costs a single job. A cleanup waits for the result of a verification. One that keeps failing does not hold it
 // up, since the worker checks the table, too.
-func Candidates(tasks []Chore, now time.Time) []Chore {
-	due := slices.DeleteFunc(slices.Clone(tasks), func(c Chore) bool { return !c.Due(now) })
+func Candidates(tasks []Task, now time.Time) []Task {
+	due := slices.DeleteFunc(slices.Clone(tasks), func(c Task) bool { return !c.Due(now) })
 	if len(due) > 0 && due[0].exclusive {
 		return due[:1]
 	}
-	if slices.ContainsFunc(due, func(c Chore) bool { return c.Mutation == mutation.Verify }) {
-		due = slices.DeleteFunc(due, func(c Chore) bool { return c.Mutation == mutation.Cleanup })
+	if slices.ContainsFunc(due, func(c Task) bool { return c.Mutation == mutation.Verify }) {
+		due = slices.DeleteFunc(due, func(c Task) bool { return c.Mutation == mutation.Cleanup })
 	}
-	first, all := -1, Chore{Mutation: mutation.Optimize}
+	first, all := -1, Task{Mutation: mutation.Optimize}
 	var reasons []string
 	for i, c := range due {
 		if c.scope == alone {
@@ -199,6 +205,6 @@ func Candidates(tasks []Chore, now time.Time) []Chore {
 }
 
 // Covers reports whether a job for this task does another one, too.
-func (c *Chore) Covers(other Chore) bool {
+func (c *Task) Covers(other Task) bool {
 	return c.Mutation == other.Mutation && (c.Index == other.Index || c.Index == "" || c.scope == joinedOnly)
 }

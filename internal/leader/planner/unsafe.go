@@ -71,9 +71,9 @@ func (p *planner) builtByJob(index string) bool {
 }
 
 // safetyCheck has a scalar index checked whose verdict may be outdated. Without a reason, it is not.
-func (p *planner) safetyCheck(x health.IndexHealth) Chore {
+func (p *planner) safetyCheck(x health.IndexHealth) Task {
 	st := p.index(x.Name)
-	c := Chore{Mutation: mutation.Check, Index: x.Name, Text: "check index " + x.Name}
+	c := Task{Mutation: mutation.Check, Index: x.Name, Text: "check index " + x.Name}
 	if x.Type == indextype.Inverted || !p.mayBeUnsafe(x) {
 		return c
 	}

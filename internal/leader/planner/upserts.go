@@ -28,13 +28,13 @@ const harmMemory = 7 * times.Day
 var upsertsByRow = readers.Lance(7, 0)
 
 // findKey returns the task that reads by which columns the observed upserts match rows. The trials of other indexes need that.
-func (p *planner) findKey() []Chore {
+func (p *planner) findKey() []Task {
 	seen := p.Usage.Value()
 	if len(p.Rule.Key()) > 0 || seen.LastSeen(usage.Upsert) <= seen.KeyReadAt || !p.verifies() || p.blocked().Code != "" ||
 		p.paced(seen.KeyReadAt.Time(), checkAgain).After(p.Now) {
 		return nil
 	}
-	return []Chore{{
+	return []Task{{
 		Mutation: mutation.Verify, Text: "find the key by which upserts match rows", Reason: "the application upserts rows", Optional: true,
 		Options: job.Options{Integrity: integrity.Options{KeyOnly: true}}, exclusive: true,
 	}}
@@ -69,13 +69,13 @@ func (p *planner) keyIndexes() (ours []lance.Index) {
 	return ours
 }
 
-func (p *planner) useOf(x lance.Index) rule.Use { return p.Rule.UseOf(p.columnOf(x)) }
+func (t *table) useOf(x lance.Index) rule.Use { return t.Rule.UseOf(t.columnOf(x)) }
 
-func (p *planner) columnOf(x lance.Index) string {
+func (t *table) columnOf(x lance.Index) string {
 	if len(x.FieldIDs) == 0 {
 		return ""
 	}
-	return p.Manifest.PathOf(x.FieldIDs[0])
+	return t.Manifest.PathOf(x.FieldIDs[0])
 }
 
 // slowingUpserts returns the indexes of ours through which, as the history shows, an upsert has rewritten whole columns. Of a key

@@ -90,7 +90,7 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 			return
 		}
 		if !urgent[0].isIn(inBlocked | inLockOut) {
-			undone = slices.IndexFunc(t.Outlook.Tasks, func(c planner.Chore) bool { return c.Wrong })
+			undone = slices.IndexFunc(t.Outlook.Tasks, func(c planner.Task) bool { return c.State.NeedsPerson() })
 		}
 	case p.NotSubmitted:
 		why := reason.Refused.With("its jobs could not be submitted").Then(remedy.Do("see the cause in the master's log, which run shows with -o wide"))
@@ -104,8 +104,8 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 		m.AddUnindexed(t.Name, t.RuleInForce(), t.Outlook.Report)
 	}
 	for i, task := range t.Outlook.Tasks {
-		if task.Refused {
-			m.Refused = append(m.Refused, PlannedJob{Table: t.Name, Locator: t.Locator, Chore: task})
+		if task.State.IsRefusal() {
+			m.Refused = append(m.Refused, PlannedJob{Table: t.Name, Locator: t.Locator, Task: task})
 		}
 		if i == undone {
 			continue
@@ -115,7 +115,7 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 		} else if !isPutOff(task, now) || slices.ContainsFunc(d.Lacks, task.Builds) {
 			continue
 		}
-		m.Later = append(m.Later, PlannedJob{Table: t.Name, Locator: t.Locator, Chore: task})
+		m.Later = append(m.Later, PlannedJob{Table: t.Name, Locator: t.Locator, Task: task})
 	}
 }
 
@@ -134,14 +134,14 @@ func (m *Remainder) warnOfProblems(t *Table) *Table {
 }
 
 // isPutOff reports whether a person would miss a task. The next cleanup and the next checks are always ahead.
-func isPutOff(c planner.Chore, now time.Time) bool {
-	return c.Refused || !c.Due(now) && !c.Mutation.Def().ReadOnly && (c.Mutation != mutation.Cleanup || c.Waits != "")
+func isPutOff(c planner.Task, now time.Time) bool {
+	return c.State.IsRefusal() || !c.Due(now) && !c.Mutation.Def().ReadOnly && (c.Mutation != mutation.Cleanup || c.Waits != "")
 }
 
 // rank puts cleanups last: on a first run every table has one that waits, and they would crowd out what slows searches.
 // Refusals come first.
 func (j PlannedJob) rank() int {
-	if j.Refused {
+	if j.State.IsRefusal() {
 		return -1
 	}
 	if j.Mutation == mutation.Cleanup {

@@ -126,8 +126,8 @@ func (t *Table) lastEvidence(p health.Problem) times.Millis {
 
 // unplanned reports whether no task is scheduled against a problem.
 func (t *Table) unplanned(p health.Problem) bool {
-	return !slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Chore) bool {
-		return (!c.Stuck || c.AwaitsHold()) && (strings.EqualFold(c.Mutation.String(), string(p.Cure)) || c.Builds(p.Column))
+	return !slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Task) bool {
+		return (!c.State.Stopped() || c.AwaitsHold()) && (strings.EqualFold(c.Mutation.String(), string(p.Cure)) || c.Builds(p.Column))
 	})
 }
 
@@ -136,7 +136,7 @@ func (t *Table) advice(p health.Problem) remedy.Step {
 	switch {
 	case p.Column == "":
 		return p.Step
-	case t.Rule != nil && slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Chore) bool { return c.Builds(p.Column) }):
+	case t.Rule != nil && slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Task) bool { return c.Builds(p.Column) }):
 		return remedy.Step{}
 	case p.Cure == health.Index:
 		return remedy.Run("run", hint.CreateCommand(t.Name, p.Column, ""))
@@ -148,12 +148,12 @@ func (t *Table) advice(p health.Problem) remedy.Step {
 
 // addRefusals adds one finding for all tasks that are refused for the same cause.
 func (c *collector) addRefusals() {
-	var joined []planner.Chore
+	var joined []planner.Task
 	for _, task := range c.table.Outlook.Tasks {
-		if !task.Refused && !task.Wrong {
+		if !task.State.IsRefusal() {
 			continue
 		}
-		i := slices.IndexFunc(joined, func(first planner.Chore) bool { return sameCause(first, task) })
+		i := slices.IndexFunc(joined, func(first planner.Task) bool { return sameCause(first, task) })
 		if i < 0 {
 			joined = append(joined, task)
 		} else {
@@ -162,7 +162,7 @@ func (c *collector) addRefusals() {
 	}
 	for _, task := range joined {
 		f := Finding{Severity: SeverityDegraded, Reason: task.Refusal(), SeenAt: task.TriedAt, Refused: true, keys: inTroubles}
-		if task.Wrong {
+		if task.State.NeedsPerson() {
 			f.Severity = SeverityAttention
 		}
 		c.add(f)
@@ -170,9 +170,9 @@ func (c *collector) addRefusals() {
 }
 
 // sameCause reports whether two tasks are refused alike. The messages of a store differ for each request.
-func sameCause(a, b planner.Chore) bool {
+func sameCause(a, b planner.Task) bool {
 	ofStore := a.Why.Code == reason.AccessDenied || a.Why.Code == reason.StoreUnreachable
-	return a.Wrong == b.Wrong && a.Why.Code == b.Why.Code && (ofStore || a.Waits == b.Waits)
+	return a.State.NeedsPerson() == b.State.NeedsPerson() && a.Why.Code == b.Why.Code && (ofStore || a.Waits == b.Waits)
 }
 
 // addRemembered adds what an earlier leader has found. Whether work is due against a low recall is not known.
@@ -231,7 +231,7 @@ func (t *Table) explains(h job.Hold) bool {
 	if h.Mutation == mutation.Repair {
 		return t.Outlook.Damage.Code != "" && t.Rule.Repair
 	}
-	return slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Chore) bool {
+	return slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Task) bool {
 		return c.Why.Code == reason.JobUndone && h.Covers(c.Index)
 	})
 }

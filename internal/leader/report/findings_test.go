@@ -17,16 +17,16 @@ var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 // troubled has a finding of each severity.
 func troubled() TableHealth {
-	denied := func(task, request string) planner.Chore {
-		c := planner.Chore{Mutation: mutation.Optimize, Text: task, Refused: true, TriedAt: times.MillisOf(noon.Add(-time.Hour))}
-		c.Suspend(reason.AccessDenied.With(request))
+	denied := func(task, request string) planner.Task {
+		c := planner.Task{Mutation: mutation.Optimize, Text: task, State: planner.Refused, TriedAt: times.MillisOf(noon.Add(-time.Hour))}
+		c.WaitFor(reason.AccessDenied.With(request))
 		return c
 	}
 	damage := reason.TableDamaged.With("a file is missing")
 	t := Table{Name: "lake/t", Rule: &rule.Rule{Tables: "lake/t"}, Polled: noon, Outlook: Outlook{
 		Blocked: damage, StaleSince: noon.Add(-times.Day), NewerWriter: 1,
 		Problems: []health.Problem{{Reason: reason.DeadSpace.With("1 GB"), Cure: health.Cleanup}},
-		Tasks:    []planner.Chore{denied("optimize a", "request 1"), denied("optimize b", "request 2"), {Mutation: mutation.Cleanup}},
+		Tasks:    []planner.Task{denied("optimize a", "request 1"), denied("optimize b", "request 2"), {Mutation: mutation.Cleanup}},
 		Warnings: reason.Notices{reason.MetricMismatch.With("l2").As(reason.Warning)},
 	}}
 	return t.Health(Details{Loss: damage}, noon)

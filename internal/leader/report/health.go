@@ -29,7 +29,7 @@ type TableHealth struct {
 
 	Quality      []planner.IndexQuality  `json:"quality,omitzero" doc:"of the indexes that have a measurement or a target"`
 	Behind       map[string]times.Millis `json:"behind,omitzero" doc:"indexes that miss rows, and since when"`
-	Next         []planner.Chore         `json:"next" doc:"what will be done, in this order"`
+	Next         []planner.Task          `json:"next" doc:"what will be done, in this order"`
 	Halted       string                  `json:"halted,omitzero" doc:"why no work begins anywhere"`
 	HaltedWhy    reason.Reason           `json:"halted_why,omitzero" doc:"halted, with its code"`
 	OldestReader readers.LanceVersion    `json:"oldest_reader,omitzero" doc:"the oldest Lance that is known to use it; missing: a current one"`
@@ -73,9 +73,9 @@ func (v TableHealth) Size() int64 {
 }
 
 // Soonest is what will be done first, or nil.
-func (v TableHealth) Soonest() (first *planner.Chore) {
+func (v TableHealth) Soonest() (first *planner.Task) {
 	for i, c := range v.Next {
-		if !c.Stuck && (first == nil || c.At < first.At) {
+		if !c.State.Stopped() && (first == nil || c.At < first.At) {
 			first = &v.Next[i]
 		}
 	}
@@ -117,7 +117,7 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 	all := t.findings(d, now)
 	v := TableHealth{
 		Name: t.Name, Locator: t.Locator, Health: o.Report, Condition: t.condition(all, now), Released: t.released(all),
-		Next: append([]planner.Chore{}, o.Tasks...), Halted: d.Halted.Line(), HaltedWhy: d.Halted,
+		Next: append([]planner.Task{}, o.Tasks...), Halted: d.Halted.Line(), HaltedWhy: d.Halted,
 		Quality: o.Quality, OldestReader: o.OldestReader, LookedAt: times.MillisOf(t.Polled), LookAt: times.MillisOf(d.NextPoll),
 		Application: o.Application.Name, Engine: o.Engine, FreshHandles: o.Application.FreshHandles(),
 		UnindexedRows: t.UnindexedRows(), Lag: times.Duration(t.lag(now)), Stored: t.stored(), Reclaimable: t.reclaimable(),

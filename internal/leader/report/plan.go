@@ -1,6 +1,9 @@
 package report
 
 import (
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -41,10 +44,30 @@ func (p *Plan) Warn(why reason.Reason) {
 }
 
 // PlannedJob is a job that would follow for a table.
-type PlannedJob struct {
+type PlannedJob struct { //nolint:recvcheck // MarshalJSONTo must also work on a value
+	Table   string
+	Locator string
+	planner.Task
+}
+
+// PlannedJobJSON is a PlannedJob as the API has it.
+type PlannedJobJSON struct {
 	Table   string `json:"table"`
 	Locator string `json:"locator"`
-	planner.Chore
+	planner.TaskJSON
+}
+
+// MarshalJSONTo writes a PlannedJobJSON. The method of the task would leave the table out.
+func (j PlannedJob) MarshalJSONTo(out *jsontext.Encoder) error {
+	return json.MarshalEncode(out, PlannedJobJSON{j.Table, j.Locator, j.JSON()})
+}
+
+// UnmarshalJSONFrom reads a PlannedJobJSON.
+func (j *PlannedJob) UnmarshalJSONFrom(in *jsontext.Decoder) error {
+	var sent PlannedJobJSON
+	err := json.UnmarshalDecode(in, &sent)
+	*j = PlannedJob{sent.Table, sent.Locator, sent.Task()}
+	return err
 }
 
 // UnreadTable is a table that could not be read, or not as a whole.

@@ -43,7 +43,7 @@ type Outlook struct {
 	Report       health.Report
 	Problems     []health.Problem
 	Quality      []planner.IndexQuality
-	Tasks        []planner.Chore
+	Tasks        []planner.Task
 	Blocked      reason.Reason
 	Damage       reason.Reason
 	Indexable    bool

@@ -291,7 +291,7 @@ func (r *run) reportHold(c *catchUp, out *report.Remainder) {
 			continue
 		}
 		asked := rule.AskedFor(c.asked, t.Name) // a plan from after the table was through has not counted that
-		isHeld := func(task planner.Chore) bool {
+		isHeld := func(task planner.Task) bool {
 			return task.Held(r.cfg.Now()) && !asked.Covers(t.Rule, task.Mutation, task.Options.Erase)
 		}
 		if slices.ContainsFunc(t.Outlook.Tasks, isHeld) {

@@ -146,10 +146,10 @@ func (d *demand) addWaiting(jobs []*job.Record) {
 // addTasks counts the due tasks, which become jobs only as slots are free.
 func (d *demand) addTasks(jobs []*job.Record) {
 	// A table that is planned again while a job is open has that job's task again.
-	open := map[string][]planner.Chore{}
+	open := map[string][]planner.Task{}
 	for _, rec := range jobs {
 		if !rec.State.Terminal() {
-			open[rec.Target.Locator] = append(open[rec.Target.Locator], planner.Chore{Mutation: rec.Spec.Mutation, Index: rec.Target.IndexName})
+			open[rec.Target.Locator] = append(open[rec.Target.Locator], planner.Task{Mutation: rec.Spec.Mutation, Index: rec.Target.IndexName})
 		}
 	}
 	for _, t := range d.tables {
@@ -165,7 +165,7 @@ func (d *demand) addTasks(jobs []*job.Record) {
 	}
 }
 
-func coveredByAny(tasks []planner.Chore, task *planner.Chore) bool {
+func coveredByAny(tasks []planner.Task, task *planner.Task) bool {
 	for i := range tasks {
 		if tasks[i].Covers(*task) {
 			return true

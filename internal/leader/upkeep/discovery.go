@@ -134,7 +134,7 @@ func (r *run) retryRefused(now time.Time) {
 	}
 	r.settingsChanged.Store(int64(times.MillisOf(now)))
 	for _, t := range r.tables {
-		if slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Chore) bool { return c.Wrong }) {
+		if slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Task) bool { return c.State.NeedsPerson() }) {
 			r.refresh(t, now)
 		}
 	}

@@ -25,7 +25,7 @@ const (
 )
 
 // historyDue reports whether to read who wrote the table. Between two readings, admission finds a new old writer.
-func (v *visit) historyDue(plan planner.Plan, due []planner.Chore) bool {
+func (v *visit) historyDue(plan planner.Plan, due []planner.Task) bool {
 	d, facts := v.input.Manifest, v.input.Record.SafetyFacts()
 	replaced := slices.ContainsFunc(facts.Writers, func(w job.Writer) bool { // perhaps, by a newer one
 		return d.Timestamp.After(w.At.Time()) && v.began.Sub(w.At.Time()) >= job.WriterMemory
@@ -34,7 +34,7 @@ func (v *visit) historyDue(plan planner.Plan, due []planner.Chore) bool {
 		_, there, _ := d.FindIndex(c.Key)
 		return !there
 	})
-	builds := slices.ContainsFunc(due, func(c planner.Chore) bool { return c.Mutation.Builds() || c.Mutation == mutation.Drop })
+	builds := slices.ContainsFunc(due, func(c planner.Task) bool { return c.Mutation.Builds() || c.Mutation == mutation.Drop })
 	waiting := len(due) > 0 || len(plan.AppManaged) > 0 && d.Version != v.History.Version
 	return replaced || vanished || builds || waiting && v.began.Sub(v.inspected) >= inspectEvery || len(due) > 0 && v.indexReplaced()
 }

@@ -93,7 +93,7 @@ func TestATableWithoutTheFilterColumnGetsItsIndex(t *testing.T) {
 		e := measuring(w)
 		w.fill(5)
 		plan, err := w.service.Plan(w.t.Context(), []rule.Rule{filtering("tenant")}, false)
-		if err != nil || len(plan.Work) != 1 || plan.Work[0].Stuck || !strings.Contains(strings.Join(plan.IgnoredFilters, ""), `no column "tenant"`) {
+		if err != nil || len(plan.Work) != 1 || plan.Work[0].State.Stopped() || !strings.Contains(strings.Join(plan.IgnoredFilters, ""), `no column "tenant"`) {
 			t.Errorf("the plan is %+v, %v", plan, err)
 		}
 		w.keep(filtering("tenant", "id"))

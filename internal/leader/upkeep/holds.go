@@ -23,8 +23,8 @@ func (p places) leasesOn(t job.Target) lease.Leases {
 }
 
 // leaseFilesMatter saves the listing in an object store, unless somebody asks, or a task would have to wait.
-func (v *visit) leaseFilesMatter(due []planner.Chore) bool {
-	blocked := slices.ContainsFunc(due, func(c planner.Chore) bool { return lease.Blocks(c.Mutation) })
+func (v *visit) leaseFilesMatter(due []planner.Task) bool {
+	blocked := slices.ContainsFunc(due, func(c planner.Task) bool { return lease.Blocks(c.Mutation) })
 	return blocked || local(v.target.Locator) || v.run == nil || v.cfg.OnDemand || len(v.leaseFiles) > 0
 }
 

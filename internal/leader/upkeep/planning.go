@@ -206,7 +206,7 @@ func (v *visit) planInput() planner.Input {
 
 // store journals a transition. While an optimize is under way it waits: the job's end credits the indexes with their rows,
 // and must find them as they were.
-func (v *visit) store(plan planner.Plan, due []planner.Chore) error {
+func (v *visit) store(plan planner.Plan, due []planner.Task) error {
 	note := job.NoteTable{Retained: v.rule.DefaultRetention() && v.version > 1 && v.input.Record.SafetyFacts().RetainedSince == 0}
 	if facts := v.input.Record.SafetyFacts(); v.inspected.Equal(v.began) {
 		note.Writers = v.History.Recent(facts.Writers, v.read)

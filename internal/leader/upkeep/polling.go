@@ -92,7 +92,7 @@ func nextTask(o *report.Outlook, after time.Time) time.Time {
 		next = o.VerifyAt
 	}
 	for _, c := range o.Tasks {
-		if !c.Stuck && !c.Due(after) {
+		if !c.State.Stopped() && !c.Due(after) {
 			next = times.Earlier(next, c.At.Time())
 		}
 	}

@@ -281,7 +281,7 @@ func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 			p.Cleanups = append(p.Cleanups, report.PlannedCleanup{Table: name, Rule: v.rule.Tables, Never: v.rule.Never, At: c.At, Target: v.target, Spec: spec})
 		}
 		if !c.At.Time().After(v.rule.Opens(v.read)) {
-			p.Work = append(p.Work, report.PlannedJob{Table: name, Locator: v.target.Locator, Chore: c})
+			p.Work = append(p.Work, report.PlannedJob{Table: name, Locator: v.target.Locator, Task: c})
 		}
 	}
 }
@@ -312,18 +312,17 @@ func (v *visit) preview(thorough bool) (planner.Plan, error) {
 		_, err := v.cfg.Submit(v.ctx, s)
 		if refusal, refused := refuse.As(err); refused && !passing(refusal) && !overtaken(refusal) {
 			plan.Tasks[i].Escalate(reason.Of(refusal).For(v.input.Table))
-			plan.Tasks[i].Refused = true
 		}
 	}
 	return plan, nil
 }
 
 // drops are the tasks that prune a table's indexes.
-func (s *Service) drops(v *visit, plan planner.Plan) (list []planner.Chore) {
+func (s *Service) drops(v *visit, plan planner.Plan) (list []planner.Task) {
 	target := v.target
 	s.cfg.State.Read(func(l *job.Live) {
 		for _, name := range plan.Prunable {
-			c := planner.Chore{Mutation: mutation.Drop, Index: name, Text: "drop index " + name + ", which the rule does not name"}
+			c := planner.Task{Mutation: mutation.Drop, Index: name, Text: "drop index " + name + ", which the rule does not name"}
 			c.Warn(v.input.Manifest)
 			target.IndexName = name
 			target.IndexKey = job.FenceName(c.Mutation, name)

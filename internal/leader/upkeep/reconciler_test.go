@@ -385,7 +385,7 @@ func TestThePlannerOrdersNothingThatIsRefused(t *testing.T) {
 		w.history.AutoCleanup, w.cloned = true, true
 		r := indexing("lake/t", "id")
 		plan, err := w.service.Plan(w.t.Context(), []rule.Rule{r}, false)
-		if err != nil || len(plan.Work) != 1 || !plan.Work[0].Stuck {
+		if err != nil || len(plan.Work) != 1 || !plan.Work[0].State.Stopped() {
 			t.Errorf("the plan is %+v, %v", plan.Work, err)
 		}
 		w.keep(r)
@@ -411,16 +411,16 @@ func TestAllViewsAgree(t *testing.T) {
 		plan, _ := w.service.Plan(w.t.Context(), []rule.Rule{r}, false)
 		w.keep(r)
 		w.wait(time.Minute)
-		var planned []planner.Chore
+		var planned []planner.Task
 		for _, p := range plan.Work {
-			planned = append(planned, p.Chore)
+			planned = append(planned, p.Task)
 		}
 		want := []string{
 			"compact 61 small fragments: the table has 61 small fragments, and the limit is 50",
 			"create index vec_idx on vec: the rule asks for an index on vec",
 			"index 1200 new rows in id_idx: 54 % of the rows are not in id_idx",
 		}
-		for _, tasks := range [][]planner.Chore{planned, w.worst().Next, w.show("t").Next} {
+		for _, tasks := range [][]planner.Task{planned, w.worst().Next, w.show("t").Next} {
 			var got []string
 			for _, c := range tasks {
 				got = append(got, c.Text+": "+c.Reason)

@@ -65,7 +65,7 @@ func (r *run) offer(t *table) {
 		t.DueSince = r.cfg.Now()
 	}
 	t.tasks = tasksQueued
-	rows := slices.MaxFunc(t.ready, func(a, b planner.Chore) int { return int(a.Rows - b.Rows) }).Rows
+	rows := slices.MaxFunc(t.ready, func(a, b planner.Task) int { return int(a.Rows - b.Rows) }).Rows
 	for _, c := range t.ready {
 		l := &r.lanes[slotFor(c.Mutation)]
 		l.byRows.put(t, -rows)
@@ -116,7 +116,7 @@ func (r *run) schedule(now time.Time) (next time.Time) {
 // order starts to submit the first of a table's tasks that has a slot, and that no lock is in the way of.
 func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
 	target := job.TargetAs(r.places.catalogs, t.Locator, t.alias)
-	anyHour := slices.ContainsFunc(t.ready, func(c planner.Chore) bool { return c.AnyHour })
+	anyHour := slices.ContainsFunc(t.ready, func(c planner.Task) bool { return c.AnyHour })
 	switch {
 	case r.cfg.OnDemand && r.catchingUp(t).IsZero():
 		return false
@@ -253,7 +253,7 @@ func overtaken(r *refuse.Refusal) bool {
 	return r.Code == refuse.CodeIndexExists || r.Code == refuse.CodeIndexMissing
 }
 
-func (r *run) submitted(t *table, c planner.Chore, v verdict) {
+func (r *run) submitted(t *table, c planner.Task, v verdict) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	defer r.scheduler.send()
@@ -262,7 +262,7 @@ func (r *run) submitted(t *table, c planner.Chore, v verdict) {
 	switch v {
 	case admitted:
 		t.putOff = 0
-		t.ready = slices.DeleteFunc(t.ready, func(o planner.Chore) bool { return c.Covers(o) || o.Covers(c) })
+		t.ready = slices.DeleteFunc(t.ready, func(o planner.Task) bool { return c.Covers(o) || o.Covers(c) })
 		r.offer(t)
 	case outdated:
 		r.hurry(t)

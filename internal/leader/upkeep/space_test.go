@@ -21,7 +21,7 @@ import (
 const tableBytes, segmentBytes = 150_000_000, 10_000_000
 
 func (w *world) waitsForSpace() bool {
-	return slices.ContainsFunc(w.worst().Next, func(c planner.Chore) bool { return strings.Contains(c.Waits, "twice as large as it would be") })
+	return slices.ContainsFunc(w.worst().Next, func(c planner.Task) bool { return strings.Contains(c.Waits, "twice as large as it would be") })
 }
 
 // Each optimize writes a codebook, however few rows are new. A new leader goes on with the same budget.

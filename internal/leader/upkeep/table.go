@@ -44,8 +44,8 @@ type table struct {
 	unreachable bool
 
 	tasks  taskState
-	ready  []planner.Chore // due when it was planned, and not yet submitted
-	putOff int             // submissions in a row that were postponed
+	ready  []planner.Task // due when it was planned, and not yet submitted
+	putOff int            // submissions in a row that were postponed
 
 	caughtUp time.Time // the start of the last catch-up that is through with it
 

@@ -40,12 +40,12 @@ func withBuilds(t job.Timeline, status *job.PlannerStatus) job.Timeline {
 
 // worthKeeping reports whether a point goes into the journal. One goes along with each transition. So that a busy table
 // keeps the journal quiet, only those before and after a job other than optimize, and a few a day, are written alone.
-func (v *visit) worthKeeping(p job.Point, transition bool, due []planner.Chore) bool {
+func (v *visit) worthKeeping(p job.Point, transition bool, due []planner.Task) bool {
 	last := v.input.Record.RecordedTimeline().Last()
 	if v.input.Status == nil {
 		return transition
 	}
-	before := !v.wasDue && slices.ContainsFunc(due, func(c planner.Chore) bool { return reshapes(c.Mutation) })
+	before := !v.wasDue && slices.ContainsFunc(due, func(c planner.Task) bool { return reshapes(c.Mutation) })
 	return !p.Like(last) && (transition || before || v.events.ended >= reshapingJob || v.read.Sub(last.At.Time()) >= pointEvery)
 }
 

@@ -508,7 +508,7 @@ func (*world) FindCopy(_ context.Context, _ job.Target, backup string) (string, 
 // undone says what the rule asks for and is not done before a person changes something, or nothing.
 func undone(v report.TableHealth) string {
 	for _, task := range v.Next {
-		if task.Wrong {
+		if task.State.NeedsPerson() {
 			return task.Refusal().Line()
 		}
 	}
