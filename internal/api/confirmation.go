@@ -29,7 +29,7 @@ type Confirmation struct {
 
 // previewDeletions takes the id first, so that a change during the plan outdates it.
 func (s *Server) previewDeletions(ctx context.Context, _ *struct{}) (out DeletionPreview, _ error) {
-	if err := s.cfg.Upkeep.HoldIfBehind(ctx); err != nil {
+	if err := s.cfg.Upkeep.PauseDeletionsIfBehind(ctx); err != nil {
 		return out, err
 	}
 	s.cfg.State.Read(func(l *job.Live) { out.Hold = l.Cluster().Hold })

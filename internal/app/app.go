@@ -290,7 +290,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 	a.upkeep, err = upkeep.New(upkeep.Config{
 		State: a.machine, Tables: a.tables, Submit: a.admission.Submit, Heartbeats: a.monitor.Status, Now: a.now,
 		Propose: a.journal.Propose, Forecaster: guard.Forecaster, Space: guard.Space, OnDemand: a.onDemand,
-		HoldIfBehind: a.admission.HoldIfBehind, Logger: a.log.With("part", "upkeep"), Registerer: a.registry,
+		PauseDeletionsIfBehind: a.admission.HoldIfBehind, Logger: a.log.With("part", "upkeep"), Registerer: a.registry,
 	})
 	if err != nil {
 		return err

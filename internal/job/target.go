@@ -117,7 +117,7 @@ func targetAt(c *catalog.Catalog, locator string) Target {
 // TargetAs returns the table at a locator, with the names of its alias: the locator that it would have if namespaces were
 // folders. An alias that is empty, or lies outside of the table's catalog, does not count.
 func TargetAs(all []*catalog.Catalog, locator, alias string) Target {
-	c := catalog.Holding(all, locator, alias)
+	c := catalog.Owner(all, locator, alias)
 	if c == nil || !strings.HasPrefix(alias, c.Root+"/") {
 		return targetAt(c, locator)
 	}

@@ -64,7 +64,7 @@ func Unprotected(rules []*rule.Rule, all []*catalog.Catalog, t Target, otherName
 // its tables, so that the outer rules no longer fit; what they forbid is still meant.
 func ProtectingRule(rules []*rule.Rule, catalogs []*catalog.Catalog, locator, alias string) *rule.Rule {
 	for {
-		inner := catalog.Holding(catalogs, locator, alias)
+		inner := catalog.Owner(catalogs, locator, alias)
 		if inner == nil {
 			return nil
 		}

@@ -115,7 +115,7 @@ func (c *Catalog) literals() map[string]string {
 	return values
 }
 
-func (p place) holds(other place) bool { return uri.Within(other.Path, p.Path) }
+func (p place) contains(other place) bool { return uri.Within(other.Path, p.Path) }
 
 // namesakes returns the roots in buckets with the name of a place's, the deepest first.
 func (p place) namesakes(catalogs []*Catalog) (roots []place) {
@@ -135,7 +135,7 @@ func Respell(catalogs []*Catalog, locator string) string {
 	if !inStore || uri.Scheme(locator) == schemeDynamoDB {
 		return locator
 	}
-	above := slices.DeleteFunc(p.namesakes(catalogs), func(root place) bool { return !root.holds(p) })
+	above := slices.DeleteFunc(p.namesakes(catalogs), func(root place) bool { return !root.contains(p) })
 	if p.Provider == storage.Azure && p.account == "" && len(above) > 0 {
 		// It means the account of the catalog that is written without one, too, or else the only one that there is.
 		if i := slices.IndexFunc(above, func(root place) bool { return root.Host == "" }); i >= 0 {
@@ -187,7 +187,7 @@ func (c *Catalog) spellRoot(root string, others []*Catalog) string {
 		spelled = namesakes[i].prefix + p.Path
 	}
 	taken := slices.ContainsFunc(namesakes, func(n place) bool {
-		return n.account != p.account && n.prefix+p.Path == spelled && (n.holds(p) || p.holds(n))
+		return n.account != p.account && n.prefix+p.Path == spelled && (n.contains(p) || p.contains(n))
 	})
 	if taken && p.account != "" { // by a container of this name in another account
 		p.Host = cmp.Or(p.Host, p.account+".dfs.core.windows.net")

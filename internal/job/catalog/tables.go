@@ -22,9 +22,9 @@ func Above(catalogs []*Catalog, locator string) *Catalog {
 	return found
 }
 
-// Holding returns the catalog of a table whose alias may be known: the one above it, else one that has named it and follows
+// Owner returns the catalog of a table whose alias may be known: the one above it, else one that has named it and follows
 // its service there, else nil.
-func Holding(catalogs []*Catalog, locator, alias string) *Catalog {
+func Owner(catalogs []*Catalog, locator, alias string) *Catalog {
 	if c := Above(catalogs, locator); c != nil {
 		return c
 	}

@@ -33,7 +33,7 @@ func (p *planner) build() (list []Task) {
 		add(p.rebuild(rule.Index{Name: name, Column: p.index(name).Column}, p.quality(name).Target != 0))
 	}
 	for i := range list {
-		list[i].HoldBack(p.status)
+		list[i].RespectUndo(p.status)
 		p.describe(&list[i])
 	}
 	return list
@@ -95,7 +95,7 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Task, needed bool) {
 		short, c.Reason = "upserts can use a BTREE", "the application's upserts were seen to send whole rows"
 		c.build.Type = indextype.BTree
 		c.Optional = true
-	case holdsVectors(p.Manifest, want.Column):
+	case hasVectors(p.Manifest, want.Column):
 		if short, c.Reason = p.retraining(st); p.escapes(want) && p.stale(x) {
 			short, c.Reason = "it cannot take new rows", ruinedByOptimize
 			if !p.unoptimizable(x) {
@@ -110,7 +110,7 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Task, needed bool) {
 	if short == "" && q.WrongScale() {
 		short = "its distances have another scale"
 		c.Reason = "a check found: " + q.Wrong
-		p.heldForScale(&c, want.Column)
+		p.escalateScale(&c, want.Column)
 	}
 	c.Text = fmt.Sprintf("rebuild index %s, as %s", x.Name, short)
 	return c, short != ""

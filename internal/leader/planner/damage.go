@@ -49,10 +49,11 @@ func (p *planner) damage() reason.Reason {
 		return reason.Reason{}
 	}
 	why := KnownDamage(p.status, p.Table)
-	switch hold := p.status.HoldOn(""); {
+	undone := p.status.HoldOn("")
+	switch {
 	case !p.Rule.Repair, mayBeWhole(p.status.Integrity), found.LateDeletes != "":
-	case hold != nil:
-		why.Detail += "; " + HoldText(*hold)
+	case undone != nil:
+		why.Detail += "; " + UndoText(*undone)
 	case !found.Automatic && !found.Unapplied:
 		why.Detail += "; an automatic repair may lose only what a crash has destroyed, so this repair needs your decision"
 		return why.Then(remedy.Run("see what can be done with", hint.RepairCommand(p.Table))) // it may need a backup

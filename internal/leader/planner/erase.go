@@ -100,8 +100,8 @@ func (p *planner) overdue() reason.Reason {
 	return why
 }
 
-// holderWarnings tell of what only a person can remove, while there is still time.
-func (p *planner) holderWarnings() reason.Notices {
+// erasureWarnings tell of what only a person can remove, while there is still time.
+func (p *planner) erasureWarnings() reason.Notices {
 	holder := p.status.Erasure.Holder
 	if holder == nil || holder.Severity != reason.Warning || p.Now.After(p.due()) {
 		return nil

@@ -94,7 +94,7 @@ func ignoredFilters(d *lance.Dataset, columns []string) string {
 func IgnoredFilters(d *lance.Dataset, r *rule.Rule) reason.Reason {
 	var columns []string
 	for _, x := range r.Indexes {
-		if holdsVectors(d, x.Column) {
+		if hasVectors(d, x.Column) {
 			columns = append(columns, x.Filters...)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 var suffixes = map[indextype.Type]string{indextype.Inverted: "_learned_fts", indextype.NGram: "_learned_ngram"}
 
 // learnedName returns the name of a new learned index, or nothing for the usual one. It gets that one also if the rule may not
-// drop it, and while an undo holds back the column's indexes under that name.
+// drop it, and while an undo blocks the column's indexes under that name.
 func learnedName(x rule.Index, r *rule.Rule, status *job.PlannerStatus) string {
 	suffix, isForText := suffixes[x.Type]
 	name := x.Column + suffix

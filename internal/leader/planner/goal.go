@@ -17,7 +17,7 @@ import (
 // forColumn leaves out what only a vector index takes, unless the column holds vectors: keep puts that on all indexes.
 // It also leaves out the filter columns that the table lacks.
 func forColumn(x rule.Index, d *lance.Dataset) rule.Index {
-	if !holdsVectors(d, x.Column) {
+	if !hasVectors(d, x.Column) {
 		x.Recall, x.MaxSize, x.Set = 0, 0, slices.DeleteFunc(slices.Clone(x.Set), isMetric)
 		x.Filters = nil
 	}
@@ -25,7 +25,7 @@ func forColumn(x rule.Index, d *lance.Dataset) rule.Index {
 	return x
 }
 
-func holdsVectors(d *lance.Dataset, path string) bool {
+func hasVectors(d *lance.Dataset, path string) bool {
 	column, err := d.Column(path)
 	return err == nil && column.HoldsVectors()
 }
@@ -93,7 +93,7 @@ func isAbout(x rule.Index, column, index string) bool {
 // aimed returns the request that rebuilds an index. With a target and no type, it lets the worker choose again.
 func (p *planner) aimed(x rule.Index) rule.Index {
 	st := p.index(x.Name)
-	if !p.measures() || !holdsVectors(p.Manifest, x.Column) {
+	if !p.measures() || !hasVectors(p.Manifest, x.Column) {
 		return x
 	}
 	goal := st.Quality.Goal

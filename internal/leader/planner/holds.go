@@ -1,29 +1,32 @@
 package planner
 
 import (
-	"fmt"
+	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/lease"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
-// observeHolds ends those about which the rule says something new.
+// AwaitsHold reports whether the task begins as soon as the holds on its table have ended.
+func (c *Task) AwaitsHold() bool { return c.Why.Code == reason.TableHeld }
+
+// awaitHolds stops the tasks that are due, and could harm a batch job which holds the table. It comes last, so the plan shows
+// all that will start when the holds have ended.
+func (p *planner) awaitHolds(tasks []Task) []Task {
+	for i := range tasks {
+		if c := &tasks[i]; len(p.Holds) > 0 && lease.Blocks(c.Mutation) && c.Due(p.Now) {
+			c.State = c.State.stop()
+			c.waitUnlessRefused(p.Holds.Why())
+		}
+	}
+	return tasks
+}
+
+// observeHolds ends the backoffs of the jobs that found the table busy. A worker may have met the hold before the leader did,
+// and its end is the time for them in any case.
 func (t *table) observeHolds() {
-	t.status.EndHolds(func(h job.Hold) bool { return !h.Stands(t.Rule) })
-}
-
-// HoldBack stops a task that builds or drops an index, if a person has undone such a job. The status may be nil.
-func (c *Task) HoldBack(status *job.PlannerStatus) {
-	if h := status.HoldOn(c.Index); h != nil {
-		c.Suspend(reason.JobUndone.With(HoldText(*h)))
+	if len(t.Holds) > 0 {
+		t.status.Backoffs = slices.DeleteFunc(t.status.Backoffs, func(b job.Backoff) bool { return b.Code == reason.TableBusy && lease.Blocks(b.Mutation) })
 	}
-}
-
-// HoldText says what a rule does not do because of an undo, and how that ends.
-func HoldText(h job.Hold) string {
-	if h.Mutation == mutation.Repair {
-		return fmt.Sprintf("the repair of job %d was undone, so the rule repairs nothing until you repair the table yourself or change the rule's --repair", h.Job)
-	}
-	return fmt.Sprintf("job %d was undone, so the rule neither builds nor drops index %s until you do that yourself or change what the rule says of it", h.Job, h.Index)
 }

@@ -24,7 +24,7 @@ const (
 func ForUnopened(in Input, symptom string) Plan {
 	t := &table{Input: in, status: in.Status.Clone()}
 	t.observeSymptom(symptom)
-	t.observeHolds()
+	t.observeUndos()
 	t.status.Backoffs = t.currentBackoffs()
 	p := &planner{table: t}
 	tasks := p.againstDamage()
@@ -32,7 +32,7 @@ func ForUnopened(in Input, symptom string) Plan {
 		tasks[i].AnyHour = true
 		p.schedule(&tasks[i])
 	}
-	out := Plan{Damage: p.damage(), Tasks: p.awaitHolds(p.finish(tasks)), Leases: in.Leases}
+	out := Plan{Damage: p.damage(), Tasks: p.awaitHolds(p.finish(tasks)), Holds: in.Holds}
 	out.Blocked = out.Damage.Or(reason.TableDamaged.With("").Then(repairStep(p.Table)))
 	out.Status, out.Transition = p.nextStatus()
 	return out

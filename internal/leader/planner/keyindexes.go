@@ -103,7 +103,7 @@ func (p *planner) dropUnsafe() []Task {
 
 func (p *planner) dropIndex(name, short, why string) []Task {
 	c := Task{Mutation: mutation.Drop, Index: name, Text: "drop index " + name + ", as " + short, Reason: why, exclusive: true}
-	c.HoldBack(p.status)
+	c.RespectUndo(p.status)
 	return []Task{c}
 }
 

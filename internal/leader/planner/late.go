@@ -19,7 +19,7 @@ func (t *table) observeLateDelete() {
 }
 
 // appliesLateDeletes returns which late deletes the rule's repair is to apply, or nothing. Those that a compaction of ours
-// has caused are our duty under any rule. An undo needs no hold here, since it gives up the delete in the table.
+// has caused are our duty under any rule. An undo need not stop them, since it gives up the delete in the table.
 func (p *planner) appliesLateDeletes(found *job.Damage) integrity.LateDeletes {
 	switch {
 	case found == nil || found.LateDeletes == "":

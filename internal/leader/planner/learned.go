@@ -27,9 +27,9 @@ func wantedIndexes(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) []
 		}
 		at := slices.IndexFunc(list, func(x rule.Index) bool { return use.IsOf(x.Column) })
 		switch {
-		case use.Text && at < 0 && !holdsVectors(d, use.Column):
+		case use.Text && at < 0 && !hasVectors(d, use.Column):
 			list = append(list, forTextSearches(use, column, d, r, status)...)
-		case !holdsVectors(d, use.Column):
+		case !hasVectors(d, use.Column):
 			x, serves := scalarIndex(use)
 			if slices.ContainsFunc(d.Indexes, func(has lance.Index) bool { return isOn(has, column) }) {
 				x.Type = "" // other queries may need the type that it has
@@ -123,7 +123,7 @@ func scalarIndex(use rule.Use) (x rule.Index, serves bool) {
 
 // optional reports whether a scalar index is wanted only for observed queries. Nobody has named it, so it may wait for ever.
 func (t *table) optional(x rule.Index) bool {
-	return t.onlyLearned(x.Column) && !holdsVectors(t.Manifest, x.Column)
+	return t.onlyLearned(x.Column) && !hasVectors(t.Manifest, x.Column)
 }
 
 // onlyLearned reports whether a column has observed queries, and the rule does not name it.

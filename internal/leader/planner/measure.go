@@ -46,7 +46,7 @@ func (p *planner) measure(builds []Task) (list []Task) {
 			continue
 		}
 		c := p.safetyCheck(x)
-		if holdsVectors(p.Manifest, st.Column) {
+		if hasVectors(p.Manifest, st.Column) {
 			c = p.checkOf(*st)
 		}
 		if c.Reason != "" {

@@ -19,7 +19,7 @@ import (
 func BuildChangesMetric(d *lance.Dataset, index, path string, choice MetricChoice) reason.Notices {
 	column, err := d.Column(path)
 	metric := choice.Metric
-	if err != nil || !holdsVectors(d, path) || choice.Source.IsSent(metric) {
+	if err != nil || !hasVectors(d, path) || choice.Source.IsSent(metric) {
 		return nil
 	}
 	if metric == "" && slices.ContainsFunc(d.Indexes, func(x lance.Index) bool { return isNamed(x, index) && isOn(x, column) }) {
@@ -46,7 +46,7 @@ func DropChangesMetric(d *lance.Dataset, index string) reason.Notices {
 		return nil
 	}
 	column, err := d.Column(d.PathOf(d.Indexes[i].FieldIDs[0]))
-	if err != nil || !holdsVectors(d, column.Path) {
+	if err != nil || !hasVectors(d, column.Path) {
 		return nil
 	}
 	return metricChange(d, column, metricsOn(d, column, index), reason.Warning)

@@ -24,11 +24,11 @@ func observed(stored *table, indexes comparison) *table {
 	t.observeCompaction(&s.Compaction)
 	t.observeSymptom(t.Loss.String())
 	t.observeLateDelete()
-	t.observeHolds()
+	t.observeUndos()
 	t.observeErasure()
 	s.Backoffs = t.currentBackoffs()
 	t.observeRejections()
-	t.observeLeases()
+	t.observeHolds()
 	if !t.SparedSince.IsZero() { // so that cleanup is repeated, also if the job ends without a commit
 		s.CleanedBefore = min(s.CleanedBefore, times.MillisOf(times.Earlier(t.SparedSince, t.Written)))
 	}

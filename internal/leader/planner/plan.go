@@ -29,10 +29,10 @@ type Input struct {
 	Record   *job.TableRecord   // may be nil
 	Status   *job.PlannerStatus // may be nil
 	Evidence
-	Settings settings.Settings
-	Hold     job.DeletionHold
-	Leases   lease.Leases // the holds of batch jobs on the table
-	Now      time.Time
+	Settings      settings.Settings
+	DeletionPause job.DeletionHold
+	Holds         lease.Leases // of batch jobs on the table
+	Now           time.Time
 	// SettingsChanged ends the backoffs of tasks that admission has refused, since a setting may have been the cause.
 	SettingsChanged times.Millis
 }
@@ -77,7 +77,7 @@ type Evidence struct {
 // Plan is how a table is, and what it needs.
 type Plan struct {
 	Usage    *usage.Table // that of the input
-	Leases   lease.Leases // likewise
+	Holds    lease.Leases // likewise
 	Report   health.Report
 	Problems []health.Problem // the worst first
 	Quality  []IndexQuality
@@ -218,7 +218,7 @@ func (p *planner) planWith(tasks []Task) Plan {
 	status, changed := p.nextStatus()
 	return Plan{
 		Usage:             p.Usage,
-		Leases:            p.Leases,
+		Holds:             p.Holds,
 		Report:            p.report,
 		Problems:          p.problems(tasks),
 		Quality:           p.qualities,
@@ -259,7 +259,7 @@ func (p *planner) problems(tasks []Task) []health.Problem {
 func (p *planner) warnings() reason.Notices {
 	_, unsafe := p.unsafeIndexes()
 	list := slices.Concat(p.metricWarnings(), p.scaleWarnings(), UnknownColumns(p.Manifest, p.ownUses()), p.guessedMetrics(),
-		p.holderWarnings(), unsafe, p.retentionWarnings())
+		p.erasureWarnings(), unsafe, p.retentionWarnings())
 	for i := range list {
 		p.reword(&list[i].Reason)
 	}

@@ -106,7 +106,7 @@ func Qualities(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) (list 
 		if otherKind(st.Quality.Baseline, d.Indexes[i]) {
 			st.Quality.Goal = indextype.Goal{}
 		}
-		if holdsVectors(d, st.Column) {
+		if hasVectors(d, st.Column) {
 			q.Target = targetOf(wanted[st.Name], st.Quality.Goal)
 			q.Filters = filtersOf(d, wanted[st.Name].Filters, st.Quality.Goal.Filters, appFilters(d, wanted[st.Name], st.Quality.Goal))
 			q.Limits = indextype.OtherLimits(r.UseOf(st.Column).Limits)

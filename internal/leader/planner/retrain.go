@@ -51,8 +51,8 @@ func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
 // the old one is refused for such an application.
 const ScaleAdvice = "adjust the application's thresholds to the corrected scale; then either upgrade LanceDB past 0.40 and check the index again, or "
 
-// heldForScale keeps distances of another scale from causing a rebuild, and says what a person can do.
-func (p *planner) heldForScale(c *Task, column string) {
+// escalateScale keeps distances of another scale from causing a rebuild, and says what a person can do.
+func (p *planner) escalateScale(c *Task, column string) {
 	rebuild := retargetTo(cmp.Or(p.quality(c.Index).Target, indextype.DefaultRecall), p.Table, p.Rule, column, c.Index)
 	c.Escalate(reason.IndexWrong.With("correcting the scale changes the application's scores").Then(rebuild.Preceded(ScaleAdvice)))
 }

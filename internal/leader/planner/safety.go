@@ -135,7 +135,7 @@ func (p *planner) otherCure(c *Task) remedy.Step {
 		return remedy.Step{}
 	case c.Mutation == mutation.Compact:
 		return remedy.Do(", or have it compact the table itself, and give this table a rule with --never compact")
-	case c.Mutation == mutation.Optimize && holdsVectors(p.Manifest, column) && p.checkReader(mutation.Replace, indextype.IVFFlat) == nil:
+	case c.Mutation == mutation.Optimize && hasVectors(p.Manifest, column) && p.checkReader(mutation.Replace, indextype.IVFFlat) == nil:
 		return Retarget(p.Table, p.Rule, column, c.Index).Preceded(", or for a type that is safe, ")
 	case p.optimizesBloomFilter(c):
 		return remedy.Run(", or drop the index, which LanceDB cannot list", hint.DropCommand(p.Table, c.Index))
@@ -163,7 +163,7 @@ func (p *planner) typeOf(x health.IndexHealth) indextype.Type {
 	st := p.index(x.Name)
 	measured := cmp.Or(st.Quality.Newest(), &job.Sample{})
 	known := cmp.Or(x.Type, indextype.Type(st.Type), indextype.Type(measured.Type))
-	if known == "" && holdsVectors(p.Manifest, st.Column) && p.reader.Before(readers.Since(indextype.IVFPQ, mutation.Optimize)) {
+	if known == "" && hasVectors(p.Manifest, st.Column) && p.reader.Before(readers.Since(indextype.IVFPQ, mutation.Optimize)) {
 		return indextype.IVFPQ
 	}
 	return known
@@ -174,7 +174,7 @@ func (p *planner) needsOtherType(x health.IndexHealth) bool {
 	st := p.index(x.Name)
 	have := append(p.Manifest.Features(), st.Set...)
 	safe := func(m mutation.Kind, t indextype.Type) bool { return have.Check(p.reader, m, t) == nil }
-	return !safe(mutation.Optimize, p.typeOf(x)) && holdsVectors(p.Manifest, st.Column) &&
+	return !safe(mutation.Optimize, p.typeOf(x)) && hasVectors(p.Manifest, st.Column) &&
 		safe(mutation.Replace, indextype.IVFFlat) && safe(mutation.Optimize, indextype.IVFFlat)
 }
 

@@ -36,11 +36,11 @@ func (p *planner) judge(c *Task) {
 	}
 }
 
-// schedule puts a task off while it backs off, until the hours of the rule, and while deletions are held.
+// schedule puts a task off while it backs off, until the hours of the rule, and while deletions are paused.
 func (p *planner) schedule(c *Task) {
 	c.At = max(c.At, times.MillisOf(p.Now))
 	for _, b := range p.status.Backoffs {
-		if b.Cause != job.CausePreempted && !p.holdsBack(b, *c) {
+		if b.Cause != job.CausePreempted && !p.appliesTo(b, *c) {
 			continue
 		}
 		c.TriedAt = max(c.TriedAt, b.TriedAt)
@@ -67,7 +67,7 @@ func (p *planner) schedule(c *Task) {
 		c.waitUnlessRefused(reason.Reason{})
 	}
 	c.asked = p.Asked.Covers(p.Rule, c.Mutation, c.Options.Erase)
-	if !c.asked && p.Hold.Stops(job.ActorSystem, c.Mutation, c.Options.Erase) {
+	if !c.asked && p.DeletionPause.Stops(job.ActorSystem, c.Mutation, c.Options.Erase) {
 		c.Suspend(reason.DeletionsHeld.With(""))
 	}
 }
@@ -95,7 +95,7 @@ func (c *Task) noteFailures(b job.Backoff, now time.Time) {
 // except that of a build, which may come at its end. Each run may have another --job-memory.
 func worthRetrying(b job.Backoff) bool {
 	lasts := b.Code == reason.ExposesBug || FailedItsTest(b.Mutation, b.Code)
-	if lasts && b.Index != "" { // it lasts for days; that of a job on all indexes holds back others, too
+	if lasts && b.Index != "" { // it lasts for days; that of a job on all indexes delays others, too
 		return false
 	}
 	cheap := b.Outcome == job.OutcomeRefused && !b.Mutation.Builds() || b.Postponed()
@@ -115,8 +115,8 @@ func needsPerson(b job.Backoff) bool {
 
 func keepsFailing(b job.Backoff) bool { return b.Cause == job.CauseFailed && b.Failures >= attention }
 
-// holdsBack reports whether a backoff is about a task. That of a job on all indexes is about each, until it was tried alone.
-func (p *planner) holdsBack(b job.Backoff, c Task) bool {
+// appliesTo reports whether a backoff is about a task. That of a job on all indexes is about each, until it was tried alone.
+func (p *planner) appliesTo(b job.Backoff, c Task) bool {
 	if b.Mutation != c.Mutation || b.Index != "" || c.Index == "" {
 		return b.SameTask(job.BackoffFor(c.Mutation, c.Index, c.Options, job.CurrentLevel))
 	}
@@ -127,7 +127,7 @@ func (p *planner) holdsBack(b job.Backoff, c Task) bool {
 func (p *planner) withoutSpentBackoffs(tasks []Task) *planner {
 	isSpent := func(b job.Backoff) bool {
 		return b.RetryAt <= times.MillisOf(p.Now) && b.Cause != job.CauseRejected &&
-			(b.Cause == job.CausePreempted || !slices.ContainsFunc(tasks, func(c Task) bool { return p.holdsBack(b, c) }))
+			(b.Cause == job.CausePreempted || !slices.ContainsFunc(tasks, func(c Task) bool { return p.appliesTo(b, c) }))
 	}
 	if !slices.ContainsFunc(p.status.Backoffs, isSpent) {
 		return p

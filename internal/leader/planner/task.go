@@ -61,8 +61,8 @@ const (
 // Due reports whether the task can begin.
 func (c *Task) Due(now time.Time) bool { return !c.State.Stopped() && c.At <= times.MillisOf(now) }
 
-// Held reports whether the task would be due if deletions were not held.
-func (c *Task) Held(now time.Time) bool {
+// DeletionsPaused reports whether the task would be due if deletions were not paused.
+func (c *Task) DeletionsPaused(now time.Time) bool {
 	return c.Why.Code == reason.DeletionsHeld && c.At <= times.MillisOf(now)
 }
 

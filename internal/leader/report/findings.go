@@ -210,7 +210,7 @@ func (c *collector) addNotes(d Details, now time.Time) {
 	if t.Rule != nil && d.Status != nil {
 		for _, h := range d.Status.Holds {
 			if !t.explains(h) {
-				c.addRemark(reason.JobUndone.With(planner.HoldText(h)).Then(remedy.Step{}), inNotes)
+				c.addRemark(reason.JobUndone.With(planner.UndoText(h)).Then(remedy.Step{}), inNotes)
 			}
 		}
 	}
@@ -226,7 +226,7 @@ func (c *collector) addNotes(d Details, now time.Time) {
 	}
 }
 
-// explains reports whether a task or the damage already tells of a hold.
+// explains reports whether a task or the damage already tells of an undo.
 func (t *Table) explains(h job.Hold) bool {
 	if h.Mutation == mutation.Repair {
 		return t.Outlook.Damage.Code != "" && t.Rule.Repair

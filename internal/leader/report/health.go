@@ -124,7 +124,7 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 	}
 	v.Findings = slices.DeleteFunc(all, func(f Finding) bool { return f.repeats })
 	v.Observed = t.observed()
-	v.Holds = HoldsOf(o.Leases, now)
+	v.Holds = HoldsOf(o.Holds, now)
 	for i := range v.Holds {
 		v.Holds[i].Tables = []string{t.Name} // the caller may be limited to this one
 	}

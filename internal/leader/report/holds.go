@@ -17,7 +17,7 @@ type TableHold struct {
 	Age    times.Duration `json:"age"`
 }
 
-// HoldOf returns a lease as reports show it.
+// HoldOf returns a hold as reports show it.
 func HoldOf(l lease.Lease, now time.Time) TableHold {
 	age := max(now.Sub(l.Since.Time()), 0).Truncate(time.Second)
 	return TableHold{ID: l.ID, Holder: l.Holder, Tables: l.Tables(), Since: l.Since, Age: times.Duration(age)}

@@ -39,7 +39,7 @@ type Table struct {
 // Outlook is what is kept of the last plan.
 type Outlook struct {
 	Usage        *usage.Table
-	Leases       lease.Leases
+	Holds        lease.Leases
 	Report       health.Report
 	Problems     []health.Problem
 	Quality      []planner.IndexQuality
@@ -67,7 +67,7 @@ func OutlookOf(p planner.Plan) Outlook {
 		Report: p.Report, Problems: p.Problems, Quality: p.Quality, Tasks: p.Tasks, Blocked: p.Blocked, OldestReader: p.OldestReader, Revision: p.Status.Rev(),
 		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Engine: p.Engine, Warnings: p.Warnings, NewerWriter: p.NewerWriter,
 		StaleSince: StaleSince(p.Status, p.AppManaged), Indexable: p.Indexable, Erasure: p.Erasure, Usage: p.Usage,
-		Leases: p.Leases, ObservedIndexes: observedIndexes(p), UnchosenRetention: p.UnchosenRetention,
+		Holds: p.Holds, ObservedIndexes: observedIndexes(p), UnchosenRetention: p.UnchosenRetention,
 	}
 }
 

@@ -85,15 +85,15 @@ func (g *Guard) Space(ctx context.Context, cleanup *job.Record) (liveness.Space,
 	if err != nil {
 		return liveness.Space{}, err
 	}
-	holds := liveness.Holds{At: now, Keep: time.Duration(cleanup.Spec.OlderThan), JobsFrom: spared.From}
+	keepers := liveness.Holds{At: now, Keep: time.Duration(cleanup.Spec.OlderThan), JobsFrom: spared.From}
 	if !spared.Busy {
-		holds.OrphanAge = time.Duration(cleanup.Spec.OrphanAge)
+		keepers.OrphanAge = time.Duration(cleanup.Spec.OrphanAge)
 	}
-	g.state.Read(func(l *job.Live) { holds.FreshHandles = job.FreshHandles(l, cleanup) })
-	if holds.Clones, err = g.clones(ctx, table, freshness{asked: time.Now(), hint: true}); err != nil {
+	g.state.Read(func(l *job.Live) { keepers.FreshHandles = job.FreshHandles(l, cleanup) })
+	if keepers.Clones, err = g.clones(ctx, table, freshness{asked: time.Now(), hint: true}); err != nil {
 		return liveness.Space{}, err
 	}
-	space, err := g.tables.Space(ctx, table, holds)
+	space, err := g.tables.Space(ctx, table, keepers)
 	if err != nil {
 		return space, err
 	}

@@ -84,8 +84,8 @@ func (r *Reader) LastWritten(ctx context.Context, table job.Target) (liveness.Ha
 	})
 }
 
-// Held says what is kept for open handles; see [liveness.Held].
-func (r *Reader) Held(ctx context.Context, table job.Target) (liveness.Handles, error) {
+// OpenHandles says what is kept for open handles; see [liveness.Held].
+func (r *Reader) OpenHandles(ctx context.Context, table job.Target) (liveness.Handles, error) {
 	return read(ctx, r, table, func(options storage.Options) (liveness.Handles, error) {
 		return liveness.Held(ctx, &r.whole.FS, table.Locator, options)
 	})
@@ -145,9 +145,9 @@ func (r *Reader) Expiring(ctx context.Context, table job.Target, at time.Time, k
 	})
 }
 
-// Space says what holds the files of a table; see [liveness.Measure].
-func (r *Reader) Space(ctx context.Context, table job.Target, holds liveness.Holds) (liveness.Space, error) {
+// Space says what keeps the files of a table; see [liveness.Measure].
+func (r *Reader) Space(ctx context.Context, table job.Target, keepers liveness.Holds) (liveness.Space, error) {
 	return read(ctx, r, table, func(options storage.Options) (liveness.Space, error) {
-		return liveness.Measure(ctx, &r.whole, table.Locator, options, holds)
+		return liveness.Measure(ctx, &r.whole, table.Locator, options, keepers)
 	})
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 )
 
-// LeaseFiles returns the holds that have a file in a table; see [holdfile.Standing].
-func (r *Reader) LeaseFiles(ctx context.Context, table job.Target, now time.Time) (lease.Leases, error) {
+// HoldFiles returns the holds that have a file in a table; see [holdfile.Standing].
+func (r *Reader) HoldFiles(ctx context.Context, table job.Target, now time.Time) (lease.Leases, error) {
 	scope := lease.Scope{Name: table.FullName(r.catalogs()), Locator: table.Locator}
 	return read(ctx, r, table, func(options storage.Options) (lease.Leases, error) {
 		return tablefs.InTime(ctx, tablefs.StoreTime, table.Locator, func(ctx context.Context) (lease.Leases, error) {

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// catchUpLease is how long a catch-up goes on after its caller was last heard.
-	catchUpLease = 2 * time.Minute
+	// catchUpTTL is how long a catch-up goes on after its caller was last heard.
+	catchUpTTL = 2 * time.Minute
 	// nearlyDue is how soon after its start a task must be due for a catch-up to wait for it.
 	nearlyDue = 5 * time.Second
 	// maxCatchUps bounds those at one time, and maxEnded the jobs that are kept for each.
@@ -78,7 +78,7 @@ func (r *run) catchUp(ask report.CatchUp) (report.Backlog, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := r.cfg.Now()
-	maps.DeleteFunc(r.catchUps, func(_ catchUpKey, c *catchUp) bool { return now.Sub(c.heard) > catchUpLease })
+	maps.DeleteFunc(r.catchUps, func(_ catchUpKey, c *catchUp) bool { return now.Sub(c.heard) > catchUpTTL })
 	key := catchUpKey{ask.Folder, min(cmp.Or(ask.Since, times.MillisOf(now)), times.MillisOf(now))}
 	c := r.catchUps[key]
 	if c == nil {
@@ -147,7 +147,7 @@ func (r *run) askedOf(t *table) (asked []rule.Asked) {
 }
 
 func (c *catchUp) worksOn(t *table, now time.Time) bool {
-	return c.covers(t) && t.caughtUp.Before(c.began) && now.Sub(c.heard) <= catchUpLease
+	return c.covers(t) && t.caughtUp.Before(c.began) && now.Sub(c.heard) <= catchUpTTL
 }
 
 func (r *run) admitted(rec *job.Record) {
@@ -268,7 +268,7 @@ func (r *run) remainder(c *catchUp, now time.Time) *report.Remainder {
 			}
 		}
 	}
-	r.reportHold(c, out)
+	r.reportDeletionPause(c, out)
 	out.AddSimilar(r.similar(nil, c.covers))
 	for line, tables := range ignored {
 		out.Warn(report.FirstNames(tables), ignoredFor[line])
@@ -279,37 +279,37 @@ func (r *run) remainder(c *catchUp, now time.Time) *report.Remainder {
 	return out
 }
 
-// reportHold fails a run only if the hold has kept it from some work. A cron job has no other alert.
-func (r *run) reportHold(c *catchUp, out *report.Remainder) {
-	hold := r.placesNow().hold
-	if !hold.Active() {
+// reportDeletionPause fails a run only if the pause has kept it from some work. A cron job has no other alert.
+func (r *run) reportDeletionPause(c *catchUp, out *report.Remainder) {
+	pause := r.placesNow().deletionPause
+	if !pause.Active() {
 		return
 	}
-	var held []string
+	var delayed []string
 	for _, t := range r.tables {
 		if t.absent || !c.covers(t) {
 			continue
 		}
 		asked := rule.AskedFor(c.asked, t.Name) // a plan from after the table was through has not counted that
-		isHeld := func(task planner.Task) bool {
-			return task.Held(r.cfg.Now()) && !asked.Covers(t.Rule, task.Mutation, task.Options.Erase)
+		isPaused := func(task planner.Task) bool {
+			return task.DeletionsPaused(r.cfg.Now()) && !asked.Covers(t.Rule, task.Mutation, task.Options.Erase)
 		}
-		if slices.ContainsFunc(t.Outlook.Tasks, isHeld) {
-			held = append(held, t.Name)
+		if slices.ContainsFunc(t.Outlook.Tasks, isPaused) {
+			delayed = append(delayed, t.Name)
 		}
 	}
-	if len(held) == 0 {
-		out.Warn("", holdWarning(hold, c.asked))
+	if len(delayed) == 0 {
+		out.Warn("", deletionPauseWarning(pause, c.asked))
 		return
 	}
-	out.Attention = append(out.Attention, report.Unread(report.FirstNames(held), "", hold.Why()))
+	out.Attention = append(out.Attention, report.Unread(report.FirstNames(delayed), "", pause.Why()))
 }
 
-func holdWarning(hold job.DeletionHold, asked []rule.Asked) reason.Reason {
+func deletionPauseWarning(pause job.DeletionHold, asked []rule.Asked) reason.Reason {
 	if len(asked) > 0 {
-		return hold.WhyOthersWait()
+		return pause.WhyOthersWait()
 	}
-	return hold.Why()
+	return pause.Why()
 }
 
 func (c *catchUp) progress(t *table) report.Progress {

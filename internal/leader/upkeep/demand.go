@@ -96,17 +96,17 @@ func (d *demand) findOutages(jobs []*job.Record) {
 
 // addRunning expects a job that has outlasted its estimate to run as long again.
 func (d *demand) addRunning(jobs []*job.Record) {
-	held := map[job.BackendID]int{}
+	running := map[job.BackendID]int{}
 	for _, rec := range jobs {
 		if d.runs(rec) {
-			held[rec.Dispatch.BackendID]++
+			running[rec.Dispatch.BackendID]++
 		}
 	}
 	for _, rec := range jobs {
 		if d.runs(rec) {
 			estimate, _ := d.estimate(rec)
 			// A running job does not move, so those of one worker never want a second one.
-			share := min(d.buildSlots()/float64(held[rec.Dispatch.BackendID]), 1)
+			share := min(d.buildSlots()/float64(running[rec.Dispatch.BackendID]), 1)
 			effort := min(max(estimate, d.elapsed(rec)), drainTime)
 			d.add(rec.Target.Catalog, rec.Target.Locator, slotOf(rec), time.Duration(share*float64(effort)))
 		}
@@ -116,19 +116,19 @@ func (d *demand) addRunning(jobs []*job.Record) {
 // addWaiting counts the jobs that wait for a slot. The size of a table without a rule is not known, so its job is expected
 // to take as long as such jobs have been running, or as it has waited if that is less.
 func (d *demand) addWaiting(jobs []*job.Record) {
-	var held, unsized [slotKinds]int
+	var running, unsized [slotKinds]int
 	var elapsed [slotKinds]time.Duration
 	for _, rec := range jobs {
 		if !d.runs(rec) {
 			continue
 		}
-		held[slotOf(rec)]++
+		running[slotOf(rec)]++
 		if _, known := d.estimate(rec); !known {
 			unsized[slotOf(rec)]++
 			elapsed[slotOf(rec)] += d.elapsed(rec)
 		}
 	}
-	free := d.fleet.free(held)
+	free := d.fleet.free(running)
 	for _, rec := range jobs {
 		kind := slotOf(rec)
 		waited := d.now.Sub(rec.UpdatedAt.Time())
@@ -153,7 +153,7 @@ func (d *demand) addTasks(jobs []*job.Record) {
 		}
 	}
 	for _, t := range d.tables {
-		if t.tasks == tasksHeld || t.putOff > 0 {
+		if t.tasks == tasksThrottled || t.putOff > 0 {
 			continue
 		}
 		for i := range t.ready {

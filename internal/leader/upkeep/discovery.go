@@ -153,7 +153,7 @@ func (r *run) adopt(p places, now time.Time) {
 			r.refresh(t, now)
 		}
 	}
-	r.adoptLeases(was)
+	r.adoptHolds(was)
 	if slices.Equal(p.rules, was.rules) && slices.Equal(p.catalogs, was.catalogs) {
 		return
 	}

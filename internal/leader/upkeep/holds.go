@@ -14,45 +14,45 @@ import (
 // A hold is in the journal, or in a file of the table, or both. Only workers obey the files for certain. The loop reads them so
 // that it orders no job in vain, and names the hold.
 
-// leasesOn returns the journal's leases on a table.
-func (p places) leasesOn(t job.Target) lease.Leases {
-	if len(p.leases) == 0 {
+// holdsOn returns the journal's holds on a table.
+func (p places) holdsOn(t job.Target) lease.Leases {
+	if len(p.holds) == 0 {
 		return nil
 	}
-	return p.leases.On(job.PlacesOf(p.catalogs, t.Locator, t.Name)...)
+	return p.holds.On(job.PlacesOf(p.catalogs, t.Locator, t.Name)...)
 }
 
-// leaseFilesMatter saves the listing in an object store, unless somebody asks, or a task would have to wait.
-func (v *visit) leaseFilesMatter(due []planner.Task) bool {
+// holdFilesMatter saves the listing in an object store, unless somebody asks, or a task would have to wait.
+func (v *visit) holdFilesMatter(due []planner.Task) bool {
 	blocked := slices.ContainsFunc(due, func(c planner.Task) bool { return lease.Blocks(c.Mutation) })
-	return blocked || local(v.target.Locator) || v.run == nil || v.cfg.OnDemand || len(v.leaseFiles) > 0
+	return blocked || local(v.target.Locator) || v.run == nil || v.cfg.OnDemand || len(v.holdFiles) > 0
 }
 
-// readLeaseFiles reports whether they are others than before. If they cannot be read, a job's worker finds out.
-func (v *visit) readLeaseFiles() (changed bool) {
-	before := v.leaseFiles
-	v.leaseFiles, _ = paid(v, func(ctx context.Context) (lease.Leases, error) {
-		return v.cfg.Tables.LeaseFiles(ctx, v.target, v.cfg.Now())
+// readHoldFiles reports whether they are others than before. If they cannot be read, a job's worker finds out.
+func (v *visit) readHoldFiles() (changed bool) {
+	before := v.holdFiles
+	v.holdFiles, _ = paid(v, func(ctx context.Context) (lease.Leases, error) {
+		return v.cfg.Tables.HoldFiles(ctx, v.target, v.cfg.Now())
 	})
-	return !v.leaseFiles.Equal(before)
+	return !v.holdFiles.Equal(before)
 }
 
-// planUnderHolds makes a plan, and another if the table's lease files have changed.
+// planUnderHolds makes a plan, and another if the table's hold files have changed.
 func (v *visit) planUnderHolds(plan func() planner.Plan) planner.Plan {
 	first := plan()
-	if v.leaseFilesMatter(planner.Candidates(first.Tasks, v.read)) && v.readLeaseFiles() {
+	if v.holdFilesMatter(planner.Candidates(first.Tasks, v.read)) && v.readHoldFiles() {
 		return plan()
 	}
 	return first
 }
 
-// adoptLeases has the tables planned again at once whose holds have begun or ended.
-func (r *run) adoptLeases(was places) {
-	if r.places.leases.Equal(was.leases) {
+// adoptHolds has the tables planned again at once whose holds have begun or ended.
+func (r *run) adoptHolds(was places) {
+	if r.places.holds.Equal(was.holds) {
 		return
 	}
 	for _, t := range r.tables {
-		if !r.places.leases.On(t.Locator, t.place()).Equal(was.leases.On(t.Locator, t.place())) {
+		if !r.places.holds.On(t.Locator, t.place()).Equal(was.holds.On(t.Locator, t.place())) {
 			r.hurry(t)
 		}
 	}
@@ -61,15 +61,15 @@ func (r *run) adoptLeases(was places) {
 // holds returns all that are known. A caller who is limited to some tables learns only of those tables.
 func (r *run) holds(scope rule.Scope) (all lease.Leases) {
 	if scope == "" {
-		all = r.placesNow().leases
+		all = r.placesNow().holds
 	}
 	var others lease.Leases
 	for _, t := range r.tables {
 		if t.absent || !scope.Has(t.Name) {
 			continue
 		}
-		for _, l := range t.Outlook.Leases {
-			if scope == "" && t.cache.leaseFiles.Index(l.ID) < 0 {
+		for _, l := range t.Outlook.Holds {
+			if scope == "" && t.cache.holdFiles.Index(l.ID) < 0 {
 				continue
 			}
 			i := others.Index(l.ID)

@@ -19,9 +19,9 @@ import (
 
 var tableT = []lease.Scope{{Name: "lake/t", Locator: "s3://lake/t.lance"}}
 
-// LeaseFiles are those of all tables.
-func (w *world) LeaseFiles(ctx context.Context, t job.Target, _ time.Time) (held lease.Leases, _ error) {
-	w.locked(func() { held = w.leaseFiles })
+// HoldFiles are those of all tables.
+func (w *world) HoldFiles(ctx context.Context, t job.Target, _ time.Time) (held lease.Leases, _ error) {
+	w.locked(func() { held = w.holdFiles })
 	return held, w.request(ctx, t.Locator, objectstore.List)
 }
 
@@ -33,9 +33,9 @@ var forms = map[string]func(*world) func(){
 	},
 	"file": func(w *world) func() {
 		w.locked(func() {
-			w.leaseFiles = lease.Leases{{ID: "h", Holder: "spark", Since: times.MillisOf(time.Now()), Scopes: tableT}}
+			w.holdFiles = lease.Leases{{ID: "h", Holder: "spark", Since: times.MillisOf(time.Now()), Scopes: tableT}}
 		})
-		return func() { w.locked(func() { w.leaseFiles = nil }) }
+		return func() { w.locked(func() { w.holdFiles = nil }) }
 	},
 }
 
@@ -101,7 +101,7 @@ func TestAJobThatAHoldStopsEarnsNoBackoff(t *testing.T) {
 	})
 }
 
-func TestARunUnderALeaseFileDefersItsWork(t *testing.T) {
+func TestARunUnderAHoldFileDefersItsWork(t *testing.T) {
 	play(t, func(w *world) {
 		w.onDemand = true
 		w.restart()

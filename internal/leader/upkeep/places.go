@@ -16,11 +16,11 @@ import (
 
 // places are what says which tables there are, and how they are to be.
 type places struct {
-	rules    []*rule.Rule
-	catalogs []*catalog.Catalog
-	settings settings.Settings
-	hold     job.DeletionHold
-	leases   lease.Leases
+	rules         []*rule.Rule
+	catalogs      []*catalog.Catalog
+	settings      settings.Settings
+	deletionPause job.DeletionHold
+	holds         lease.Leases
 }
 
 func placesOf(l *job.Live) places {
@@ -98,10 +98,10 @@ func (p places) changedSince(was places) (folders []string) {
 	return slices.DeleteFunc(slices.Compact(folders), func(f string) bool { return f == "" })
 }
 
-// plansAlike reports whether the settings and the hold lead to the same plans as others.
+// plansAlike reports whether the settings and the deletion pause lead to the same plans as others.
 func (p places) plansAlike(o places) bool {
 	a, b := p.settings, o.settings
-	return p.hold.Active() == o.hold.Active() &&
+	return p.deletionPause.Active() == o.deletionPause.Active() &&
 		a.UpkeepInterval == b.UpkeepInterval && a.MaxNumPartitions == b.MaxNumPartitions &&
 		a.MaxNumSubVectors == b.MaxNumSubVectors && job.LeastRetention(job.CurrentLevel, a) == job.LeastRetention(job.CurrentLevel, b)
 }

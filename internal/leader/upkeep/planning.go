@@ -132,13 +132,13 @@ func failure(err error) reason.Reason {
 
 // forget drops what was cached of the table's versions, whose numbers will be used again.
 func (v *visit) forget() {
-	v.cache = cache{Evidence: planner.Evidence{ChangedAt: v.ChangedAt}, leaseFiles: v.leaseFiles}
+	v.cache = cache{Evidence: planner.Evidence{ChangedAt: v.ChangedAt}, holdFiles: v.holdFiles}
 }
 
 // open reads the status, and then the manifest. In this order, a job that ends in between shows in the revision.
 func (v *visit) open() (err error) {
 	in := &v.input
-	*in = planner.Input{Table: v.target.FullName(v.places.catalogs), Rule: v.rule, Settings: v.places.settings, Hold: v.places.hold}
+	*in = planner.Input{Table: v.target.FullName(v.places.catalogs), Rule: v.rule, Settings: v.places.settings, DeletionPause: v.places.deletionPause}
 	in.SettingsChanged = times.Millis(v.settingsChanged.Load())
 	v.cfg.State.Read(func(l *job.Live) { in.Usage = l.Observed().Of(in.Table) })
 	v.rule = in.Usage.Into(v.rule)
@@ -198,7 +198,7 @@ func (v *visit) planInput() planner.Input {
 	v.fleet.tell(&v.Evidence)
 	v.input.Evidence = v.Evidence
 	v.input.Now = v.read
-	v.input.Leases = v.places.leasesOn(v.target).With(v.leaseFiles)
+	v.input.Holds = v.places.holdsOn(v.target).With(v.holdFiles)
 	v.input.CatchUp = v.catchUp
 	v.input.Asked = rule.AskedFor(v.asked, v.input.Table)
 	return v.input

@@ -67,7 +67,7 @@ func (r *run) startPolls(c *catalogQueue, now time.Time) (next time.Time) {
 
 // poll plans the table again if it has changed, or if its plan is outdated. Otherwise the plan is nil.
 func (v *visit) poll() (*planner.Plan, error) {
-	if !v.events.outdated() && !v.expired() && (len(v.leaseFiles) == 0 || !v.readLeaseFiles()) {
+	if !v.events.outdated() && !v.expired() && (len(v.holdFiles) == 0 || !v.readHoldFiles()) {
 		if changed, err := v.probe(); !changed || err != nil {
 			return nil, err
 		}
@@ -167,7 +167,7 @@ func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 		if t.local() && pause >= soonestPoll { // waking up costs more than such a poll, so many share one instant
 			next = next.Round(soonestPoll / 2)
 		}
-		if len(v.leaseFiles) > 0 { // nobody may tell of their end
+		if len(v.holdFiles) > 0 { // nobody may tell of their end
 			next = times.Earlier(next, now.Add(lease.Renewal))
 		}
 		r.pollBy(t, times.Earlier(next, nextTask(&t.Outlook, v.read)))
@@ -181,7 +181,7 @@ func (r *run) unopened(t *table, v *visit, plan *planner.Plan, err error, now ti
 	r.setAbsent(t, false)
 	t.cache = v.cache
 	t.Outlook.Tasks = plan.Tasks
-	t.Outlook.Leases = plan.Leases
+	t.Outlook.Holds = plan.Holds
 	t.Outlook.VerifyAt = time.Time{}
 	t.Outlook.Revision = v.revision
 	t.ready = planner.Candidates(plan.Tasks, v.read)

@@ -85,11 +85,11 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 	}
 	p.rules = append(p.rules, given...)
 	found := s.gather(ctx, p, given, &out)
-	if !ask.catchUp.IsZero() { // its first job would read them, and may begin a hold
+	if !ask.catchUp.IsZero() { // its first job would read them, and may pause deletions
 		if err := s.readMarks(ctx, p, found); err != nil {
 			return out, err
 		}
-		s.cfg.State.Read(func(l *job.Live) { p.hold = l.Cluster().Hold })
+		s.cfg.State.Read(func(l *job.Live) { p.deletionPause = l.Cluster().Hold })
 	}
 	columns := s.foresee(ctx, p, found, ask, &out)
 	for _, rule := range given {
@@ -98,8 +98,8 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 	for _, u := range out.Unknown {
 		out.Warn(noColumn(u))
 	}
-	if p.hold.Active() {
-		out.Warn(holdWarning(p.hold, ask.asked))
+	if p.deletionPause.Active() {
+		out.Warn(deletionPauseWarning(p.deletionPause, ask.asked))
 	}
 	out.GroupUnindexed()
 	out.Lost = lostProtections(before, p, found)
@@ -118,11 +118,11 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 	return out, ctx.Err()
 }
 
-// HoldIfBehind begins the hold on deletions that the next job on a table under a rule would begin.
-func (s *Service) HoldIfBehind(ctx context.Context) error {
+// PauseDeletionsIfBehind begins the deletion pause that the next job on a table under a rule would begin.
+func (s *Service) PauseDeletionsIfBehind(ctx context.Context) error {
 	var p places
 	s.cfg.State.Read(func(l *job.Live) { p = placesOf(l) })
-	if p.hold.Active() {
+	if p.deletionPause.Active() {
 		return nil
 	}
 	return s.readMarks(ctx, p, s.gather(ctx, p, p.rules, &report.Plan{}))
@@ -130,7 +130,7 @@ func (s *Service) HoldIfBehind(ctx context.Context) error {
 
 // readMarks skips a table whose marks cannot be read, since no rule deletes from it until they can.
 func (s *Service) readMarks(ctx context.Context, p places, found []tables.Found) error {
-	if s.cfg.HoldIfBehind == nil {
+	if s.cfg.PauseDeletionsIfBehind == nil {
 		return nil
 	}
 	var reading errgroup.Group
@@ -138,7 +138,7 @@ func (s *Service) readMarks(ctx context.Context, p places, found []tables.Found)
 	for _, f := range found {
 		target, _, _ := p.ruled(f.Locator, f.Alias)
 		reading.Go(func() error {
-			err := s.cfg.HoldIfBehind(ctx, target)
+			err := s.cfg.PauseDeletionsIfBehind(ctx, target)
 			if _, unreadable := refuse.As(err); unreadable {
 				return nil
 			}
@@ -329,7 +329,7 @@ func (s *Service) drops(v *visit, plan planner.Plan) (list []planner.Task) {
 			if refusal := transition.CheckFence(l, target); refusal != nil && l.Job(job.ID(refusal.Holder)).Creator != job.ActorSystem {
 				c.Suspend(reason.OtherWorkFirst.With(refusal.Message)) // a drop on its way, mostly
 			}
-			c.HoldBack(plan.Status)
+			c.RespectUndo(plan.Status)
 			list = append(list, c)
 		}
 	})

@@ -91,14 +91,14 @@ func (s *Service) openHandles(v *visit) (_ *liveness.Handles, unknown reason.Rea
 	if v.rule.FreshHandles {
 		return nil, unknown
 	}
-	held, err := paid(v, func(ctx context.Context) (liveness.Handles, error) { return s.cfg.Tables.Held(ctx, v.target) })
+	kept, err := paid(v, func(ctx context.Context) (liveness.Handles, error) { return s.cfg.Tables.OpenHandles(ctx, v.target) })
 	if err != nil {
 		return nil, reason.Unreadable.With("what is kept for open handles is not known: " + err.Error()).Then(remedy.Step{})
 	}
-	if held.Bytes == 0 {
+	if kept.Bytes == 0 {
 		return nil, unknown
 	}
-	return &held, unknown
+	return &kept, unknown
 }
 
 func (r *run) copyOf(locator string) table {
@@ -119,7 +119,7 @@ func (r *run) compare(v *visit) {
 		return
 	}
 	lost := t.cache.Loss.String() != v.Loss.String()
-	if lost || !t.cache.leaseFiles.Equal(v.leaseFiles) || t.cache.version != v.version || !t.cache.stored.Equal(v.stored) || t.Failed.Code != "" {
+	if lost || !t.cache.holdFiles.Equal(v.holdFiles) || t.cache.version != v.version || !t.cache.stored.Equal(v.stored) || t.Failed.Code != "" {
 		t.events.suspect = t.events.suspect || lost
 		r.refresh(t, v.began)
 	}

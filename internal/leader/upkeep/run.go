@@ -97,7 +97,7 @@ func (r *run) loop(wake signal, step func(now time.Time) (next time.Time)) {
 
 // applied takes in a change of the journal.
 func (r *run) applied(c job.Change) {
-	if len(c.Rules) > 0 || c.Catalog != nil || len(c.Settings) > 0 || c.Cluster != nil && r.holdsDiffer(c.Cluster) {
+	if len(c.Rules) > 0 || c.Catalog != nil || len(c.Settings) > 0 || c.Cluster != nil && r.holdsOrPauseDiffer(c.Cluster) {
 		r.discoverer.send()
 	}
 	r.observed(c.Observed)
@@ -121,10 +121,10 @@ func (r *run) applied(c job.Change) {
 	}
 }
 
-func (r *run) holdsDiffer(c *job.Cluster) bool {
+func (r *run) holdsOrPauseDiffer(c *job.Cluster) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.places.hold != c.Hold || !r.places.leases.Equal(c.Leases)
+	return r.places.deletionPause != c.Hold || !r.places.holds.Equal(c.Leases)
 }
 
 // released follows a job that has ended, or has given up its lock or its slot.

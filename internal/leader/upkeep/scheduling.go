@@ -26,7 +26,7 @@ const (
 // scheduling is the part of a run that turns tasks into jobs.
 type scheduling struct {
 	lanes    [slotKinds]lane
-	crowded  map[*catalogQueue]struct{} // that have held tables
+	crowded  map[*catalogQueue]struct{} // that have throttled tables
 	ordering [slotKinds]int             // jobs that are being submitted
 	fleet    fleet
 	started  time.Time // when a job was last submitted
@@ -81,8 +81,8 @@ func (r *run) withdraw(t *table) {
 		for i := range r.lanes {
 			r.lanes[i].remove(t)
 		}
-	case tasksHeld:
-		t.catalog.held.remove(t)
+	case tasksThrottled:
+		t.catalog.throttled.remove(t)
 	case tasksIdle, tasksSubmitting:
 		return
 	}
@@ -99,7 +99,7 @@ func (r *run) schedule(now time.Time) (next time.Time) {
 			return
 		}
 		room := r.room(l, now)
-		r.releaseHeld(room)
+		r.requeueThrottled(room)
 		for kind := range r.lanes {
 			for lane := &r.lanes[kind]; room.slots[kind] > 0 && lane.first() != nil; {
 				t := lane.first()
@@ -124,7 +124,7 @@ func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
 		r.refresh(t, now)
 		return false
 	case room.waiting[t.catalog.name] >= room.mayWait:
-		r.hold(t)
+		r.throttle(t)
 		return false
 	case 2*l.UnresolvedAtTable(target.TableKey()) >= r.places.settings.MaxUnresolvedPerTable: // the other half is for people
 		return false
@@ -155,25 +155,25 @@ func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
 // the same: between the build's commit and its report, the index looks as if nobody had measured it.
 func building(l *job.Live, target job.Target) bool {
 	target.IndexKey = indextype.NormalizeName(target.IndexName)
-	id, held := l.FenceOwner(target.Fence())
-	return held && l.Job(id).Spec.Mutation.Builds() && !l.Job(id).State.Terminal()
+	id, locked := l.FenceOwner(target.Fence())
+	return locked && l.Job(id).Spec.Mutation.Builds() && !l.Job(id).State.Terminal()
 }
 
-// hold puts a table aside until fewer of its catalog's jobs wait.
-func (r *run) hold(t *table) {
+// throttle puts a table aside until fewer of its catalog's jobs wait.
+func (r *run) throttle(t *table) {
 	r.withdraw(t)
-	t.tasks = tasksHeld
-	t.catalog.held.put(t, t.DueSince.UnixNano())
+	t.tasks = tasksThrottled
+	t.catalog.throttled.put(t, t.DueSince.UnixNano())
 	put(&r.crowded, t.catalog, struct{}{})
 }
 
-// releaseHeld queues the held tables for which their catalogs have room again, those that have waited longest first.
-func (r *run) releaseHeld(room *room) {
+// requeueThrottled queues the throttled tables for which their catalogs have room again, those that have waited longest first.
+func (r *run) requeueThrottled(room *room) {
 	for c := range r.crowded {
-		for n := room.mayWait - room.waiting[c.name]; n > 0 && c.held.first() != nil; n-- {
-			r.offer(c.held.first())
+		for n := room.mayWait - room.waiting[c.name]; n > 0 && c.throttled.first() != nil; n-- {
+			r.offer(c.throttled.first())
 		}
-		if c.held.first() == nil {
+		if c.throttled.first() == nil {
 			delete(r.crowded, c)
 		}
 	}

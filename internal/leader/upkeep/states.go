@@ -17,15 +17,15 @@ const (
 //	tasksIdle --> tasksQueued --> tasksSubmitting --> tasksIdle
 //	                  ^ |
 //	                  | v
-//	               tasksHeld
+//	             tasksThrottled
 //
-// Whatever outdates the plan takes queued and held tasks back to tasksIdle.
+// Whatever outdates the plan takes queued and throttled tasks back to tasksIdle.
 type taskState uint8
 
 const (
 	tasksIdle       taskState = iota // none is due, or the plan is outdated
 	tasksQueued                      // in the lanes for a slot; or out of them until a lock's release or a poll offers it again
-	tasksHeld                        // too many of the catalog's jobs wait already
+	tasksThrottled                   // too many of the catalog's jobs wait already
 	tasksSubmitting                  // admission has one of them
 )
 

@@ -17,14 +17,14 @@ import (
 
 // catalogQueue is the tables of one catalog, and their queue.
 type catalogQueue struct {
-	name    string
-	tables  map[*table]struct{}
-	polls   queue // by table.pollAt
-	unread  queue // likewise, those that wait for their first poll
-	turns   int   // polls that have begun
-	polling int
-	poller  signal
-	held    queue // by table.DueSince, those whose tasks are held
+	name      string
+	tables    map[*table]struct{}
+	polls     queue // by table.pollAt
+	unread    queue // likewise, those that wait for their first poll
+	turns     int   // polls that have begun
+	polling   int
+	poller    signal
+	throttled queue // by table.DueSince, those whose tasks are throttled
 }
 
 // table is a table under a rule. run.mu guards it. states.go explains the states.
@@ -66,9 +66,9 @@ type cache struct {
 	planner.Evidence
 	spared time.Time // what the next reading takes for SparedSince at the latest
 	mismatch
-	leaseFiles lease.Leases
-	segments   map[string]segment   // by UUID
-	others     map[string]time.Time // what somebody else did, and when it was seen
+	holdFiles lease.Leases
+	segments  map[string]segment   // by UUID
+	others    map[string]time.Time // what somebody else did, and when it was seen
 }
 
 // segment is what an old writer left out of the manifest.

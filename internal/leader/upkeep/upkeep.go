@@ -46,8 +46,8 @@ type Tables interface {
 	History(ctx context.Context, table job.Target) (inspect.History, error)
 	LateDelete(ctx context.Context, table job.Target, d *lance.Dataset, since inspect.Since) (string, error)
 	Missing(ctx context.Context, table job.Target) (inspect.Loss, error)
-	Held(ctx context.Context, table job.Target) (liveness.Handles, error)
-	LeaseFiles(ctx context.Context, table job.Target, now time.Time) (lease.Leases, error)
+	OpenHandles(ctx context.Context, table job.Target) (liveness.Handles, error)
+	HoldFiles(ctx context.Context, table job.Target, now time.Time) (lease.Leases, error)
 	MemWAL(ctx context.Context, table job.Target, d *lance.Dataset) *inspect.MemWAL
 }
 
@@ -61,8 +61,8 @@ type Config struct {
 	Space      func(context.Context, *job.Record) (liveness.Space, error) // see [spare.Guard.Space]
 	Heartbeats func(job.BackendID) (backends.Status, bool)
 	Now        func() time.Time // the cluster's time
-	// HoldIfBehind begins a hold on deletions if a table shows that the journal is behind; nil: previews read no marks.
-	HoldIfBehind func(context.Context, job.Target) error
+	// PauseDeletionsIfBehind pauses deletions if a table shows that the journal is behind; nil: previews read no marks.
+	PauseDeletionsIfBehind func(context.Context, job.Target) error
 	// OnDemand has jobs ordered only for a catch-up.
 	OnDemand   bool
 	Logger     *slog.Logger

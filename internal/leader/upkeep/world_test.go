@@ -76,7 +76,7 @@ type world struct {
 	parameters []string               // of vector indexes, besides the metric
 	stored     map[string][]time.Time // when each version was written
 	cloned     bool
-	leaseFiles lease.Leases
+	holdFiles  lease.Leases
 	registry   map[string]discover.Table // what a namespace says of tables, by locator
 	requests   map[objectstore.Request]int64
 	notes      int
@@ -328,10 +328,10 @@ func (w *world) Missing(ctx context.Context, t job.Target) (l inspect.Loss, _ er
 	return l, w.request(ctx, t.Locator, objectstore.List, objectstore.Get, objectstore.List, objectstore.List, objectstore.List)
 }
 
-// Held finds nothing that is kept for open handles.
+// OpenHandles finds nothing that is kept for open handles.
 func (w *world) MemWAL(context.Context, job.Target, *lance.Dataset) *inspect.MemWAL { return nil }
 
-func (w *world) Held(context.Context, job.Target) (liveness.Handles, error) {
+func (w *world) OpenHandles(context.Context, job.Target) (liveness.Handles, error) {
 	return liveness.Handles{}, nil
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-func (w *world) holdDeletions() {
+func (w *world) pauseDeletions() {
 	w.must(job.HoldDeletions{Header: w.head(job.ActorSystem), Cause: "restored"})
 }
 
@@ -23,7 +23,7 @@ func (w *world) confirmRules() {
 func TestCleanupsWaitForTheConfirmationAcrossLeaders(t *testing.T) {
 	play(t, func(w *world) {
 		w.withOldHistory()
-		w.holdDeletions()
+		w.pauseDeletions()
 		w.keep(rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(hour)})
 		w.expect(48*hour, "cleanup t", 0)
 		w.restart()
@@ -40,7 +40,7 @@ func TestErasuresWaitForTheConfirmationAndMissTheirDeadlineAloud(t *testing.T) {
 		e := erasing(w, rule.Rule{EraseWithin: times.Duration(30 * day)})
 		w.deleteRow()
 		w.wait(3 * day) // a cleanup has found the removal
-		w.holdDeletions()
+		w.pauseDeletions()
 		w.wait(30 * day)
 		w.locked(func() {
 			if e.rewrites != 0 {
@@ -63,7 +63,7 @@ func TestUnattendedRepairsWaitForTheConfirmation(t *testing.T) {
 		v := verifying(w)
 		v.damage, v.automatic = []integrity.Finding{emptyManifest}, true
 		w.fill(2)
-		w.holdDeletions()
+		w.pauseDeletions()
 		w.keep(rule.Rule{Tables: "lake/t", Repair: true, Never: []string{"CLEANUP"}})
 		w.expectOrder(hour, "verify")
 
