@@ -300,7 +300,7 @@ func (s *Server) listJobs(ctx context.Context, in *filter) (Jobs, error) {
 		if found, unknown := s.finder(ctx)(ctx, in.Table, ""); unknown == nil && found.Locator != q.Locator {
 			q.Locator = found.Locator
 			page, err = s.cfg.State.List(q)
-		} else if len(page.Jobs) == 0 && lance.FromREST(unknown) {
+		} else if len(page.Jobs) == 0 && lance.CatalogFailed(unknown) {
 			err = admission.DatasetRefusal(unknown)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
@@ -74,8 +73,7 @@ func (b Rulebook) ruleInService(m *Mandate) *rule.Rule {
 		return nil
 	}
 	for _, name := range m.OtherNames {
-		follows := slices.ContainsFunc(b.Catalogs, func(c *catalog.Catalog) bool { return c.Follows() && strings.HasPrefix(name, c.Name+"/") })
-		if r := rule.For(b.Rules, name); r != nil && follows {
+		if r := rule.For(b.Rules, name); r != nil && catalog.MayBeExternal(b.Catalogs, name) {
 			return r
 		}
 	}

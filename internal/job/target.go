@@ -80,7 +80,7 @@ func catalogNamed(c *catalog.Catalog, name string, above *catalog.Catalog) (*cat
 		return nil, catalog.NotFound(name)
 	case above != nil && above.Name != name:
 		return nil, refuse.With(refuse.CodeInvalid, fmt.Sprintf("the address belongs to catalog %q, not to %q", above.Name, name), "leave the catalog out")
-	case above == nil && c.Root != "" && !c.Follows():
+	case above == nil && c.ConfinedToRoot():
 		return nil, refuse.With(refuse.CodeInvalid, fmt.Sprintf("the address is not below the root of catalog %q", name),
 			"leave the catalog out, or choose another one")
 	}

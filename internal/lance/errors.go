@@ -48,9 +48,10 @@ type Error struct {
 	Reason  string
 	Err     error // the cause, when there is one
 	Down    bool  // the store did not answer, or said that it cannot serve now
-	REST    bool  // it is about a REST catalog, and not about the store
 	// Step says what to do about a store's refusal; it may be empty.
 	remedy.Step
+	// OfCatalog says that a catalog's service has failed or refused, and not the store.
+	OfCatalog bool
 	// Denied says that the store refused the credentials, or what they asked for.
 	Denied bool
 	// Archived says that a file must be restored from an archive tier before it can be read.
@@ -95,10 +96,16 @@ func NextOf(err error) remedy.Step {
 	return remedy.Step{}
 }
 
-// FromREST reports whether an error is that of a REST catalog.
-func FromREST(err error) bool {
+// CatalogFailed reports whether an error is that of a catalog's service, and so says nothing of the table's files.
+func CatalogFailed(err error) bool {
 	e, ok := errors.AsType[*Error](err)
-	return ok && e.REST
+	return ok && e.OfCatalog
+}
+
+// CatalogDown reports whether an error passes once a catalog's service is back.
+func CatalogDown(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && (e.OfCatalog && e.Down || CatalogDown(e.Err))
 }
 
 // StoreDown reports whether an error passes once the store is back.

@@ -137,7 +137,7 @@ func (s *scanner) add(ctx context.Context, found discover.Found) {
 			why.Step = advice.Step
 		} else if why.Code == reason.LanceTooNew { // the verdict does not name the table
 			why.Detail = address + ": " + why.Detail
-		} else if lance.FromREST(found.Err) {
+		} else if lance.CatalogFailed(found.Err) {
 			why = report.ReasonOf(found.Err).Then(lance.NextOf(found.Err))
 			why.Detail = address + ": " + why.Detail
 		} else if why.Code != reason.TableDamaged { // the usual steps are about a master's catalog

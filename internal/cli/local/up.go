@@ -163,7 +163,7 @@ func CheckStore(ctx context.Context, c *client.Client, name string) error {
 		return err
 	}
 	w := check.Warnings[len(check.Warnings)-1]
-	if k, err := c.Catalog(ctx, name); err == nil && k.Registered() {
+	if k, err := c.Catalog(ctx, name); err == nil && k.MayVendCredentials() { // then the environment is not the place to look
 		return exit.With(exit.Failed, "%s", w.Message).Next(w.Next)
 	}
 	return exit.With(exit.Failed, "%s", w.Message).Next("check the URI, and the credentials and the endpoint in the environment")

@@ -37,12 +37,9 @@ var oauthOptions = []string{OptionOAuthClient, OptionOAuthSecret, OptionOAuthSco
 // REST returns the URL of the catalog's REST namespace, or nothing.
 func (c *Catalog) REST() string { return c.Option(OptionREST).Value }
 
-// Registered reports whether a service names the catalog's tables and gives access to them, and not the folders below its root.
-func (c *Catalog) Registered() bool { return c.REST() != "" }
-
 // Follows reports whether the catalog has the tables of its service that lie below no catalog's root, too, and prefers vended
 // keys to those of the machines.
-func (c *Catalog) Follows() bool { return c.Option(OptionRESTFollow).Value == "true" && c.Registered() }
+func (c *Catalog) Follows() bool { return c.Option(OptionRESTFollow).Value == "true" && c.REST() != "" }
 
 // StorageOptions returns the options that are meant for the store. Those of a REST namespace stay with the masters.
 func (c *Catalog) StorageOptions() []Option {

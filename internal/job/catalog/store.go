@@ -43,10 +43,10 @@ func isEndpoint(key string) bool {
 // option, else the locator's scheme. file: is always the store of its own name unless the catalog says otherwise.
 // Catalogs with the same identity share fences and quotas. c may be nil.
 //
-// Outside of its root, a catalog that follows its service counts as none. So a locator alone always tells the identity.
+// Outside of its root, a catalog with external tables counts as none. So a locator alone always tells the identity.
 func StoreFor(c *Catalog, locator string) string {
 	scheme := uri.Scheme(locator)
-	if c == nil || c.Follows() && !uri.Within(locator, c.Root) {
+	if c == nil || c.HasExternalTables() && !uri.Within(locator, c.Root) {
 		return scheme
 	}
 	if c.Store != "" {
@@ -61,27 +61,27 @@ func StoreFor(c *Catalog, locator string) string {
 // MayShareStore reports whether the catalog may have tables in the store of another table.
 func (c *Catalog) MayShareStore(catalog, store, locator string) bool {
 	scheme := uri.Scheme(locator)
-	followsThere := c.Follows() && scheme != uri.SchemeFile && (store == scheme || store == cmp.Or(c.Store, endpoint(c)))
-	return catalog == c.Name || store == StoreFor(c, c.Root) || followsThere
+	externalThere := c.HasExternalTables() && scheme != uri.SchemeFile && (store == scheme || store == cmp.Or(c.Store, endpoint(c)))
+	return catalog == c.Name || store == StoreFor(c, c.Root) || externalThere
 }
 
 // SharesNames reports whether a name in the catalog may stand for the table that another one has at the same address. Not if
 // they name different stores, or if only a service knows the store of one.
 func (c *Catalog) SharesNames(other *Catalog) bool {
-	if c.Follows() || other.Follows() {
+	if c.HasExternalTables() || other.HasExternalTables() {
 		return false
 	}
 	return c.server() == "" || other.server() == "" || c.server() == other.server() || StoreFor(c, c.Root) == StoreFor(other, other.Root)
 }
 
-// MayShareFiles is MayShareStore for the search for clones. Only its service knows the stores of a catalog that follows one,
+// MayShareFiles is MayShareStore for the search for clones. Only its service knows the stores of external tables,
 // so they may be any. of is the table's catalog, and may be nil.
 func (c *Catalog) MayShareFiles(of *Catalog, store, locator string) bool {
 	if of == nil {
 		of = &Unnamed
 	}
 	inStore := uri.Scheme(locator) != uri.SchemeFile
-	return c.MayShareStore(of.Name, store, locator) || inStore && (c.Follows() || of.Follows() && uri.Scheme(c.Root) != uri.SchemeFile)
+	return c.MayShareStore(of.Name, store, locator) || inStore && (c.HasExternalTables() || of.HasExternalTables() && uri.Scheme(c.Root) != uri.SchemeFile)
 }
 
 // Locks and statuses go by store and locator. So that a table has one of each, all its spellings become one before they

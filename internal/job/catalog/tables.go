@@ -22,13 +22,13 @@ func Above(catalogs []*Catalog, locator string) *Catalog {
 	return found
 }
 
-// Owner returns the catalog of a table whose alias may be known: the one above it, else one that has named it and follows
-// its service there, else nil.
+// Owner returns the catalog of a table whose alias may be known: the one above it, else one that has named it as an
+// external table, else nil.
 func Owner(catalogs []*Catalog, locator, alias string) *Catalog {
 	if c := Above(catalogs, locator); c != nil {
 		return c
 	}
-	if c := Above(catalogs, alias); c != nil && c.Follows() {
+	if c := Above(catalogs, alias); c != nil && c.HasExternalTables() {
 		return c
 	}
 	return nil

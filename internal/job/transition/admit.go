@@ -319,7 +319,7 @@ func checkStore(v job.View, t job.Target) *refuse.Refusal {
 	if t.Catalog == "" && above == nil && !v.Settings().AnyAddress {
 		return catalog.NoneAbove()
 	}
-	rooted := c.Root != "" && !c.Follows() || above != nil
+	rooted := c.ConfinedToRoot() || above != nil
 	if catalog.StoreFor(c, t.Locator) != t.Store || rooted && c != above {
 		return refuse.With(refuse.CodeInvalid, "the catalogs changed while the request was being prepared", "submit it again")
 	}

@@ -56,7 +56,7 @@ func isTransportError(err error) bool {
 }
 
 func (c *Client) failure(what, next string) *lance.Error {
-	return &lance.Error{Code: lance.Unreadable, REST: true, Reason: "the REST catalog at " + c.address + " " + what, Step: remedy.Do(next)}
+	return &lance.Error{Code: lance.Unreadable, OfCatalog: true, Reason: "the REST catalog at " + c.address + " " + what, Step: remedy.Do(next)}
 }
 
 func (c *Client) malformed(r request) error {

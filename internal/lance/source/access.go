@@ -55,7 +55,7 @@ func (a Access) Explain(err error) error {
 	}
 	cause := *failure
 	cause.Dataset = ""
-	return &lance.Error{Code: failure.Code, Dataset: failure.Dataset, Reason: a.Cause, Err: &cause, Step: a.Step, Denied: true, REST: true}
+	return &lance.Error{Code: failure.Code, Dataset: failure.Dataset, Reason: a.Cause, Err: &cause, Step: a.Step, Denied: true, OfCatalog: true}
 }
 
 // Resolver resolves a reference to a secret, file:PATH or env:NAME. Its errors name the reference and never the secret.

@@ -103,7 +103,7 @@ func (p *plan) described() bool {
 // unreadable is [DatasetRefusal] with the next step that this kind of job has.
 func (p *plan) unreadable(err error) error {
 	hasCure := lance.CodeOf(err) == lance.Unsupported && lance.NextOf(err).Next != ""
-	if lance.FromREST(err) || hasCure { // to describe the table would not help
+	if lance.CatalogFailed(err) || hasCure { // to describe the table would not help
 		return DatasetRefusal(err)
 	}
 	if p.onlyOthers && !p.sub.Mutation.Upkeep() && lance.CodeOf(err) == lance.TooNew { // their Lance may be new enough

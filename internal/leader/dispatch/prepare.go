@@ -15,7 +15,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/source"
 )
@@ -155,7 +154,7 @@ func (r *run) prepared(rec *job.Record, p *preparation, options map[string]strin
 // resolve returns a job's storage options. A job that has not begun is ended if its catalog refuses it a key, or has been
 // away for all of the job's time.
 func (r *run) resolve(rec *job.Record, catalog *catalog.Catalog) (map[string]string, error) {
-	if !asksService(rec, catalog) {
+	if !catalog.MayVendFor(rec.Target.Locator) {
 		ctx, cancel := context.WithTimeout(r.rounds, prepareTime)
 		defer cancel()
 		return source.StorageOptions(ctx, r.d.cfg.Resolver, catalog)
@@ -172,12 +171,7 @@ func (r *run) resolve(rec *job.Record, catalog *catalog.Catalog) (map[string]str
 
 // needsPreparing reports whether something must be fetched before a job can be sent.
 func needsPreparing(rec *job.Record, catalog *catalog.Catalog) bool {
-	return needsSecrets(catalog) || asksService(rec, catalog) || searchesClones(rec)
-}
-
-// asksService reports whether the catalog's service has a say in how a job reaches its table.
-func asksService(rec *job.Record, catalog *catalog.Catalog) bool {
-	return catalog.Registered() && uri.Scheme(rec.Target.Locator) != uri.SchemeFile
+	return needsSecrets(catalog) || catalog.MayVendFor(rec.Target.Locator) || searchesClones(rec)
 }
 
 // build makes the whole invocation, with an identity and a secret of its own.

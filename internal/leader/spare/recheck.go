@@ -2,7 +2,6 @@ package spare
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -110,7 +109,7 @@ func (g *Guard) lent(table job.Target, fresh freshness) job.Lent {
 	ctx, cancel := context.WithTimeout(g.rechecks.life, recheckTime)
 	defer cancel()
 	clones, err := g.clones(ctx, table, fresh)
-	for catalogIsDown(err) && ctx.Err() == nil { // the job waits for it, as it does for a key
+	for lance.CatalogDown(err) && ctx.Err() == nil { // the job waits for it, as it does for a key
 		select {
 		case <-time.After(outagePause):
 		case <-ctx.Done():
@@ -126,9 +125,4 @@ func (g *Guard) lent(table job.Target, fresh freshness) job.Lent {
 		return job.Lent{Error: err.Error()}
 	}
 	return job.Lent{Versions: versions}
-}
-
-func catalogIsDown(err error) bool {
-	e, ok := errors.AsType[*lance.Error](err)
-	return ok && (e.REST && e.Down || catalogIsDown(e.Err))
 }

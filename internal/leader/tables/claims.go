@@ -12,14 +12,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/source"
 )
 
-// claims tells whose a table is. A catalog claims those below its root, and one that follows its service also those that
-// the service lists.
+// claims tells whose a table is. A catalog claims those below its root, and the external tables that its service
+// lists, if it has such.
 type claims struct {
 	all       []*catalog.Catalog
-	followers []follower // the oldest first
+	claimants []claimant // of external tables, the oldest first
 }
 
-type follower struct {
+type claimant struct {
 	*catalog.Catalog
 	names func(locator string) []string
 }
@@ -27,24 +27,25 @@ type follower struct {
 func (r *Reader) claims(ctx context.Context, all []*catalog.Catalog) claims {
 	c := claims{all: all}
 	for _, one := range all {
-		if !one.Follows() {
+		if !one.HasExternalTables() {
 			continue
 		}
 		if registry, ok := r.sourceOf(one).(source.Registry); ok {
-			c.followers = append(c.followers, follower{one, registry.Names(ctx)})
+			c.claimants = append(c.claimants, claimant{one, registry.Names(ctx)})
 		}
 	}
-	slices.SortStableFunc(c.followers, func(a, b follower) int { return cmp.Compare(a.CreatedAt, b.CreatedAt) })
+	slices.SortStableFunc(c.claimants, func(a, b claimant) int { return cmp.Compare(a.CreatedAt, b.CreatedAt) })
 	return c
 }
 
-// owner returns the catalog of the table at a locator, or nil: the one above it, or else the oldest that follows its service
-// there. asked is the one that a caller has named, if any. That is not looked up, and one that does not follow rules the others out.
+// owner returns the catalog of the table at a locator, or nil: the one above it, or else the oldest that lists it as an
+// external table. asked is the one that a caller has named, if any. That is not looked up, and one without external tables
+// rules the others out.
 func (c claims) owner(locator string, asked *catalog.Catalog) *catalog.Catalog {
-	if above := catalog.Above(c.all, locator); above != nil || asked != nil && asked.Name != "" && !asked.Follows() {
+	if above := catalog.Above(c.all, locator); above != nil || asked != nil && asked.Name != "" && !asked.HasExternalTables() {
 		return above
 	}
-	for _, f := range c.followers {
+	for _, f := range c.claimants {
 		if asked != nil && f.Name == asked.Name {
 			return asked
 		}
@@ -52,15 +53,15 @@ func (c claims) owner(locator string, asked *catalog.Catalog) *catalog.Catalog {
 			return f.Catalog
 		}
 	}
-	if asked != nil && asked.Follows() { // it was removed meanwhile
+	if asked != nil && asked.HasExternalTables() { // it was removed meanwhile
 		return asked
 	}
 	return nil
 }
 
-// otherNames returns what the followers call a table that is another catalog's.
+// otherNames returns what the claimants call a table that is another catalog's.
 func (c claims) otherNames(locator, owner string) (names []string) {
-	for _, f := range c.followers {
+	for _, f := range c.claimants {
 		if f.Name != owner {
 			names = append(names, f.names(locator)...)
 		}
@@ -72,7 +73,7 @@ func (c claims) otherNames(locator, owner string) (names []string) {
 // that one may open it in another store, as when staging has the buckets of production.
 func (c claims) elsewhere(named *catalog.Catalog, locator string) reason.Reason {
 	owner := c.owner(catalog.Respell(c.all, locator), named)
-	if owner == nil || owner.Name == named.Name || uri.Scheme(locator) == uri.SchemeFile && !named.Follows() || named.SharesNames(owner) {
+	if owner == nil || owner.Name == named.Name || uri.Scheme(locator) == uri.SchemeFile && !named.HasExternalTables() || named.SharesNames(owner) {
 		return reason.Reason{}
 	}
 	return reason.TableSkipped.Withf("it is at %s, and so a table of the catalog %s", locator, owner.Name).

@@ -168,9 +168,9 @@ func (r *Reader) List(ctx context.Context, below job.Target, effort discover.Eff
 	})
 	found := make([]Found, 0, len(listed.Tables))
 	for _, t := range listed.Tables {
-		if why := claims.elsewhere(c, t.Locator); why.Code != "" && c.Follows() {
+		if why := claims.elsewhere(c, t.Locator); why.Code != "" && c.HasExternalTables() {
 			name := catalog.NameIn(c, t.Place())
-			listed.Strays = append(listed.Strays, source.Stray{Name: name, Locator: uri.Below(c.REST(), strings.TrimPrefix(name, c.Name+"/")), Why: why})
+			listed.Strays = append(listed.Strays, source.Stray{Name: name, Locator: c.NameLocator(name), Why: why})
 			continue
 		}
 		home, links := homeOf(t)

@@ -78,7 +78,7 @@ func (r *Reader) withTablesBelow(ctx context.Context, scopes []lease.Scope) (_ [
 	}
 	below := job.Target{Catalog: c.Name, Locator: place.Locator}
 	covered := func(t Found) bool { return slices.ContainsFunc(job.PlacesOf(all, t.Locator, t.Name), place.Covers) }
-	if uri.Scheme(c.Root) != "file" && !c.Registered() { // no name leads elsewhere, so the listing is only advice
+	if c.NamesArePaths() { // no name leads elsewhere, so the listing is only advice
 		ctx, cancel := context.WithTimeout(ctx, adviceTime)
 		defer cancel()
 		listed, err := r.List(ctx, below, discover.Effort{Trust: func(string) bool { return true }})

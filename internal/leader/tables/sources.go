@@ -70,7 +70,7 @@ func read[T any](ctx context.Context, r *Reader, table job.Target, work func(sto
 		return result, err
 	}
 	if c.Name == "" && uri.Scheme(table.Locator) != uri.SchemeFile { // a status has only the locator
-		if owner := r.claims(ctx, r.catalogs()).owner(table.Locator, nil); owner != nil && owner.Follows() {
+		if owner := r.claims(ctx, r.catalogs()).owner(table.Locator, nil); owner != nil && owner.HasExternalTables() {
 			c = owner
 		}
 	}

@@ -88,7 +88,7 @@ func (s *Source) ownKeysMayGoToRoot(ctx context.Context, l *listing) bool {
 const switchVendingOn = "have the REST catalog vend credentials"
 
 func denial(why, next string) *lance.Error {
-	return &lance.Error{Code: lance.Unreadable, REST: true, Denied: true, Reason: why, Step: remedy.Do(next)}
+	return &lance.Error{Code: lance.Unreadable, OfCatalog: true, Denied: true, Reason: why, Step: remedy.Do(next)}
 }
 
 func (s *Source) vendedAccess(g grant, options storage.Options, own map[string]string) (source.Access, error) {
@@ -147,14 +147,14 @@ func (s *Source) vend(ctx context.Context, table job.Target, key bool) (map[stri
 	}
 	names, err := s.registered(ctx, table.Locator, recent(time.Now()))
 	if len(names) == 0 && err == nil {
-		err = &lance.Error{Code: lance.DatasetMissing, REST: true, Reason: "its REST catalog does not list it"}
+		err = &lance.Error{Code: lance.DatasetMissing, OfCatalog: true, Reason: "its REST catalog does not list it"}
 	}
 	if len(names) == 0 {
 		return nil, err
 	}
 	described, options, err := s.client.DescribeAccess(ctx, names[0].ID, key)
 	if err == nil && s.place(ctx, described).identity != identity {
-		err = &lance.Error{Code: lance.Unreadable, REST: true, Down: true, Reason: "its REST catalog has just moved it", Step: askAgain}
+		err = &lance.Error{Code: lance.Unreadable, OfCatalog: true, Down: true, Reason: "its REST catalog has just moved it", Step: askAgain}
 	}
 	return options, err
 }

@@ -68,7 +68,7 @@ func (s *Source) Names(ctx context.Context) func(locator string) []string {
 
 // doubt says why a table that a listing does not have may be one of the catalog's all the same.
 func (l *listing) doubt(c *catalog.Catalog, table job.Target) error {
-	err := &lance.Error{Code: lance.Unreadable, REST: true}
+	err := &lance.Error{Code: lance.Unreadable, OfCatalog: true}
 	switch {
 	case len(l.unplaced) > 0:
 		t := l.unplaced[0]

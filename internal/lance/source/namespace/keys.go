@@ -96,7 +96,7 @@ func granted(offer storage.Offer, options storage.Options, now time.Time) (grant
 	life := expires.Sub(now)
 	if life <= 0 {
 		why := "the REST catalog vends a key that has expired at " + expires.UTC().Format(time.RFC3339)
-		return grant{}, &lance.Error{Code: lance.Unreadable, REST: true, Down: true, Reason: why, Step: remedy.Do("check the clocks of the catalog and of the masters")}
+		return grant{}, &lance.Error{Code: lance.Unreadable, OfCatalog: true, Down: true, Reason: why, Step: remedy.Do("check the clocks of the catalog and of the masters")}
 	}
 	return grant{offer, now, expires.Add(-min(life/marginParts, longestMargin))}, nil
 }

@@ -139,7 +139,7 @@ func (s *Source) unfinished(ctx context.Context, state string) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err()
 	}
-	return &lance.Error{Code: lance.Unreadable, REST: true, Down: true, Reason: "the REST catalog at " + s.catalog.REST() + " " + state, Step: askAgain}
+	return &lance.Error{Code: lance.Unreadable, OfCatalog: true, Down: true, Reason: "the REST catalog at " + s.catalog.REST() + " " + state, Step: askAgain}
 }
 
 func withinTTL(l *listing) bool { return time.Since(l.began) < listingTTL }

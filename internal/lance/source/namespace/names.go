@@ -193,7 +193,7 @@ func (s *Source) List(ctx context.Context, below string, effort discover.Effort)
 			continue
 		}
 		found.Strays = append(found.Strays, source.Stray{
-			Name: t.name, Locator: uri.Below(c.REST(), strings.TrimPrefix(t.name, c.Name+"/")),
+			Name: t.name, Locator: c.NameLocator(t.name),
 			Why: t.unusable.Or(source.AnotherName(catalog.NameIn(c, table.Place()))),
 		})
 	}

@@ -59,7 +59,7 @@ func (s *Source) login(ctx context.Context) (rest.Login, error) {
 		value, err := source.Value(ctx, s.env.Secrets, o)
 		if err != nil {
 			why := fmt.Sprintf("the option %s of catalog %q cannot be resolved: %v", o.Key, s.catalog.Name, err)
-			return rest.Login{}, &lance.Error{Code: lance.Unreadable, REST: true, Reason: why, Step: source.GiveSecret}
+			return rest.Login{}, &lance.Error{Code: lance.Unreadable, OfCatalog: true, Reason: why, Step: source.GiveSecret}
 		}
 		if isHeader {
 			login.Headers[header] = value

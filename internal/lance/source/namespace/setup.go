@@ -46,7 +46,7 @@ func (s *Source) Try(ctx context.Context) (remark string, err error) {
 		err = access.Explain(err)
 	}
 	if err != nil {
-		return "", &lance.Error{Code: lance.Unreadable, REST: true, Reason: "its table " + t.name + " was tried", Err: withoutTable(err), Step: lance.NextOf(err)}
+		return "", &lance.Error{Code: lance.Unreadable, OfCatalog: true, Reason: "its table " + t.name + " was tried", Err: withoutTable(err), Step: lance.NextOf(err)}
 	}
 	if access.Vended() || s.catalog.Follows() {
 		return remark, nil
