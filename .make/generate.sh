@@ -21,7 +21,6 @@ generate_into() {
     exit 1
   fi
   for file in "${files[@]}"; do
-    [[ $file != idl/admin.thrift ]] || continue # internal/compat serves it from its text
     if ! grep -qE '^namespace go [A-Za-z0-9_.]+' "$file"; then
       echo "generate: $file has no line 'namespace go NAME'; add one" >&2
       exit 1

@@ -76,11 +76,6 @@ func (s *Server) listHolds(context.Context, *struct{}) (Holds, error) {
 }
 
 func (s *Server) takeHold(ctx context.Context, in *struct{ Body NewHold }) (HoldState, error) {
-	var level int32
-	s.cfg.State.Read(func(l *job.Live) { level = l.Cluster().Level })
-	if level < lease.Level {
-		return HoldState{}, refuse.AboveLevel("a hold", lease.Level, level)
-	}
 	take := job.TakeLease{Lease: cmp.Or(in.Body.ID, NewHoldID()), Holder: cmp.Or(in.Body.Holder, actor(ctx))}
 	var missing []string
 	for _, name := range in.Body.Tables {

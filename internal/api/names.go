@@ -39,7 +39,9 @@ func (e NameError) Error() string { return string(e) }
 // passed on, so that the call that gets it says what is wrong.
 type Namer struct {
 	Master interface {
-		Master
+		Catalogs(ctx context.Context) (Catalogs, error)
+		AllTables(ctx context.Context, catalog string) (TableNames, error)
+		Inspect(ctx context.Context, in Inspect) (Table, error)
 		TableHealth(ctx context.Context, table string) (report.TableHealth, error)
 	}
 	Local bool // this process has the user's working directory, home and links, so a name may be a relative path

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -55,15 +56,15 @@ const editTries = 5
 // EditTime bounds an edit. It may read the tables several times: for what new rules inherit, and for the plan.
 const EditTime = 5 * time.Minute
 
-// EditRules merges partial rules into the stored ones, plans the result, and stores it unless it is a dry run. Their
-// patterns must be resolved. The leader runs it; a client does so only where [LacksCall] says that the leader cannot.
-func EditRules(ctx context.Context, m Master, body EditRulesBody, dryRun bool) (EditedRules, error) {
+// applyEdits merges partial rules into the stored ones, plans the result, and stores it unless it is a dry run. Their
+// patterns must be resolved.
+func (s *Server) applyEdits(ctx context.Context, body EditRulesBody, dryRun bool) (EditedRules, error) {
 	for try := 1; ; try++ {
-		out, change, err := prepareEdit(ctx, m, body)
+		out, change, err := s.prepareEdit(ctx, body)
 		if err != nil || dryRun || len(change.Rules) == 0 {
 			return out, err
 		}
-		after, err := m.ChangeRules(ctx, change)
+		after, err := s.changeRules(ctx, &struct{ Body RulesBody }{change})
 		if p, ok := errors.AsType[*Problem](err); try < editTries && (ok && p.Code == refuse.CodeRevisionMismatch || refuse.Is(err, refuse.CodeRevisionMismatch)) {
 			continue
 		}
@@ -78,12 +79,12 @@ func EditRules(ctx context.Context, m Master, body EditRulesBody, dryRun bool) (
 }
 
 // prepareEdit returns the answer to an edit, and the change that makes it true.
-func prepareEdit(ctx context.Context, m Master, body EditRulesBody) (out EditedRules, change RulesBody, err error) {
-	stored, err := m.Rules(ctx)
+func (s *Server) prepareEdit(ctx context.Context, body EditRulesBody) (out EditedRules, change RulesBody, err error) {
+	stored, err := s.listRules(ctx, nil)
 	if err != nil {
 		return out, change, err
 	}
-	lookups, err := lookUp(ctx, m, stored.Rules, body.Rules)
+	lookups, err := s.lookUp(ctx, stored.Rules, body.Rules)
 	if err != nil {
 		return out, change, err
 	}
@@ -100,7 +101,7 @@ func prepareEdit(ctx context.Context, m Master, body EditRulesBody) (out EditedR
 			return refusal == nil && slices.EqualFunc(again.Rules, merged.Rules, func(a, b rule.Rule) bool { return rule.Same(&a, &b) })
 		}
 	}
-	if out.Unprotected, err = unprotected(ctx, m, &merged); err != nil {
+	if out.Unprotected, err = s.unprotected(ctx, &merged); err != nil {
 		return out, change, err
 	}
 	planned := merged.Rules
@@ -108,25 +109,34 @@ func prepareEdit(ctx context.Context, m Master, body EditRulesBody) (out EditedR
 		planned = changed
 	}
 	if body.Plan != PlanNone && len(planned) > 0 {
-		out.Plan, err = m.Plan(ctx, PlanBody{Rules: planned, Prune: body.Prune, CatchUp: body.CatchUp})
+		out.Plan, err = s.planEdit(ctx, PlanBody{Rules: planned, Prune: body.Prune, CatchUp: body.CatchUp})
 	}
 	return out, change, err
 }
 
+// planEdit plans whole rules for an edit, whose outcome is known if that fails.
+func (s *Server) planEdit(ctx context.Context, b PlanBody) (report.Plan, error) {
+	plan, err := s.planRules(ctx, &struct{ Body PlanBody }{b})
+	if _, refused := refuse.As(err); err != nil && !refused {
+		err = fmt.Errorf("%w: %w", job.ErrNotAppended, err)
+	}
+	return plan, err
+}
+
 // lookUp reads what a merge needs to know of tables.
-func lookUp(ctx context.Context, m Master, stored []rule.Rule, edits []rule.Edit) (rule.Lookups, error) {
+func (s *Server) lookUp(ctx context.Context, stored []rule.Rule, edits []rule.Edit) (rule.Lookups, error) {
 	found := rule.Lookups{Overridden: map[string][]string{}, Schemas: map[string]rule.Schema{}}
 	for _, e := range edits {
 		e.Tables = e.StoredPattern()
 		if start, needed := e.NeedsOverridden(stored); needed {
-			plan, err := m.Plan(ctx, PlanBody{Rules: []rule.Rule{start}})
+			plan, err := s.planEdit(ctx, PlanBody{Rules: []rule.Rule{start}})
 			if err != nil {
 				return found, err
 			}
 			found.Overridden[e.Tables] = plan.Overridden()
 		}
 		if e.NeedsSchema() {
-			if t, err := m.Inspect(ctx, Inspect{Table: e.Tables}); err == nil { // else it may not be there yet
+			if t, err := s.inspect(ctx, &Inspect{Table: e.Tables}); err == nil { // else it may not be there yet
 				found.Schemas[e.Tables] = t.schema()
 			}
 		}
@@ -152,8 +162,8 @@ func changeTo(merged, changed []rule.Rule, edits []rule.Edit) (change RulesBody)
 }
 
 // unprotected finds the rules that keep a given protection from some tables.
-func unprotected(ctx context.Context, m Master, merged *rule.Merged) ([]rule.Unprotected, error) {
-	all, err := m.Catalogs(ctx)
+func (s *Server) unprotected(ctx context.Context, merged *rule.Merged) ([]rule.Unprotected, error) {
+	all, err := s.listCatalogs(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +179,7 @@ func unprotected(ctx context.Context, m Master, merged *rule.Merged) ([]rule.Unp
 	}
 	for _, name := range merged.Overlapping(catalogs) {
 		c := catalogs[name]
-		list, err := m.AllTables(ctx, name)
+		list, err := self{s}.AllTables(ctx, name)
 		c.Listed = err == nil && list.complete()
 		for _, table := range list.Tables {
 			c.Tables = append(c.Tables, name+"/"+table)
@@ -201,7 +211,7 @@ func (s *Server) editRules(dryRun bool) func(context.Context, *struct{ Body Edit
 			}
 			e.Tables = pattern
 		}
-		out, err := EditRules(ctx, self{s}, in.Body, dryRun)
+		out, err := s.applyEdits(ctx, in.Body, dryRun)
 		if err == nil && dryRun {
 			out.Forbidden, err = s.tryRules(ctx, out.Rules) // also those that were not planned
 		}

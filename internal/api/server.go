@@ -151,7 +151,7 @@ func New(cfg Config) *Server {
 	s.registerCluster()
 	s.registerHealth()
 	s.mux.HandleFunc(Prefix+"/", func(w http.ResponseWriter, r *http.Request) {
-		writeProblem(w, problem(refuse.CodeNotFound, fmt.Sprintf(noSuchCall+"%s %.200q", r.Method, r.URL.Path), "see "+Prefix+"/openapi.json"))
+		writeProblem(w, problem(refuse.CodeNotFound, fmt.Sprintf("there is no call %s %.200q", r.Method, r.URL.Path), "see "+Prefix+"/openapi.json"))
 	})
 	own := http.NewCrossOriginProtection()
 	own.SetDenyHandler(http.HandlerFunc(s.foreign))

@@ -203,9 +203,6 @@ type Node struct {
 	RaftAddress     string          `json:"raft_address"`
 
 	Hold job.DeletionHold `json:"deletion_hold,omitzero" doc:"after a restore, until the rules are confirmed"`
-
-	AdminAddress string `json:"admin_address,omitzero" doc:"its admin.listen, if that is set"`
-	HTTPAddress  string `json:"http_address,omitzero" doc:"its http.listen, if admin.listen is set too"`
 }
 
 // Cluster is the cluster as the master that answers sees it.
@@ -240,7 +237,6 @@ type Leader struct {
 	Term    uint64 `json:"term"`
 	Address string `json:"address" doc:"where its API is"`
 
-	AdminAddress  string `json:"admin_address,omitzero"`
 	ReportAddress string `json:"report_address,omitzero"`
 	HTTPAddress   string `json:"http_address,omitzero"`
 	RaftAddress   string `json:"raft_address,omitzero"`

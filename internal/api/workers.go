@@ -13,7 +13,7 @@ import (
 // entry's credential no longer holds the address.
 func (s *Server) registerWorker(ctx context.Context, in *struct{ Body job.Address }) (Backend, error) {
 	who := principal(ctx)
-	add := job.AddBackend{Header: s.header(ctx), Address: in.Body, Worker: true}
+	add := job.AddBackend{Header: s.header(ctx), Address: in.Body, Worker: true, Credential: who.Credential()}
 	if err := s.barrier(ctx); err != nil {
 		return Backend{}, err
 	}
@@ -22,9 +22,6 @@ func (s *Server) registerWorker(ctx context.Context, in *struct{ Body job.Addres
 	s.cfg.State.Read(func(l *job.Live) {
 		if hold := l.Cluster().Hold; !hold.Found {
 			restoredAt = hold.Since
-		}
-		if l.Cluster().Level >= job.CredentialLevel {
-			add.Credential = who.Credential()
 		}
 		if id, taken := l.BackendAt(in.Body); taken {
 			old = l.Backend(id)

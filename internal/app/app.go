@@ -19,16 +19,15 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/httpserver"
+	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/cluster/term"
-	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/backendapi"
-	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
@@ -67,7 +66,7 @@ type Options struct {
 }
 
 // Addresses are where a node listens, with the ports that were bound.
-type Addresses struct{ Report, HTTP, Raft, Admin string }
+type Addresses struct{ Report, HTTP, Raft string }
 
 // App is one node.
 type App struct {
@@ -112,7 +111,6 @@ type App struct {
 	tables     *tables.Reader
 	report     *thriftnet.Server
 	http       *httpserver.Server
-	admin      atomic.Pointer[adminPort] // it serves before it is stored
 
 	warnings atomic.Pointer[[]members.Warning] // what is wrong with this node
 
@@ -162,7 +160,7 @@ func (a *App) open() (err error) {
 	if err := a.takeDataDir(); err != nil {
 		return err
 	}
-	if err := a.upgradeDataDir(); err != nil {
+	if err := backup.Upgrade(context.Background(), a.cfg.DataDir, a.log); err != nil {
 		return err
 	}
 	fatal := func(err error) { _ = a.fail(err) }
@@ -284,7 +282,6 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		}
 		return 0
 	}
-	a.admission.Repeats = func(sub intake.Submission) (*job.Record, error) { return compat.RepeatedRequest(a.machine, sub) }
 	a.admitting.Store(a.admission)
 	a.registry.MustRegister(a.admission.Collector())
 	a.upkeep, err = upkeep.New(upkeep.Config{
@@ -408,7 +405,7 @@ func (a *App) Disconnect() {
 	now, cancel := context.WithCancel(context.Background())
 	cancel()
 	var closing sync.WaitGroup
-	for _, stop := range []func(context.Context) error{a.http.Stop, a.admin.Load().stop, a.report.Stop, a.endpoint.Close} {
+	for _, stop := range []func(context.Context) error{a.http.Stop, a.report.Stop, a.endpoint.Close} {
 		closing.Go(func() { _ = stop(now) }) // the process ends anyway
 	}
 	closed := make(chan struct{})
@@ -466,9 +463,7 @@ func (a *App) WaitReady(ctx context.Context) error {
 
 // Addrs returns where the node listens.
 func (a *App) Addrs() Addresses {
-	return Addresses{
-		Report: a.report.Addr().String(), HTTP: a.http.Addr(), Raft: a.endpoint.Addr(), Admin: a.admin.Load().addr(),
-	}
+	return Addresses{Report: a.report.Addr().String(), HTTP: a.http.Addr(), Raft: a.endpoint.Addr()}
 }
 
 func (a *App) reportAddress() string {

@@ -91,7 +91,7 @@ func (a *App) listenToPeers() (err error) {
 	}
 	a.onStop("connections to other masters", a.endpoint.Close)
 	// Nobody was let in so far: the node does not know its members yet.
-	return a.checkBound("raft.listen", a.endpoint.Bound(), a.cfg.RaftTLS == tlsMutual || a.cfg.RaftIsTrusted())
+	return checkBound("raft.listen", a.endpoint.Bound(), a.cfg.RaftTLS == tlsMutual || a.cfg.TrustedNetwork)
 }
 
 var errStarting = &peer.Refusal{Code: peer.CodeStarting, Message: "this node is starting; try again shortly"}
@@ -136,7 +136,8 @@ func (a *App) selfReport() members.Report {
 	if !serving {
 		return r
 	}
-	r.ReportAddress, r.HTTPAddress, r.AdminAddress = a.reportAddress(), a.http.Addr(), a.admin.Load().addr()
+	r.ReportAddress = a.reportAddress()
+	r.HTTPAddress = a.http.Addr()
 	r.Ready, _ = a.Ready()
 	if wrong := a.warnings.Load(); wrong != nil {
 		r.Warnings = *wrong

@@ -12,8 +12,8 @@ import (
 // causeCopied is that of the holds which release 0.7.0 began for a data directory with new file times.
 const causeCopied = "copied, or restored from a backup of its files"
 
-// holdDeletions journals the hold that a restored or recovered data directory owes. Such a master is alone, so it has raised
-// the feature level. The debt is cleared last, and so survives a crash.
+// holdDeletions journals the hold that a restored or recovered data directory owes.
+// The debt is cleared last, and so survives a crash.
 func (a *App) holdDeletions(ctx context.Context) error {
 	owed := a.identity.get().Pending
 	if owed == nil {

@@ -1,7 +1,6 @@
 package app
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -59,7 +58,7 @@ func certificatesFor(cfg config.Config) tlsconf.Config {
 		use  tlsconf.Use
 		mode string
 	}{
-		{tlsconf.UseRaft, cfg.RaftTLS}, {tlsconf.UseReport, cfg.ReportTLS}, {tlsconf.UseAdmin, cmp.Or(cfg.AdminTLS, tlsOff)},
+		{tlsconf.UseRaft, cfg.RaftTLS}, {tlsconf.UseReport, cfg.ReportTLS},
 		{tlsconf.UseHTTP, cfg.HTTPTLS}, {tlsconf.UseBackend, cfg.BackendTLS}, {tlsconf.UseRefresh, cfg.RefreshTLS},
 	} {
 		if u.mode != tlsOff {

@@ -1,7 +1,6 @@
 package app
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,20 +98,13 @@ func (a *App) startAPI(ctx context.Context) error {
 	peers := server.Peer()
 	a.api.Store(&peers)
 
-	front := web.New(lancedb.New(server, a.cfg.HTTPAuth == "none"), a.now)
-	if err := a.startHTTP(ctx, front); err != nil {
-		return err
-	}
-	return a.startAdmin(ctx, server, front, snapshots)
+	return a.startHTTP(ctx, web.New(lancedb.New(server, a.cfg.HTTPAuth == "none"), a.now))
 }
 
 // startHTTP serves http.listen.
 func (a *App) startHTTP(ctx context.Context, handler http.Handler) error {
-	if a.cfg.ProbesOnly {
-		handler = a.probes()
-	}
 	clients := clientsOf(a.cfg.HTTPTLS)
-	if a.cfg.TLSCAFile != "" && (!a.cfg.ProbesOnly || a.cfg.HTTPTLS == tlsMutual) { // probes and whoever has a token need no certificate
+	if a.cfg.TLSCAFile != "" { // probes and whoever has a token need no certificate
 		clients = tlsconf.ClientsOptional
 	}
 	secure, err := a.certs.server(tlsconf.UseHTTP, tlsconf.ServerOptions{Clients: clients, Protocols: []string{"http/1.1"}})
@@ -123,7 +115,7 @@ func (a *App) startHTTP(ctx context.Context, handler http.Handler) error {
 	if err != nil {
 		return fmt.Errorf("cannot listen on %s: %w; free the address or change http.listen", a.cfg.HTTPListen, err)
 	}
-	if err := a.checkBound("http.listen", l.Addr(), a.cfg.ProbesOnly || !config.Loopback(a.cfg.HTTPListen)); err != nil {
+	if err := checkBound("http.listen", l.Addr(), !config.Loopback(a.cfg.HTTPListen)); err != nil {
 		return errors.Join(err, l.Close())
 	}
 	a.http, err = httpserver.Start(httpserver.Options{
@@ -171,8 +163,9 @@ func (a *App) whoLeads() (api.Leader, bool) {
 	if l.Self {
 		at = a.selfReport()
 	}
-	l.Address = cmp.Or(at.AdminAddress, at.HTTPAddress) // beside the first, the second may serve only probes
-	l.AdminAddress, l.HTTPAddress, l.ReportAddress = at.AdminAddress, at.HTTPAddress, at.ReportAddress
+	l.Address = at.HTTPAddress
+	l.HTTPAddress = at.HTTPAddress
+	l.ReportAddress = at.ReportAddress
 	l.RaftAddress, _ = a.memberAddress(id)
 	return l, true
 }
@@ -191,7 +184,7 @@ func (a *App) listen(ctx context.Context, use tlsconf.Use, address string) (l ne
 
 // checkBound refuses a listener that other machines can reach without authentication. The configuration check saw only
 // the name, and a name may resolve to another address than expected.
-func (a *App) checkBound(key string, at net.Addr, guarded bool) error {
+func checkBound(key string, at net.Addr, guarded bool) error {
 	if guarded || at.Network() == "unix" || config.Loopback(at.String()) {
 		return nil
 	}
@@ -221,14 +214,9 @@ func protocol(p config.Protocol) thriftnet.Protocol {
 // warnOfOpenServices says which services others than this machine reach without
 // having to show who they are.
 func (a *App) warnOfOpenServices() {
-	warn := func(key, address, tls string) {
-		if !config.Loopback(address) && tls != tlsMutual {
-			a.log.Warn("a service that does not ask who connects is reachable from other machines; use TLS or firewall it", "key", key, "address", address)
-		}
-	}
-	warn("report.listen", a.cfg.ReportListen, a.cfg.ReportTLS)
-	if a.cfg.ProbesOnly {
-		warn("http.listen", a.cfg.HTTPListen, a.cfg.HTTPTLS)
+	if !config.Loopback(a.cfg.ReportListen) && a.cfg.ReportTLS != tlsMutual {
+		a.log.Warn("a service that does not ask who connects is reachable from other machines; use TLS or firewall it",
+			"key", "report.listen", "address", a.cfg.ReportListen)
 	}
 	if !config.Loopback(a.cfg.RaftListen) && a.cfg.RaftTLS != tlsMutual {
 		a.log.Warn("the Raft port is reachable from other machines and does not ask who connects, as trusted_network allows: whoever reaches it can pass for a master",

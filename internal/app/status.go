@@ -28,12 +28,6 @@ func (a *App) status() api.Node {
 		Quarantined: formed.Quarantined, QuarantineCause: formed.QuarantineCause, QuarantinedAt: formed.QuarantinedAt, Hold: formed.Hold,
 		Address: addrs.HTTP, ReportAddress: a.reportAddress(), RaftAddress: addrs.Raft,
 	}
-	if addrs.Admin != "" {
-		n.AdminAddress, n.HTTPAddress = addrs.Admin, addrs.HTTP
-	}
-	if a.cfg.ProbesOnly {
-		n.Address = addrs.Admin
-	}
 	if leader, ok := a.whoLeads(); ok && !a.members.Removed() { // else whoever it followed last leads a cluster that it is not in
 		n.LeaderID, n.LeaderAddress = leader.NodeID, leader.Address
 	}

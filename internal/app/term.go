@@ -11,7 +11,7 @@ import (
 )
 
 // startTerm journals what a new leader must write first. That is the formation of a new cluster, a Quarantine that this
-// node owes, its own registration and a single master's level if outdated, a hold on deletions, and the start of its term.
+// node owes, its own registration and the feature level if outdated, a hold on deletions, and the start of its term.
 func (a *App) startTerm(ctx context.Context, term uint64) error {
 	a.releaser.TermBegan(a.members.Members() > 1) // what others journaled is applied
 	if err := a.members.AwaitClocks(ctx); err != nil {
@@ -26,7 +26,7 @@ func (a *App) startTerm(ctx context.Context, term uint64) error {
 	if err := a.members.EnsureRegistered(ctx); err != nil {
 		return err
 	}
-	if err := a.members.RaiseLevelAlone(ctx); err != nil {
+	if err := a.members.RaiseLevel(ctx); err != nil {
 		return fmt.Errorf("cannot raise the feature level: %w", err)
 	}
 	if err := a.holdDeletions(ctx); err != nil {

@@ -15,8 +15,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
-	"github.com/lancemaster/lancemaster/internal/compat"
-	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
@@ -29,7 +27,7 @@ const (
 
 // access is how a caller shows who it is, and knows whom it talks to.
 type access struct {
-	tokenFile, ca, cert, key, serverName string
+	tokenFile, ca, cert, key, serverName, clientName string
 
 	flags  *pflag.FlagSet
 	getenv func(name, otherwise string) string
@@ -43,6 +41,7 @@ func (a *cli) accessFlags(f *pflag.FlagSet) {
 	f.StringVar(&a.access.cert, "tls-cert", a.Getenv("LANCEMASTER_TLS_CERT", ""), "speak TLS; PEM file of your certificate; LANCEMASTER_TLS_CERT gives the default")
 	f.StringVar(&a.access.key, "tls-key", a.Getenv("LANCEMASTER_TLS_KEY", ""), "PEM file of its key; LANCEMASTER_TLS_KEY gives the default")
 	f.StringVar(&a.access.serverName, "tls-server-name", a.Getenv("LANCEMASTER_TLS_SERVER_NAME", ""), "the name that masters' certificates must be for, instead of the host called; LANCEMASTER_TLS_SERVER_NAME gives the default")
+	f.StringVar(&a.access.clientName, "client-name", a.Getenv("LANCEMASTER_CLIENT_NAME", ""), "your name in the history, if you have no token or certificate; LANCEMASTER_CLIENT_NAME gives the default")
 }
 
 // source names where the value of a flag came from: the flag, or the variable that gives its default.
@@ -147,16 +146,11 @@ func (a *cli) connection() (client.Config, error) {
 	if cfg.TLS, err = a.access.tls(); err != nil {
 		return client.Config{}, err
 	}
-	if a.addr == local.DefaultAddress && !a.access.namesMaster() {
-		cfg.Addresses[0] = compat.DefaultAddress(context.Background(), local.DefaultAddress, config.FormerAdminListen, cfg.TLS)
-	}
 	return cfg, nil
 }
 
 func (a *cli) clientConfig(addresses ...string) client.Config {
-	return client.Config{
-		Addresses: addresses, Stale: a.stale, TrustedNetwork: a.trusted, Timeout: a.line.CallTimeout(), Alias: a.line.ClientName(a.Getenv),
-	}
+	return client.Config{Addresses: addresses, Stale: a.stale, TrustedNetwork: a.trusted, Alias: a.access.clientName}
 }
 
 // show calls a master and prints its answer.

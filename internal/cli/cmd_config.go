@@ -35,13 +35,9 @@ func (a *cli) configuration(cmd *cobra.Command) func() (config.Config, error) {
 	for _, flag := range config.Flags() {
 		values[flag.Name] = f.String(flag.Name, flag.Default, strings.ReplaceAll(flag.Usage, "`", `"`))
 	}
-	for _, flag := range config.FormerFlags() {
-		values[flag.Name] = f.String(flag.Name, flag.Default, flag.Usage)
-		f.Lookup(flag.Name).Hidden = true
-	}
 	return func() (config.Config, error) {
 		overrides := map[string]string{}
-		for _, flag := range append(config.Flags(), config.FormerFlags()...) {
+		for _, flag := range config.Flags() {
 			if cmd.Flags().Changed(flag.Name) {
 				overrides[flag.Key] = *values[flag.Name]
 			}
@@ -101,13 +97,11 @@ are given by reference and are not read.`,
 		if err != nil {
 			return err
 		}
-		entries := func(flags []config.Flag) (all []configEntry) {
-			for _, f := range flags {
-				all = append(all, configEntry{f.Key, cfg.Values[f.Key], cfg.Sources[f.Key], f.Reload})
-			}
-			return all
+		var entries []configEntry
+		for _, f := range config.Flags() {
+			entries = append(entries, configEntry{f.Key, cfg.Values[f.Key], cfg.Sources[f.Key], f.Reload})
 		}
-		return a.Print(entries(append(config.Flags(), config.FormerFlags()...)), func(out *output.Page) { annotated(out, entries(cfg.Shown())) })
+		return a.Print(entries, func(out *output.Page) { annotated(out, entries) })
 	})
 	load = a.configuration(cmd)
 	return cmd
@@ -152,15 +146,7 @@ func (a *cli) warnOfVariables(cfg config.Config) {
 		read = append(read, f.Env)
 	}
 	for _, name := range config.Unread(a.Env, read) {
-		if slices.ContainsFunc(config.FormerFlags(), func(f config.Flag) bool { return f.Env == name }) {
-			log.Warn("deprecated environment variable; see its effect with: lancemaster config show", "variable", name)
-		} else {
-			log.Warn("unknown environment variable; it configures nothing", "variable", name)
-		}
-	}
-	if cfg.ProbesOnly {
-		log.Warn("http.listen serves only health and metrics, as in release 0.1.0; to serve the API there, set http.auth, and http.tls if other machines reach it",
-			"http.listen", cfg.HTTPListen, "api", cfg.AdminListen)
+		log.Warn("unknown environment variable; it configures nothing", "variable", name)
 	}
 }
 

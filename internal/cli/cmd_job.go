@@ -18,7 +18,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cli/view"
-	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/value"
@@ -65,9 +64,7 @@ were not cancelled. --since and --until take a time like 2026-03-01T12:00:00Z, o
 			if err != nil {
 				return api.Jobs{}, err
 			}
-			return a.line.ListJobs(query,
-				func(q url.Values) (api.Jobs, error) { return flow.FullPage(ctx, s.Master, q) },
-				func(q url.Values) (api.Jobs, error) { return flow.ListJobs(ctx, s.Master, q) })
+			return flow.ListJobs(ctx, s.Master, query)
 		}, plain(view.Jobs))
 	})
 	f := cmd.Flags()
@@ -93,7 +90,7 @@ func (a *cli) jobQuery(ctx context.Context, cmd *cobra.Command, c *client.Client
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
 		given := f.Value.String()
 		switch {
-		case err != nil || !f.Changed && f.Name != "limit" || f.Name == "stale" || f.Name == "data" || compat.IsOldFlag(f):
+		case err != nil || !f.Changed && f.Name != "limit" || f.Name == "stale" || f.Name == "data":
 			return
 		case given == "" || given == "[]": // as by a script's variable that is not set
 			err = exit.Usagef("--%s is empty; give it a value or leave it out", f.Name)
@@ -147,10 +144,7 @@ done. -o wide and -o json add a code for each reason, and the details of the pro
 made no job: see what stands in its way with lancemaster index create --dry-run.`,
 		Example: `  lancemaster job explain 7`,
 	}, onJob(func(ctx context.Context, _ *cobra.Command, id job.ID, _ []string) error {
-		return show(a, func(c *client.Client) (api.Explanation, error) { return c.Explain(ctx, id) }, func(out *output.Page, x api.Explanation) {
-			out.Wide = out.Wide || a.line.Old() // the first release showed the codes
-			view.Explanation(out, x)
-		})
+		return show(a, func(c *client.Client) (api.Explanation, error) { return c.Explain(ctx, id) }, view.Explanation)
 	}))
 }
 

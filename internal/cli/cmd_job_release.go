@@ -96,7 +96,6 @@ func (a *cli) verbCmd(cmd *cobra.Command, v verb) *cobra.Command {
 		if v.means != nil && body.Note == "" {
 			return exit.Usagef("--note is missing: say why the job's process is known to be gone")
 		}
-		body.Revision = a.line.ExpectedRevision()
 		return a.withClient(func(c *client.Client) error {
 			if v.means != nil && !yes {
 				j, err := c.Job(ctx, id)

@@ -125,9 +125,6 @@ step; its raft_index is where --after goes on without a gap. To wait for a job's
 }
 
 func (a *cli) printEvent(e job.Event) error {
-	if a.line.Old() {
-		return a.Print(e, nil)
-	}
 	if a.JSON() {
 		return json.NewEncoder(a.Out).Encode(e)
 	}

@@ -45,7 +45,7 @@ lancemaster rule list -o json prints the rules in this form. Rules that the file
 
 func (a *cli) ruleCmd() *cobra.Command {
 	return a.group(&cobra.Command{
-		Use: "rule", Aliases: []string{"rules"}, Short: "List, remove and confirm maintenance rules",
+		Use: "rule", Short: "List, remove and confirm maintenance rules",
 		Long: "List, remove and confirm maintenance rules. Create one with: lancemaster keep",
 		Example: `  lancemaster rule list
   lancemaster rule remove 'lake/**'`,

@@ -65,8 +65,6 @@ Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs at
 	f.BoolVar(&dryRun, "dry-run", false, "show what would be done, but change no table and no rule")
 	f.BoolVarP(&quiet, "quiet", "q", false, "print only what needs a person, and each warning once")
 	a.addSessionFlags(cmd, &session, "the time limit; the next run goes on where this one stopped")
-	f.DurationVar(&session.limit, "time-limit", sessionLimit, "the same as --timeout")
-	_ = f.MarkHidden("time-limit") // it is there
 	for _, other := range append(ruleFlagNames, "tables", "rules", "dry-run") {
 		cmd.MarkFlagsMutuallyExclusive("forget", other)
 	}

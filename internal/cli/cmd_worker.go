@@ -143,6 +143,7 @@ func (a *cli) runWorker(ctx context.Context, o workerOptions, listen, advertise 
 	if err != nil {
 		return err
 	}
+	cfg.Alias = "" // the worker's entry would belong to a token of that name
 	caller := &workerCaller{access: a.access, cfg: cfg}
 	if err := caller.call(func(*client.Client) error { return nil }); err != nil { // a wrong setup fails before the self-test
 		return err

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,12 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cli/repeats"
-	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/config"
 )
 
@@ -35,7 +32,6 @@ type cli struct {
 	*output.Console
 	*local.Host
 	access   access
-	line     compat.Line   // knows the forms of the first release
 	patience time.Duration // see [flow.Waiter]
 	started  bool          // the arguments were fine, and the command itself has begun
 
@@ -46,7 +42,7 @@ type cli struct {
 
 func newCLI(s Streams, env []string) *cli {
 	a := &cli{Host: &local.Host{Env: env, Stdin: s.In}, patience: 3 * time.Second}
-	a.Console = output.NewConsole(s, a.Getenv, &a.line)
+	a.Console = output.NewConsole(s, a.Getenv)
 	a.Warn = a.Note
 	return a
 }
@@ -114,7 +110,6 @@ func (a *cli) root() *cobra.Command {
 	root.SetHelpFunc(a.help)
 	root.SetHelpCommand(a.helpCmd())
 	root.InitDefaultHelpCmd()
-	a.line.Attach(root, a.program())
 	anySpelling(root)
 	repeats.Guard(root)
 	return root
@@ -160,7 +155,7 @@ func (a *cli) leaf(cmd *cobra.Command, run action) *cobra.Command {
 	cmd.DisableFlagsInUseLine = false
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		a.started = true
-		err := a.line.Run(cmd.Context(), args, func(args []string) error { return run(cmd.Context(), cmd, args) })
+		err := run(cmd.Context(), cmd, args)
 		if unclear, ok := errors.AsType[api.NameError](err); ok {
 			err = exit.Usagef("%v", unclear)
 		}
@@ -205,7 +200,7 @@ func unknownCommand(cmd *cobra.Command, name string) error {
 // forms are what -o may be.
 var forms = []string{"table", "wide", "json"}
 
-func (a *cli) checkGlobals(cmd *cobra.Command, args []string) error {
+func (a *cli) checkGlobals(cmd *cobra.Command, _ []string) error {
 	format := a.Getenv("LANCEMASTER_LOG_FORMAT", "")
 	if flag := cmd.Flag("log-format"); flag != nil && flag.Changed {
 		format = flag.Value.String()
@@ -213,7 +208,7 @@ func (a *cli) checkGlobals(cmd *cobra.Command, args []string) error {
 	if err := repeats.Check(cmd, a.warningLog(format)); err != nil {
 		return err
 	}
-	if !slices.Contains(forms, a.Format) && !compat.IsOldOutput(a.Format) {
+	if !slices.Contains(forms, a.Format) {
 		return exit.Usagef("-o %q is not table, wide or json", a.Format).Of(cmd)
 	}
 	// A mistyped LANCEMASTER_ADDR would leave the default in effect, which may be another cluster.
@@ -227,7 +222,7 @@ func (a *cli) checkGlobals(cmd *cobra.Command, args []string) error {
 	if local.CallsMaster(strings.Fields(cmd.CommandPath())) {
 		a.Complete = a.forSameMaster
 	}
-	return a.line.Check(cmd, args)
+	return nil
 }
 
 // variables are those of the environment that commands read, beside those of the configuration's keys.
@@ -239,7 +234,7 @@ var variables = []string{
 // commands are the commands of the root, in no order: help sorts them.
 func (a *cli) commands() []*cobra.Command {
 	return []*cobra.Command{
-		a.upCmd(), a.devCmd(), a.runCmd(), a.learnCmd(), a.statusCmd(), a.serveCmd(), a.workerCmd(),
+		a.upCmd(), a.runCmd(), a.learnCmd(), a.statusCmd(), a.serveCmd(), a.workerCmd(),
 		a.indexCmd(), a.tableCmd(), a.keepCmd(), a.ruleCmd(), a.planCmd(), a.applyCmd(), a.jobCmd(), a.catalogCmd(), a.backendCmd(), a.settingsCmd(),
 		a.verifyCmd(), a.repairCmd(), a.undoCmd(), a.reclaimCmd(), a.holdCmd(),
 		a.clusterCmd(), a.snapshotCmd(), a.tokenCmd(),
@@ -253,24 +248,6 @@ const (
 	exitWait  = `Exit status: 0 committed or nothing to do, 1 failed, 2 wrong usage, 3 not committed,
 4 unknown, 5 timed out.`
 )
-
-// program is what the command lines of the first release use of this package.
-func (a *cli) program() compat.Program {
-	return compat.Program{
-		Err: a.Err, Connect: a.connect, Clean: output.Clean, TextOrFile: textOrFile,
-		TLS: func() (*tls.Config, error) { return a.access.secure() },
-		Print: func(value any, lines ...string) error {
-			return a.Print(value, func(out *output.Page) {
-				for _, line := range lines {
-					out.Line(line)
-				}
-			})
-		},
-		Inspect: func(ctx context.Context, file string) (any, error) { return backup.Inspect(ctx, file) },
-		Usagef:  func(format string, args ...any) error { return exit.Usagef(format, args...) },
-		Exit:    func(status int, message, next string) error { return exit.With(status, "%s", message).Next(next) },
-	}
-}
 
 // Command is the whole command line, for making reference pages, man pages and completions. Do not run it: its defaults
 // are those of an empty environment.

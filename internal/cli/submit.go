@@ -102,7 +102,7 @@ func (a *cli) submit(ctx context.Context, s *submission, table string) (err erro
 			return flow.Resumable(err, s.RequestID)
 		}
 		a.Aside(func(out *output.Page) {
-			out.Notices(output.Labelled(answer.Notices.OrTexts(reason.Warning, answer.Warnings)))
+			out.Notices(output.Labelled(answer.Notices.Of(reason.Warning)))
 		})
 		if answer.Job == nil || !s.wait {
 			return a.Print(answer, func(out *output.Page) { view.Submitted(out, answer) })

@@ -72,8 +72,7 @@ systemctl reload lancemaster                                           # reads t
 A reload (SIGHUP) applies the keys marked "reload" and new certificates. The other keys take effect at the next start. An
 invalid file changes nothing.
 
-A misspelt variable is an error. Other unknown variables with our prefix get a warning, and so do
-[those of the first release](compatibility.md#configuration).
+A misspelt variable is an error. Other unknown variables with our prefix get a warning.
 
 Secrets are given as references, ` + "`file:/absolute/path`" + ` or ` + "`env:NAME`" + `. [Values](values.md) says how durations and numbers are written.
 

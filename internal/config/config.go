@@ -34,13 +34,6 @@ type Config struct {
 	TokensFile                         string // the node's own access tokens; empty: none
 	DebugListen                        string // profiles; empty: nowhere
 
-	// AdminListen serves the Thrift admin service of release 0.1.0, and the API. Empty: there is no such port.
-	AdminListen, AdminTLS string
-	// ProbesOnly: HTTPListen serves only health and metrics, as in that release. Only then can HTTPTLS be mutual.
-	ProbesOnly                 bool
-	adminAuth, adminTokensFile string
-	trustedRaft                bool
-
 	ClusterID int32    // chosen at formation when 0
 	Members   []Member // by id; empty: a cluster of one
 	Join      bool     // wait to be added instead of forming a cluster
@@ -80,16 +73,13 @@ func (c *Config) Sets(from ...Source) bool {
 
 // Anonymous reports whether callers of the API need no token or certificate.
 func (c *Config) Anonymous() bool {
-	return c.HTTPAuth == "none" && (c.ProbesOnly || Loopback(c.HTTPListen)) && (c.AdminListen == "" || Loopback(c.AdminListen))
+	return c.HTTPAuth == "none" && Loopback(c.HTTPListen)
 }
-
-// RaftIsTrusted reports whether the Raft port may be open without TLS.
-func (c *Config) RaftIsTrusted() bool { return c.TrustedNetwork || c.trustedRaft }
 
 // Changed compares two configurations of one node. It returns the keys that a reload changes and the keys whose new
 // value needs a restart, both sorted.
 func Changed(old, next Config) (reload, restart []string) {
-	for _, k := range allKeys() {
+	for _, k := range keys() {
 		switch {
 		case old.Values[k.name] == next.Values[k.name]:
 		case reloaded[k.name]:
@@ -133,11 +123,6 @@ const (
 	SourceEnvironment Source = "environment"
 	SourceFlag        Source = "flag"
 )
-
-func (s Source) below(other Source) bool {
-	order := []Source{SourceDefault, SourceFile, SourceEnvironment, SourceFlag}
-	return slices.Index(order, s) < slices.Index(order, other)
-}
 
 // EnvPrefix begins the environment's names: report.listen is
 // LANCEMASTER_REPORT_LISTEN.

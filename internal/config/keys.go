@@ -25,6 +25,15 @@ var reloaded = map[string]bool{
 	"log.level": true, "cluster.members": true, "shutdown_timeout": true,
 }
 
+// removedKeys are refused, each with what to do instead. To ignore their variables could open an API that they had closed.
+var removedKeys = map[string]string{
+	"admin.listen":         "give the API's address as http.listen",
+	"admin.tls":            "set http.tls: server, and http.auth: required in place of mutual",
+	"admin.auth":           "rename it to http.auth",
+	"admin.tokens_file":    "rename it to http.tokens_file",
+	"raft.trusted_network": "rename it to trusted_network, which also allows an open API without TLS",
+}
+
 func keys() []key {
 	return []key{
 		{"node_id", "master-1", "name of this member in the cluster; it never changes once the node has data", text(func(c *Config) *string { return &c.NodeID })},
@@ -36,7 +45,7 @@ func keys() []key {
 		{"report.protocol", "binary", "Thrift protocol of the report service: binary, compact, binary-framed or compact-framed", protocol(func(c *Config) *Protocol { return &c.ReportProtocol })},
 		{"report.tls", "off", "TLS of the report service: off, server, or mutual, for which backends need a certificate of role backend", word(func(c *Config) *string { return &c.ReportTLS }, tlsModes...)},
 		{"http.listen", "127.0.0.1:8030", "host:port of the API, which commands and programs call, and of /livez, /readyz and /metrics; or unix:/absolute/path, which only this node's user may connect to", text(func(c *Config) *string { return &c.HTTPListen })},
-		{"http.tls", "off", "TLS of the API: off, or server; then callers may show a certificate that names their role, if tls.ca_file is set", word(func(c *Config) *string { return &c.HTTPTLS }, tlsModes...)},
+		{"http.tls", "off", "TLS of the API: off, or server; then callers may show a certificate that names their role, if tls.ca_file is set", word(func(c *Config) *string { return &c.HTTPTLS }, "off", "server")},
 		{"http.auth", "none", "none: where only this machine can reach http.listen, callers need no token or certificate; required: they do. Where others can reach it, all callers do", word(func(c *Config) *string { return &c.HTTPAuth }, "none", "required")},
 		{"http.tokens_file", "", "absolute path of a file with this node's own tokens, NAME ROLE SHA256HEX a line, for the first steps and for a cluster without a leader; empty: none", path(func(c *Config) *string { return &c.TokensFile })},
 		{"http.debug_listen", "", "host:port of this machine's own on which profiles are served under /debug/pprof/; empty: nowhere", text(func(c *Config) *string { return &c.DebugListen })},
@@ -79,13 +88,9 @@ type Flag struct {
 }
 
 // Flags lists every key as a flag, in the order of the documentation.
-func Flags() []Flag { return flagsOf(keys()) }
-
-func allKeys() []key { return append(keys(), formerKeys()...) }
-
-func flagsOf(keys []key) []Flag {
+func Flags() []Flag {
 	var out []Flag
-	for _, k := range keys {
+	for _, k := range keys() {
 		out = append(out, Flag{Key: k.name, Name: flagName(k.name), Env: envName(k.name), Usage: k.usage, Default: k.value, Reload: reloaded[k.name]})
 	}
 	return out

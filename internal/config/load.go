@@ -38,7 +38,7 @@ func Load(path string, env []string, overrides map[string]string) (Config, error
 	for _, name := range sorted(overrides) {
 		l.put(name, overrides[name], SourceFlag, "--"+flagName(name))
 	}
-	for _, k := range allKeys() {
+	for _, k := range keys() {
 		err := checkNoSecret(k.name, l.c.Values[k.name])
 		if err == nil {
 			err = k.set(&l.c, l.c.Values[k.name])
@@ -48,7 +48,6 @@ func Load(path string, env []string, overrides map[string]string) (Config, error
 			l.bad[k.name] = true
 		}
 	}
-	l.settleFormer()
 	for _, err := range l.c.faults(l.bad, l.place) {
 		l.fault(err)
 	}
@@ -68,15 +67,14 @@ type loader struct {
 	known map[string]key
 	// bad are the keys whose value is missing or wrong. Checks that rest on them are skipped.
 	bad    map[string]bool
-	seen   map[string]int    // in the file, at which line
-	origin map[string]string // the former key that a key has its value from
+	seen   map[string]int // in the file, at which line
 	faults []error
 	text   *yamlfile.File
 }
 
 func newLoader() *loader {
-	l := &loader{known: map[string]key{}, bad: map[string]bool{}, seen: map[string]int{}, origin: map[string]string{}, c: Config{Values: map[string]string{}, Sources: map[string]Source{}}}
-	for _, k := range allKeys() {
+	l := &loader{known: map[string]key{}, bad: map[string]bool{}, seen: map[string]int{}, c: Config{Values: map[string]string{}, Sources: map[string]Source{}}}
+	for _, k := range keys() {
 		l.known[k.name] = k
 		l.c.Values[k.name], l.c.Sources[k.name] = k.value, SourceDefault
 	}
@@ -85,7 +83,6 @@ func newLoader() *loader {
 
 // place names a key and where its value stands.
 func (l *loader) place(key string) string {
-	key = cmp.Or(l.origin[key], key)
 	switch from := l.c.Sources[key]; from {
 	case SourceDefault:
 		return key
@@ -108,6 +105,10 @@ func (l *loader) err() error {
 
 // put gives a key a value. as says in an error where it stands.
 func (l *loader) put(name, value string, from Source, as string) {
+	if step, ok := removedKeys[name]; ok {
+		l.fault(fmt.Errorf("%s was removed in release 0.9.0; %s", as, step))
+		return
+	}
 	if _, ok := l.known[name]; !ok {
 		if len(l.faults) >= maxFaults { // it is only counted
 			l.fault(fmt.Errorf("%s is not known", as))
@@ -126,6 +127,9 @@ func (l *loader) put(name, value string, from Source, as string) {
 func (l *loader) environment(env []string) {
 	byEnv := map[string]string{}
 	for name := range l.known {
+		byEnv[envName(name)] = name
+	}
+	for name := range removedKeys {
 		byEnv[envName(name)] = name
 	}
 	for _, kv := range env {
@@ -185,7 +189,7 @@ func swapped(a, b string) bool {
 // be, and which, or "". The variables of the configuration's keys are known too.
 func Mistyped(env []string, names []string) (name, meant string) {
 	all, wanted := map[string]string{}, map[string]string{}
-	for _, k := range allKeys() {
+	for _, k := range keys() {
 		all[envName(k.name)] = k.name
 	}
 	for _, n := range names {

@@ -40,7 +40,6 @@ func (c *Config) faults(bad map[string]bool, place func(key string) string) (fau
 	}
 	c.validateTLS(fault)
 	c.validateOpen(fault)
-	c.validateFormer(fault)
 	if c.TokensFile != "" && !filepath.IsAbs(c.TokensFile) {
 		fault(on("http.tokens_file"), "%q is not an absolute path", c.TokensFile)
 	}
@@ -87,15 +86,11 @@ func (c *Config) validateListeners(fault faulter) {
 		socket     bool // it may be one
 	}{
 		{"report.listen", c.ReportListen, false}, {"http.listen", c.HTTPListen, true}, {"raft.listen", c.RaftListen, false},
-		{"admin.listen", c.AdminListen, true},
 	} {
 		if path, ok := strings.CutPrefix(a.value, unixPrefix); ok && a.socket {
 			if !filepath.IsAbs(path) {
 				fault(on(a.key), "%q is not unix:/absolute/path", a.value)
 			}
-			continue
-		}
-		if a.key == "admin.listen" && a.value == "" {
 			continue
 		}
 		port, err := checkAddress(a.value, true)
@@ -210,7 +205,7 @@ func (c *Config) validateTLS(fault faulter) {
 	}{
 		{"report.tls", c.ReportTLS, false}, {"http.tls", c.HTTPTLS, false},
 		{"raft.tls", c.RaftTLS, false}, {"backend.tls", c.BackendTLS, true},
-		{"refresh.tls", c.RefreshTLS, true}, {"admin.tls", c.AdminTLS, false},
+		{"refresh.tls", c.RefreshTLS, true},
 	} {
 		if s.mode == "off" {
 			continue
@@ -222,10 +217,8 @@ func (c *Config) validateTLS(fault faulter) {
 			fault(on(s.key, "tls.ca_file"), "mutual needs tls.ca_file, which certificates are held against")
 		}
 	}
-	for _, s := range []struct{ name, listen, mode string }{{"http", c.HTTPListen, c.HTTPTLS}, {"admin", c.AdminListen, c.AdminTLS}} {
-		if isSocket(s.listen) && s.mode != "off" {
-			fault(on(s.name+".tls", s.name+".listen"), "is %s, and a Unix socket has no use for it; its mode lets in only this node's user", s.mode)
-		}
+	if isSocket(c.HTTPListen) && c.HTTPTLS != "off" {
+		fault(on("http.tls", "http.listen"), "is %s, and a Unix socket has no use for it; its mode lets in only this node's user", c.HTTPTLS)
 	}
 }
 
@@ -234,10 +227,10 @@ func (c *Config) validateOpen(fault faulter) {
 	if c.TrustedNetwork {
 		return
 	}
-	if c.RaftTLS == "off" && !c.trustedRaft && !Loopback(c.RaftListen) {
-		fault(on("raft.tls", "raft.listen", "trusted_network", "raft.trusted_network"), "is off, and other machines can reach %s and pass for a master; set raft.tls: mutual (see `lancemaster tls`), listen on 127.0.0.1, or, where only trusted machines can reach it, set trusted_network: true", c.RaftListen)
+	if c.RaftTLS == "off" && !Loopback(c.RaftListen) {
+		fault(on("raft.tls", "raft.listen", "trusted_network"), "is off, and other machines can reach %s and pass for a master; set raft.tls: mutual (see `lancemaster tls`), listen on 127.0.0.1, or, where only trusted machines can reach it, set trusted_network: true", c.RaftListen)
 	}
-	if c.HTTPTLS == "off" && !c.ProbesOnly && !Loopback(c.HTTPListen) {
+	if c.HTTPTLS == "off" && !Loopback(c.HTTPListen) {
 		fault(on("http.tls", "http.listen", "trusted_network"), "is off, and other machines can reach %s and hear access tokens; set http.tls: server (see `lancemaster tls`), listen on 127.0.0.1, or, where only trusted machines can reach it, set trusted_network: true", c.HTTPListen)
 	}
 }

@@ -110,8 +110,6 @@ func (r *Record) WithoutFutileRetry(c Complete) Complete {
 	c.MayRetry = false
 	c.Why = why.Code
 	c.Message = parts.Line()
-	if c.Parts != nil { // else the cluster's level has none
-		c.Parts = parts.Beside(c.Message)
-	}
+	c.Parts = parts.Beside(c.Message)
 	return c
 }

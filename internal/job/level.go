@@ -21,11 +21,14 @@ import (
 const (
 	// CurrentLevel is the highest feature level of a normal build.
 	CurrentLevel int32 = 7
+	// OldestLevel is that of release 0.8.0, the oldest whose masters and workers can take part. A leader raises the level to
+	// it before it serves, so only the state machine, which replays old entries, knows of lower ones.
+	OldestLevel int32 = 7
 	// NextLevel is that of the build tag nextlevel. Its fields are tagged level:"next".
 	NextLevel = CurrentLevel + 1
 	// RoutineLevel is the first with Spec.Routine and Quality.ChosenRows.
 	RoutineLevel int32 = 4
-	// BulkMergeLevel is the first at which a compaction may have Routine.MergeRoom. Older masters would charge it.
+	// BulkMergeLevel is the first at which a compaction may have Routine.MergeRoom.
 	BulkMergeLevel int32 = 5
 	// BusyLevel is the first at which a status says what compactions have lost to other writers, and at which an erasure has
 	// its own backoff and no charge.

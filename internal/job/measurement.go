@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
-	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
@@ -77,7 +76,7 @@ func (m Measurement) Notices() reason.Notices {
 	if len(m.Remarks) > 0 {
 		return m.Remarks.Notices()
 	}
-	return oldtext.Warnings(m.Warnings, m.LongTexts)
+	return reason.Uncoded(reason.Warning, m.Warnings)
 }
 
 // WithLines returns the measurement with the lines of its remarks as Warnings.
@@ -152,8 +151,7 @@ func (m Measurement) Bounded() Measurement {
 	return m
 }
 
-// ScaleAsWarning makes a wrong scale the first warning. Masters of earlier releases would take it for wrong rows, and
-// their rebuild would change an application's scores unasked. AtLevel takes that back.
+// ScaleAsWarning makes a wrong scale the first warning, as reports carry it. Stored takes that back.
 func (m Measurement) ScaleAsWarning() Measurement {
 	if m.DistanceScale != 0 && m.Wrong != "" {
 		m.Warnings = append([]string{m.Wrong}, m.Warnings...)
@@ -162,21 +160,16 @@ func (m Measurement) ScaleAsWarning() Measurement {
 	return m
 }
 
-// AtLevel returns the measurement as the masters of a feature level can take it.
-func (m Measurement) AtLevel(level int32) Measurement {
-	kept := WithinLevel(m.ScaleAsWarning(), level)
-	if kept.DistanceScale != 0 && len(kept.Warnings) > 0 {
-		kept.Wrong = kept.Warnings[0]
-		kept.Warnings = nilIfEmpty(kept.Warnings[1:])
+// Stored returns a reported measurement as the journal keeps it: with either remarks or warnings.
+func (m Measurement) Stored() Measurement {
+	if m.DistanceScale != 0 && m.Wrong == "" && len(m.Warnings) > 0 {
+		m.Wrong = m.Warnings[0]
+		m.Warnings = nilIfEmpty(m.Warnings[1:])
 	}
-	if len(kept.Remarks) > 0 {
-		kept.Warnings = nil
+	if len(m.Remarks) > 0 {
+		m.Warnings = nil
 	}
-	if kept.FetchesRows != m.FetchesRows { // they would be compared with times of the search alone
-		kept.QueryMillis = 0
-		kept.ScanMillis = 0
-	}
-	return kept
+	return m
 }
 
 const (

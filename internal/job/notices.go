@@ -2,10 +2,10 @@ package job
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
@@ -16,7 +16,7 @@ const MaxRemarks = MaxSkippedIndexes + 8
 // partsOf returns the fields of a stored message. Without stored parts, it has only text.
 func partsOf(message string, stored *reason.Parts) reason.Parts {
 	if stored == nil {
-		return oldtext.Failure(message)
+		return reason.Parts{Detail: message}
 	}
 	return stored.With(message)
 }
@@ -45,8 +45,6 @@ func (r *Result) Idle() reason.Reason {
 	switch {
 	case r == nil || r.Outcome != OutcomeNothingToDo:
 		return reason.Reason{}
-	case len(r.Remarks) == 0 && r.Parts == nil:
-		return oldtext.Idle(r.Message)
 	case len(r.Remarks) == 0:
 		return reason.NotWorthwhile.With(r.Cause())
 	}
@@ -59,10 +57,14 @@ func (r *Result) Idle() reason.Reason {
 	return why
 }
 
+// leftOutInText finds the other writers in the message of a result without remarks.
+// Old log entries must be replayed, so it can never change.
+var leftOutInText = regexp.MustCompile(`left out [^;]* that others were changing|postponed: [^;]*`)
+
 // leftToWriters says why a compaction has left out fragments because of other writers, or nothing.
 func (r *Result) leftToWriters() string {
 	if len(r.Remarks) == 0 {
-		return oldtext.Busy(r.Message)
+		return leftOutInText.FindString(r.Message)
 	}
 	var details []string
 	for _, remark := range r.Remarks {

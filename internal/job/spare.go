@@ -38,11 +38,7 @@ func (r *Record) NeedsHistory(now times.Millis) bool {
 		})
 }
 
-// LeastRetention is the shortest time for which a cleanup may keep versions. At feature level 1 the leader may be one that
-// does not know NeedsHistory, so it covers the longest possible job.
-func LeastRetention(level int32, s settings.Settings) times.Duration {
-	if level < 2 {
-		return times.Duration(2 * s.MaxExecuteDeadline)
-	}
+// LeastRetention is the shortest time for which a cleanup may keep versions.
+func LeastRetention(s settings.Settings) times.Duration {
 	return times.Duration(min(time.Second, 2*s.MaxExecuteDeadline))
 }

@@ -18,8 +18,8 @@ import (
 func (s *Spec) Properties() map[string]string { return indextype.DecodeProperties(s.PropertiesJSON) }
 
 // Define sets the index that indextype.Choose has returned for a request with the given properties.
-func (s *Spec) Define(kind indextype.Type, properties string, given map[string]string, c indextype.Column, set settings.Settings, level int32) *refuse.Refusal {
-	x, refusal := indextype.Define(indextype.Definition{Type: kind, Properties: properties}, s.Mutation, given, c, set, level)
+func (s *Spec) Define(kind indextype.Type, properties string, given map[string]string, c indextype.Column, set settings.Settings) *refuse.Refusal {
+	x, refusal := indextype.Define(indextype.Definition{Type: kind, Properties: properties}, s.Mutation, given, c, set)
 	s.IndexType = x.Type
 	s.Column = c.Name
 	s.PropertiesJSON = x.Properties
@@ -44,52 +44,13 @@ func (s *Spec) Inherited() (names []string) {
 	return slices.DeleteFunc(names, func(name string) bool { return named[name] != "" })
 }
 
-// The protocols that workers announce.
+// The protocols that workers announce. A new one says what a worker must be able to do before it gets some kind of job.
 const (
-	// GoalProtocol is the first. Workers that announce none ignore the oldest reader and the goal, and inherit no parameters.
-	GoalProtocol = 2
-	// FilterProtocol adds the filter columns of a goal.
-	FilterProtocol = 3
-	// ErasureProtocol adds the jobs that erase.
-	ErasureProtocol = 4
-	// PermitProtocol adds permits.
-	PermitProtocol = 5
-	// RecheckProtocol adds the cleanups that retire versions, and then ask for clones.
-	RecheckProtocol = 5
-	// TrialProtocol adds the trial of an index on the application's calls.
-	TrialProtocol = 5
-	// KeyGuardProtocol adds Spec.GuardsKeys.
-	KeyGuardProtocol = 6
-	// KeepAllProtocol adds the repairs that, under KeepAll, save even a version that has just expired from the table's own cleanup.
-	KeepAllProtocol = 6
+	// OldestProtocol is that of release 0.8.0. A leader refuses a worker that announces less.
+	OldestProtocol = 6
 	// WorkerProtocol is that of this build.
-	WorkerProtocol = KeyGuardProtocol
+	WorkerProtocol = 6
 )
-
-// NeedsProtocol reports whether a worker that announces no protocol could harm the table with this job, or miss its goal.
-func (s *Spec) NeedsProtocol() bool {
-	rewrites := s.Mutation == mutation.Optimize || s.Mutation == mutation.Compact
-	return s.Extended || s.Goal.Binding() || s.needsChoice() || s.NeedsOldTextFormat() ||
-		s.KeepSince != 0 || rewrites && s.OldestReader.Before(readers.Since(indextype.IVFRQ, s.Mutation)) ||
-		slices.ContainsFunc(s.Inherited(), func(name string) bool { return name != "num_partitions" })
-}
-
-// CheckProtocol refuses such a job while an older master could lead, which would send it to any worker.
-func (s *Spec) CheckProtocol(level int32) *refuse.Refusal {
-	if level < 2 && s.NeedsProtocol() {
-		return refuse.AboveLevel("doing this job without harm to the table's indexes", 2, level)
-	}
-	return nil
-}
-
-// needsChoice reports whether the guess must not be built as it stands.
-func (s *Spec) needsChoice() bool {
-	if !s.Goal.Choose {
-		return false
-	}
-	have := append(s.Features(Snapshot{}), readers.Chosen)
-	return s.IndexType == indextype.IVFFlat || have.Check(s.OldestReader, s.Mutation, s.IndexType) != nil
-}
 
 // CheckGoalFits refuses a recall target or filter columns for an index that is exact.
 func CheckGoalFits(spec Spec) *refuse.Refusal {

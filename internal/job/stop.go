@@ -35,8 +35,8 @@ func (b Rulebook) Forbidden(v openJobs) (list []ForbiddenJob) {
 }
 
 // Stop returns the command that cancels a forbidden job.
-func Stop(h Header, r *Record, why string, level int32) Cancel {
-	return Cancel{Header: h, Job: r.ID, Expected: r.Revision, Note: safetext.Cut(why, safetext.MaxNote), Forbidden: level >= MandateLevel}
+func Stop(h Header, r *Record, why string) Cancel {
+	return Cancel{Header: h, Job: r.ID, Expected: r.Revision, Note: safetext.Cut(why, safetext.MaxNote), Forbidden: true}
 }
 
 // Stoppable reports whether a Cancel would have any effect.

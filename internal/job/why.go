@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
@@ -34,7 +33,7 @@ func (r *Record) Why() reason.Reason {
 	case r.Result != nil && !r.WentWell():
 		parts := partsOf(r.Result.Message, r.Result.Parts)
 		parts.Detail = r.Result.Cause()
-		why = parts.Reason(r.shownCode())
+		why = parts.Reason(r.failureCode())
 	case r.Waiting() && len(r.Attempts) > 0:
 		a := r.Attempts[len(r.Attempts)-1]
 		why = partsOf(a.Message, a.Parts).Reason(reasonOf(a.Why, a.Outcome, a.Code))
@@ -54,15 +53,6 @@ func unprepared(why reason.Reason) reason.Reason {
 		return why.Then(remedy.Do("remove that cause, and retry the job"))
 	}
 	return why
-}
-
-// shownCode also finds the code of a refusal that was stored below [reason.Level].
-func (r *Record) shownCode() reason.Code {
-	code := r.failureCode()
-	if result := r.Result; code == reason.Refused && result.Outcome == OutcomeRefused && result.Why == "" && result.Parts == nil {
-		return cmp.Or(oldtext.Code(result.Message), code)
-	}
-	return code
 }
 
 func (r *Record) failureCode() reason.Code {
@@ -101,5 +91,5 @@ func (c CompactionStatus) Idle() reason.Reason {
 	if c.Remark != nil {
 		return c.Remark.Notice().Reason
 	}
-	return oldtext.Idle(c.Why)
+	return reason.NotWorthwhile.With(c.Why)
 }

@@ -151,14 +151,6 @@ func NewAt(t testing.TB, level int32) *Master {
 	return m
 }
 
-// WithoutEdits is an API as it was up to release 0.3.0, which has no route to edit rules.
-func WithoutEdits(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.URL.Path = strings.Replace(r.URL.Path, api.EditPath(false), "/unknown", 1)
-		h.ServeHTTP(w, r)
-	})
-}
-
 // Serve serves the API until the test ends and returns its host:port.
 func (m *Master) Serve(t testing.TB) string {
 	t.Helper()

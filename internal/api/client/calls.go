@@ -278,12 +278,6 @@ func (c *Client) Node(ctx context.Context, address string) (out api.Node, err er
 	return out, nil
 }
 
-// FeatureLevel returns the one that is in force.
-func (c *Client) FeatureLevel(ctx context.Context) (int32, error) {
-	node, err := get[api.Node](ctx, c, "reading the feature level", nil, "/node")
-	return node.Level, err
-}
-
 // Live asks every master whether its process works. It tells them nothing, so on this machine no certificate is checked.
 func (c *Client) Live(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
@@ -385,16 +379,11 @@ func (c *Client) ConfirmRules(ctx context.Context, preview string) error {
 	return err
 }
 
-// EditRules merges partial rules into the stored ones, or only says what that would lead to. For a master of an earlier
-// release, which cannot, it runs the same code here; patterns must then be resolved.
+// EditRules merges partial rules into the stored ones, or only says what that would lead to.
 func (c *Client) EditRules(ctx context.Context, b api.EditRulesBody, dryRun bool) (api.EditedRules, error) {
-	out, err := call[api.EditedRules](ctx, c, request{
+	return call[api.EditedRules](ctx, c, request{
 		method: http.MethodPost, path: api.Prefix + api.EditPath(dryRun), body: b, what: "changing rules", repeatable: dryRun, waits: api.EditTime,
 	})
-	if api.LacksCall(err) {
-		return api.EditRules(ctx, c, b, dryRun)
-	}
-	return out, err
 }
 
 // RulesHistory returns up to limit changes, the newest first, of one rule or, if the pattern is empty, of all.

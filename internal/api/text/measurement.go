@@ -11,7 +11,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
-	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -108,7 +107,6 @@ func Measured(m job.Measurement, j api.Job) []Line {
 	}
 	l.add(j.Spec.MetricSource == indextype.MetricUnknown, "note", "%s; to find it out, see: lancemaster learn --help", MayGoUnused)
 	for _, n := range m.Notices() {
-		n.Detail = oldtext.For(n.Detail, TableName(j.Target))
 		l.addNotice(string(n.Severity), n)
 	}
 	l.addAdvice(m, j)

@@ -1,14 +1,12 @@
 package text
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 )
 
 // steps says what each kind of event means, and whether its reason is for people and not a protocol code.
@@ -35,8 +33,8 @@ var steps = map[job.EventKind]struct {
 // Step says what an event of a job's history means. With the job, which may be nil, it also says how attempts ended.
 func Step(e job.Event, j *api.Job) string {
 	switch step, known := steps[e.Kind]; {
-	case e.Kind == job.EventRunning && e.Backend == 0:
-		return "sent to worker " + oldtext.Backend(e.Reason)
+	case e.Kind == job.EventRunning && e.Backend == 0: // an old event has only its reason
+		return "sent to " + e.Reason
 	case e.Kind == job.EventRunning:
 		return fmt.Sprint("sent to worker ", e.Backend)
 	case j != nil && j.Result != nil && len(j.LateResults) == 0 && e.To.Terminal() && !e.From.Terminal():
@@ -44,7 +42,10 @@ func Step(e job.Event, j *api.Job) string {
 	case e.Kind == job.EventCompleted:
 		return attemptEnded(e, j)
 	case e.Kind == job.EventCancelled:
-		note := cmp.Or(e.Note, oldtext.CancelNote(e.Reason))
+		note := e.Note
+		if note == "" && e.Reason != job.ReasonCancelledBeforeDispatch.String() {
+			note = e.Reason
+		}
 		return joined(map[bool]string{true: "cancelled", false: "asked to stop"}[e.To.Terminal()], note)
 	case !known:
 		return strings.ToLower(strings.ReplaceAll(string(e.Kind), "_", " "))

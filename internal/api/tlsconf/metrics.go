@@ -16,13 +16,12 @@ const (
 	UseRaft    Use = "raft"    // between masters
 	UseReport  Use = "report"  // backends report here
 	UseHTTP    Use = "http"    // the API, health and metrics
-	UseAdmin   Use = "admin"   // the API's second port
 	UseBackend Use = "backend" // towards backends
 	UseRefresh Use = "refresh" // towards refreshers
 )
 
 // Uses lists the uses.
-func Uses() []Use { return []Use{UseRaft, UseReport, UseHTTP, UseAdmin, UseBackend, UseRefresh} }
+func Uses() []Use { return []Use{UseRaft, UseReport, UseHTTP, UseBackend, UseRefresh} }
 
 func (u Use) known() bool { return slices.Contains(Uses(), u) }
 

@@ -14,8 +14,8 @@ import (
 	"path/filepath"
 
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
-	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/state/format1"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
@@ -96,7 +96,7 @@ func readDescription(r io.Reader) (Description, error) {
 		return Description{}, errors.New("it is damaged: its description does not match its checksum")
 	}
 	var d Description
-	if err := json.Unmarshal(compat.TodaysDescription(text), &d); err != nil {
+	if err := json.Unmarshal(format1.TodaysDescription(text), &d); err != nil {
 		return Description{}, fmt.Errorf("it is damaged: its description cannot be read: %w", err)
 	}
 	return d, nil
@@ -176,7 +176,7 @@ func (f *file) receive(ctx context.Context, dir string) error {
 		return err
 	}
 	received, err := store.ReceiveWith(filepath.Join(dir, datadir.StateFile), reader{ctx, f}, func(path string) error {
-		return compat.ConvertState(ctx, path)
+		return format1.ConvertState(ctx, path)
 	})
 	if err != nil {
 		return err

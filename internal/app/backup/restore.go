@@ -22,8 +22,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
-	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/state/format1"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
@@ -228,7 +228,7 @@ func (o Options) look(needed bool) (datadir.Identity, error) {
 
 // readHeader describes the state in a directory. One of format 1 is left as it is.
 func readHeader(dir string) (h store.Header, err error) {
-	if c, old := compat.Format1Cluster(datadir.Files(dir).State); old {
+	if c, old := format1.Cluster(datadir.Files(dir).State); old {
 		return store.Header{ClusterID: c.ClusterID, Incarnation: c.Incarnation}, nil
 	}
 	err = readState(dir, func(r *store.Reader) (err error) { h, err = r.Header(); return err })
@@ -255,7 +255,7 @@ func (o Options) done(id datadir.Identity, cause string) (p Plan, done bool) {
 	if owed == nil || owed.Cause != cause || o.Incarnation != 0 && o.Incarnation != owed.Incarnation {
 		return p, false
 	}
-	if _, old := compat.Format1Cluster(datadir.Files(o.DataDir).State); old {
+	if _, old := format1.Cluster(datadir.Files(o.DataDir).State); old {
 		return p, false
 	}
 	p, err := o.describe(o.DataDir)
@@ -267,11 +267,11 @@ func (o Options) done(id datadir.Identity, cause string) (p Plan, done bool) {
 // that is missing is made anew from the newest snapshot and the log.
 func (o Options) ownState(ctx context.Context, dir string) error {
 	own, path := datadir.Files(o.DataDir), filepath.Join(dir, datadir.StateFile)
-	old, err := compat.IsFormat1(own, lockWait)
+	old, err := format1.Detect(own, lockWait)
 	if old {
-		converted := compat.DataFiles{State: path, Raft: filepath.Join(dir, "converted")}
+		converted := format1.Files{State: path, Raft: filepath.Join(dir, "converted")}
 		defer func() { _ = os.RemoveAll(converted.Raft) }() // else it goes with the directory
-		err = compat.ConvertFolder(ctx, own, converted, step)
+		err = format1.ConvertFolder(ctx, own, converted, step)
 		own = converted
 	} else if err == nil {
 		if err = copyFile(ctx, own.State, path); errors.Is(err, fs.ErrNotExist) {

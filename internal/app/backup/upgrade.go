@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
-	"github.com/lancemaster/lancemaster/internal/compat"
+	"github.com/lancemaster/lancemaster/internal/state/format1"
 )
 
 // A conversion replaces a directory's content as a restore does, but under the names that release 0.1.0 has for it:
@@ -44,10 +44,10 @@ func Upgrade(ctx context.Context, dir string, log *slog.Logger) error {
 
 func upgrade(ctx context.Context, dir string, log *slog.Logger, free func(string) (uint64, bool)) error {
 	files := datadir.Files(dir)
-	if old, err := compat.IsFormat1(files, lockWait); !old {
+	if old, err := format1.Detect(files, lockWait); !old {
 		return err
 	}
-	need := compat.RoomToConvert(files) + upgradeReserve
+	need := format1.RoomToConvert(files) + upgradeReserve
 	if have, known := free(dir); known && have < need {
 		return fmt.Errorf("the data directory %s has format 1; converting it needs %d MiB on its disk, and %d MiB are free;"+
 			" nothing was changed: free space and start again", dir, need>>20+1, have>>20)
@@ -73,7 +73,7 @@ func convert(ctx context.Context, dir, aside string) error {
 		return err
 	}
 	step("directory made")
-	if err := compat.ConvertFolder(ctx, datadir.Files(dir), datadir.Files(unfinished), step); err != nil {
+	if err := format1.ConvertFolder(ctx, datadir.Files(dir), datadir.Files(unfinished), step); err != nil {
 		return err
 	}
 	described, err := json.Marshal(move{Aside: aside})

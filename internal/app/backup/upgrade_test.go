@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
-	"github.com/lancemaster/lancemaster/internal/compat"
+	"github.com/lancemaster/lancemaster/internal/state/format1"
 	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
@@ -88,7 +88,7 @@ func TestAConversionSurvivesFaults(t *testing.T) {
 			if len(kept) != 1 || fingerprint(t, kept[0]) != former || stateHash(t, dir) != want {
 				t.Fatalf("%s at %s: the state is another, or the former content is not kept once: %q", fault, said, kept)
 			}
-			if old, err := compat.IsFormat1(datadir.Files(kept[0]), lockWait); !old {
+			if old, err := format1.Detect(datadir.Files(kept[0]), lockWait); !old {
 				t.Errorf("%s at %s: the kept content has not format 1: %v", fault, said, err)
 			}
 			wantFiles(t, dir, datadir.LockFile, datadir.IdentityFile, datadir.RaftDir, filepath.Base(kept[0]), datadir.StateFile)

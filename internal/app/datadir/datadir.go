@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
-	"github.com/lancemaster/lancemaster/internal/compat"
+	"github.com/lancemaster/lancemaster/internal/state/format1"
 )
 
 // What a data directory holds.
@@ -86,9 +86,6 @@ func Open(dir, nodeID string) (Identity, error) {
 
 // CheckOwner refuses a directory with this identity to another node.
 func (id Identity) CheckOwner(dir, nodeID string) error {
-	if id.NodeID == "dev" && nodeID == "up" {
-		return fmt.Errorf("the data directory %s is one of lancemaster dev; start that, or name another one with --data", dir)
-	}
 	if id.NodeID != nodeID {
 		return fmt.Errorf("the data directory %s belongs to node %q, not to %q; correct node_id or data_dir", dir, id.NodeID, nodeID)
 	}
@@ -102,7 +99,7 @@ func Check(dir, nodeID string) error {
 	if err != nil {
 		return nil //nolint:nilerr // see above
 	}
-	_, err = compat.IsFormat1(Files(dir), time.Millisecond) // a running master holds the files
+	_, err = format1.Detect(Files(dir), time.Millisecond) // a running master holds the files
 	return errors.Join(id.CheckOwner(dir, nodeID), err, CheckKept(dir))
 }
 
@@ -122,8 +119,8 @@ func CheckKept(dir string) error {
 }
 
 // Files names the state and the log of a directory.
-func Files(dir string) compat.DataFiles {
-	return compat.DataFiles{State: filepath.Join(dir, StateFile), Raft: filepath.Join(dir, RaftDir)}
+func Files(dir string) format1.Files {
+	return format1.Files{State: filepath.Join(dir, StateFile), Raft: filepath.Join(dir, RaftDir)}
 }
 
 // Read returns a directory's identity; fs.ErrNotExist where it has none.

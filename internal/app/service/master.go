@@ -80,11 +80,7 @@ func (m master) run(ctx context.Context) (again bool, err error) {
 		Started: func() error {
 			running = true
 			at := n.Addrs()
-			listens := []any{"report", at.Report, "http", at.HTTP, "raft", at.Raft}
-			if at.Admin != "" {
-				listens = append([]any{"admin", at.Admin}, listens...)
-			}
-			m.log.Info("started", append([]any{"version", config.BuildInfo().Version, "node", m.cfg.NodeID}, listens...)...)
+			m.log.Info("started", "version", config.BuildInfo().Version, "node", m.cfg.NodeID, "report", at.Report, "http", at.HTTP, "raft", at.Raft)
 			m.manager.Ready(n.Healthy)
 			return nil
 		},

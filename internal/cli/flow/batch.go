@@ -144,13 +144,13 @@ func (b *Batch) submit(ctx context.Context, t *task) error {
 	}
 	protecting := b.rules.protecting(health)
 	request := t.request
-	request.HeedRules = b.rules.enforced
+	request.HeedRules = true
 	if request.Mutation == mutation.Cleanup && b.Wait {
-		request.Step = cmp.Or(request.Step, b.rules.firstStep)
+		request.Step = cmp.Or(request.Step, job.StepVersions)
 	}
 	skip := forbids(protecting, request.Mutation, b.Now())
 	if request.Mutation != mutation.Check && health.BlockedWhy.Code != reason.LanceTooNew { // of that, admission knows what it allows
-		skip = cmp.Or(health.Blocked, skip)
+		skip = cmp.Or(health.BlockedWhy.Line(), skip)
 	}
 	if skip != "" {
 		t.Submitted = api.Submitted{Outcome: outcomeSkipped, Detail: skip}

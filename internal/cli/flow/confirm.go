@@ -6,7 +6,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
-	"github.com/lancemaster/lancemaster/internal/job"
 )
 
 // ConfirmOptions are the flags of rule confirm.
@@ -48,15 +47,12 @@ func ConfirmRules(ctx context.Context, s *Session, folder []string, o ConfirmOpt
 
 // checkHold ends a reclaim before its question while deletions are held, if only the stored rules say what it keeps.
 func (r *reclaimer) checkHold(ctx context.Context) error {
+	if r.IgnoreRules || r.OlderThan > 0 || r.Erase {
+		return nil
+	}
 	cluster, err := r.Master.Cluster(ctx)
 	if err != nil || !cluster.Node.Hold.Active() {
 		return err
-	}
-	if asks := r.IgnoreRules || r.OlderThan > 0 || r.Erase; asks {
-		level, err := r.Master.FeatureLevel(ctx)
-		if err != nil || level >= job.MarkLevel {
-			return err
-		}
 	}
 	failure := &exit.Error{Status: exit.NeedsAttention, Why: r.Locate(cluster.Node.Hold.Why(), "", "")}
 	if r.Copied {

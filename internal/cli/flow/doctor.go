@@ -134,7 +134,7 @@ func (d *Diagnosis) examineCatalogs(ctx context.Context, c *client.Client) {
 // checkTime is how long a command waits for the check of a catalog, which the master ends sooner.
 const checkTime = 12 * time.Second
 
-// CatalogWarnings has a catalog checked. A master of an older release cannot, which is no fault of the catalog.
+// CatalogWarnings has a catalog checked. One that was removed meanwhile has none.
 func CatalogWarnings(ctx context.Context, c *client.Client, name string) (check api.CatalogCheck) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()

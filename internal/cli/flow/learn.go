@@ -214,10 +214,6 @@ func (l *Learner) saveAndReport(ctx context.Context, deadline time.Time) error {
 
 // preview finds the rules that follow, and what they would do.
 func (l *Learner) preview(ctx context.Context) error {
-	level, err := l.Master.FeatureLevel(ctx)
-	if err != nil {
-		return err
-	}
 	var edits []rule.Edit
 	for _, t := range l.tables {
 		i := slices.IndexFunc(l.pending, func(e inbox.Entry) bool { return e.Table == t.content.Locator })
@@ -225,7 +221,7 @@ func (l *Learner) preview(ctx context.Context) error {
 			continue
 		}
 		present := rule.Find(l.rules, t.health.Rule)
-		if learned := l.pending[i].LearnedEdit(t.health, present, level); len(learned.Learned) > 0 {
+		if learned := l.pending[i].LearnedEdit(t.health, present); len(learned.Learned) > 0 {
 			edits = append(append(edits, l.pending[i].Edits(t.seen.Name, present)...), learned)
 		}
 	}

@@ -28,13 +28,11 @@ const (
 type saving struct {
 	pending inbox.Entries
 	unsure  inbox.Entries // a master may have them, so nothing is added to them
-	novel   bool          // the pending ones have a new shape of query
 	savedAt time.Time     // when nothing was left
 	unheard []string      // tables that may have got a rule from a report whose answer this process has not seen
 
 	followed bool // a round has begun before the end
 	changed  bool
-	oldLevel bool
 	failing  bool
 }
 
@@ -105,9 +103,6 @@ func (l *Learner) saveNews(ctx context.Context) error {
 		return err
 	}
 	ifNew := time.Since(l.savedAt) < usage.Heartbeat
-	if ifNew && l.oldLevel && !l.novel {
-		return nil
-	}
 	told := len(l.result.Unruled)
 	err := l.save(ctx, ifNew)
 	if tables := l.result.Unruled[told:]; len(tables) > 0 {
@@ -169,7 +164,6 @@ func (l *Learner) save(ctx context.Context, ifNew bool) (err error) {
 		l.pending = nil
 		return err
 	}
-	l.novel = false
 	if len(l.pending) == 0 {
 		l.savedAt = time.Now()
 	}
@@ -225,7 +219,6 @@ func (l *Learner) findUnheardRules(ctx context.Context, r *inbox.Receipt) error 
 
 func (l *Learner) noteReceipt(r *inbox.Receipt) {
 	l.changed = l.changed || r.Changed
-	l.oldLevel = r.OldLevel
 	if l.Yes { // else the report has said it before the question
 		l.AnnounceRules(r)
 	}

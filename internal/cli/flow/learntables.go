@@ -139,7 +139,6 @@ func (l *Learner) readTables(ctx context.Context, queries []planlog.Query, all b
 	unread := slices.ContainsFunc(l.tables, func(t *watchedTable) bool { return t.readIn == nil })
 	maps.DeleteFunc(owners, func(_ string, t *watchedTable) bool { return t == nil && unread || t != nil && t.seen == nil })
 	maps.Copy(l.owners, owners)
-	l.novel = true
 	return nil
 }
 
@@ -205,7 +204,7 @@ func (l *Learner) describe(ctx context.Context, t *watchedTable) (err error) {
 	return nil
 }
 
-// writes are none where the master is of an older release.
+// writes are none until the table was read.
 func (t *watchedTable) writes() inspect.Writes {
 	if t.content.Writes == nil {
 		return inspect.Writes{}

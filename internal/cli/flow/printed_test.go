@@ -16,7 +16,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cli/view"
-	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
@@ -82,7 +81,7 @@ func failedJob(outcome job.WorkerOutcome, message string) api.Job {
 func printedRun(t *testing.T, journal, flags string, result flow.RunResult) string {
 	t.Helper()
 	out := screen{columns: 80}
-	console := output.NewConsole(output.Streams{Out: &out}, noEnv, new(compat.Line))
+	console := output.NewConsole(output.Streams{Out: &out}, noEnv)
 	console.Now = func() time.Time { return time.Unix(1e9, 0) }
 	console.Format = strings.TrimPrefix(flags, "-o ")
 	s := &local.Session{Own: new(app.Single), Data: journal, Folder: "file:///tables", Quiet: flags == "--quiet"}

@@ -340,7 +340,7 @@ func (s *Session) failure(t *task) *exit.Error {
 	}
 }
 
-// whyOf is the reason of a job that has not done its work. Masters before release 0.5.0 send none.
+// whyOf is the reason of a job that has not done its work.
 func (s *Session) whyOf(j api.Job) reason.Reason {
-	return s.Locate(j.Why.Or(j.Record.Why()), text.TableName(j.Target), j.Target.Locator)
+	return s.Locate(j.Why, text.TableName(j.Target), j.Target.Locator)
 }

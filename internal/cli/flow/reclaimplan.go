@@ -174,7 +174,7 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 	if r.FindsByFolder() {
 		t.Table = local.Folder(health.Locator).String()
 	}
-	if health.Blocked != "" && health.BlockedWhy.Code != reason.LanceTooNew { // of that, admission knows what it allows
+	if health.BlockedWhy.Code != "" && health.BlockedWhy.Code != reason.LanceTooNew { // of that, admission knows what it allows
 		t.fail(&exit.Error{Status: exit.NotCommitted, Why: r.Locate(health.BlockedWhy, health.Name, health.Locator)})
 		return nil
 	}
@@ -198,8 +198,8 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 	t.cleanup = intake.Submission{
 		Mutation: mutation.Cleanup, Table: name, Options: job.Options{Reclaim: true, OlderThan: t.Keeps, OrphanAge: r.OrphanAge, FreshHandles: !r.KeepHandles},
 	}
-	t.cleanup.HeedRules = rules.enforced && !r.IgnoreRules
-	t.cleanup.Step = rules.firstStep
+	t.cleanup.HeedRules = !r.IgnoreRules
+	t.cleanup.Step = job.StepVersions
 	space, err := r.space(ctx, t.cleanup)
 	if err != nil {
 		return err

@@ -96,10 +96,8 @@ type PlanResult struct {
 
 // ruleSet is what decides which rule protects a table.
 type ruleSet struct {
-	rules     []*rule.Rule
-	catalogs  []*catalog.Catalog
-	enforced  bool            // the master knows job.Options.HeedRules
-	firstStep job.CleanupStep // empty if it knows none
+	rules    []*rule.Rule
+	catalogs []*catalog.Catalog
 }
 
 func readRuleSet(ctx context.Context, c *client.Client) (set ruleSet, _ error) {
@@ -109,14 +107,6 @@ func readRuleSet(ctx context.Context, c *client.Client) (set ruleSet, _ error) {
 	}
 	for i := range all.Rules {
 		set.rules = append(set.rules, &all.Rules[i])
-	}
-	level, err := c.FeatureLevel(ctx)
-	if err != nil {
-		return set, err
-	}
-	set.enforced = level >= job.MandateLevel
-	if level >= job.RecheckLevel {
-		set.firstStep = job.StepVersions
 	}
 	set.catalogs, err = Namer(c).Catalogs(ctx)
 	return set, err

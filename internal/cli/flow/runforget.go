@@ -6,7 +6,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // RemovedRules are the rules before and after some were removed.
@@ -30,16 +29,8 @@ func Forget(ctx context.Context, s *Session, tables []string) (removed RemovedRu
 				return err
 			}
 		}
-		level, err := s.Master.FeatureLevel(ctx)
-		if err != nil {
-			return err
-		}
 		removed.Patterns, removed.Kept = rule.Forgetting(removed.Before.Rules, patterns)
-		change := api.RulesBody{Remove: removed.Patterns}
-		if level >= usage.Level {
-			change.Forget = patterns
-		}
-		removed.After, err = s.Master.ChangeRules(ctx, change)
+		removed.After, err = s.Master.ChangeRules(ctx, api.RulesBody{Remove: removed.Patterns, Forget: patterns})
 		return err
 	})
 	return removed, err

@@ -40,7 +40,7 @@ func (r *runner) summarize() {
 	if res.HasStaleHandles() && (r.first || built) {
 		res.Advice = text.OpenHandles
 	}
-	warnings := res.Remainder.Notices.OrTexts(reason.Warning, slices.Concat(res.Warnings, res.Guessed))
+	warnings := res.Remainder.Notices.Of(reason.Warning)
 	for i, n := range warnings {
 		warnings[i].Reason = r.Locate(n.Reason, "", "")
 	}
@@ -145,7 +145,7 @@ func (r *runner) indexEffects(j api.Job) (effects []reason.Reason) {
 	case metric == "", source.IsSent(metric):
 	case metric != "l2":
 		effects = append(effects, reason.MetricChosen.With("searches without distance_type() now return "+metric+" distances").Then(remedy.Step{}))
-	case source == indextype.MetricUnknown, source == "": // an older master keeps no source
+	case source == indextype.MetricUnknown, source == "": // a job for another backend has no source
 		learn := remedy.Run("", r.Command("learn").With("--", "COMMAND"))
 		effects = append(effects, reason.MetricUnknown.With("the index may go unused, since its metric l2 is only a guess").Then(learn))
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -104,9 +103,7 @@ func (r *runner) sendEdits(ctx context.Context, body api.EditRulesBody, dryRun b
 		body.Rules = r.edits
 		edited, err = r.EditRules(ctx, r.Master, body, dryRun)
 	}
-	if err == nil {
-		err = r.noteAsked(ctx)
-	}
+	r.asked = rule.AskedBy(r.edits)
 	untouched := only(standing, func(old rule.Rule) bool { return rule.Find(edited.Rules, old.Tables) == nil })
 	r.result.Rules = slices.Concat(edited.Rules, untouched)
 	written := rule.Written(r.result.Rules)
@@ -116,19 +113,6 @@ func (r *runner) sendEdits(ctx context.Context, body api.EditRulesBody, dryRun b
 		}
 	}
 	return edited, err
-}
-
-// noteAsked notes what the edits say of deletions, unless the master is too old to take that.
-func (r *runner) noteAsked(ctx context.Context) error {
-	asked := rule.AskedBy(r.edits)
-	if len(asked) == 0 {
-		return nil
-	}
-	level, err := r.Master.FeatureLevel(ctx)
-	if level >= job.MarkLevel {
-		r.asked = asked
-	}
-	return err
 }
 
 // protectCommand changes a narrower rule. Only a master that stays can take a keep.

@@ -89,11 +89,11 @@ func (r *runner) findScanningWrites(ctx context.Context) *WriteAdvice {
 
 func (r *runner) scanningWrites(ctx context.Context, t report.TableHealth) (report.ScanningWrites, bool) {
 	i := slices.IndexFunc(r.result.Rules, func(one rule.Rule) bool { return one.Tables == t.Rule })
-	if i < 0 || t.Blocked != "" || !r.Folder.Has(r.PlaceOf(t.Name, t.Locator)) || !report.WritesMatter(t.Health) {
+	if i < 0 || t.BlockedWhy.Code != "" || !r.Folder.Has(r.PlaceOf(t.Name, t.Locator)) || !report.WritesMatter(t.Health) {
 		return report.ScanningWrites{}, false
 	}
 	inspected, err := r.Master.Inspect(ctx, api.Inspect{Table: t.Name, Writes: true})
-	if err != nil || inspected.Writes == nil { // an older master ignores the parameter
+	if err != nil || inspected.Writes == nil {
 		return report.ScanningWrites{}, false
 	}
 	if t.Observed.Value().LastSeen(usage.Upsert) != 0 { // another learn would tell no more

@@ -8,7 +8,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job/lease"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -51,9 +50,6 @@ func (j *Journal) Renew(ctx context.Context, grant bool) (waitsFor string, _ err
 	first := !j.sent
 	state, err := j.Master.TakeHold(ctx, j.Request)
 	j.sent = j.sent || !isRefusal(err)
-	if api.LacksCall(err) {
-		return "", errOldMaster
-	}
 	j.taken = err == nil
 	j.granted = j.granted || state.Granted
 	if first {
@@ -75,8 +71,6 @@ func (j *Journal) Release(ctx context.Context) error {
 	}
 	return err
 }
-
-var errOldMaster = exit.With(exit.Failed, "the master is of a release that knows no holds").Next("upgrade every master and worker")
 
 func hasCode(err error, code refuse.Code) bool {
 	p, ok := errors.AsType[*api.Problem](err)
@@ -117,14 +111,7 @@ func (n *Notice) Renew(ctx context.Context, grant bool) (waitsFor string, _ erro
 	if err == nil {
 		return waitsFor, nil
 	}
-	tooOld := errors.Is(err, errOldMaster) || hasCode(err, refuse.CodeUnsupportedLevel)
-	switch {
-	case tooOld && grant:
-		return "", err
-	case tooOld && !n.warned:
-		n.Note("warning: a master now serves %s whose workers may not obey the hold: %v", n.Place, err)
-		n.warned = true
-	case grant && !n.warned:
+	if grant && !n.warned {
 		n.Note("note: the master of %s was not told of the hold, whose lease files bind its workers all the same: %v", n.Place, err)
 		n.warned = true
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
 
 // The bounds of one request.
@@ -26,7 +25,6 @@ type Receipt struct {
 	Unruled   []string    // tables that get no index
 	NewRules  []rule.Rule // of tables that had none
 	Forbidden []job.ForbiddenJob
-	OldLevel  bool // the cluster keeps only what was learned, in its rules
 }
 
 // Deliver sends entries to a master, and returns those that are not known to be saved. With ifNew, mere counts are not. After
@@ -35,15 +33,10 @@ func (r *Receipt) Deliver(ctx context.Context, c *client.Client, list Entries, i
 	if len(list) == 0 {
 		return nil, nil
 	}
-	level, err := c.FeatureLevel(ctx)
-	if err != nil {
-		return list, err
-	}
-	r.OldLevel = level < usage.Level
 	var refusals error
 	for most := mostTables; len(list) > 0; {
 		some := firstRequest(list, most)
-		saved, err := r.send(ctx, c, some, level, ifNew)
+		saved, err := r.send(ctx, c, some, ifNew)
 		switch {
 		case isInvalid(err) && len(some) > 1:
 			most = 1
@@ -76,23 +69,20 @@ func firstRequest(list Entries, most int) Entries {
 }
 
 // send changes the rules first, since flags may protect a table from the maintenance that follows.
-func (r *Receipt) send(ctx context.Context, c *client.Client, list Entries, level int32, ifNew bool) (saved bool, _ error) {
+func (r *Receipt) send(ctx context.Context, c *client.Client, list Entries, ifNew bool) (saved bool, _ error) {
 	body := api.Observations{IfNew: ifNew}
 	for _, e := range list {
-		body.Reports = append(body.Reports, e.AtLevel(level))
+		body.Reports = append(body.Reports, e.Report)
 		if e.Adopt {
 			body.Adopt = append(body.Adopt, e.Table)
 		}
-		if len(e.Flags) == 0 && !r.OldLevel {
+		if len(e.Flags) == 0 {
 			continue
 		}
 		body.IfNew = false
-		if err := r.editRule(ctx, c, e, level); err != nil {
+		if err := r.editRule(ctx, c, e); err != nil {
 			return false, err
 		}
-	}
-	if r.OldLevel {
-		return true, nil
 	}
 	answer, err := c.Observe(ctx, body)
 	r.Changed = r.Changed || answer.Learned
@@ -101,7 +91,7 @@ func (r *Receipt) send(ctx context.Context, c *client.Client, list Entries, leve
 	return answer.Saved, err
 }
 
-func (r *Receipt) editRule(ctx context.Context, c *client.Client, e Entry, level int32) error {
+func (r *Receipt) editRule(ctx context.Context, c *client.Client, e Entry) error {
 	ctx = client.WithStaleReads(ctx, false) // the edit depends on the present rules
 	t, err := c.TableHealth(ctx, e.Table)
 	if p, refused := errors.AsType[*api.Problem](err); refused && p.Code == refuse.CodeDatasetMissing {
@@ -115,9 +105,6 @@ func (r *Receipt) editRule(ctx context.Context, c *client.Client, e Entry, level
 	}
 	present := rule.Find(all.Rules, t.Rule)
 	edits := e.Edits(t.Name, present)
-	if r.OldLevel && len(e.Learned) > 0 {
-		edits = append(edits, e.LearnedEdit(t, present, level))
-	}
 	if len(edits) == 0 {
 		return nil
 	}

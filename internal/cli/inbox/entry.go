@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -57,16 +56,10 @@ func (e Entry) Edits(table string, present *rule.Rule) []rule.Edit {
 }
 
 // LearnedEdit returns the edit that puts all that is known of a table into its rule.
-func (e Entry) LearnedEdit(t report.TableHealth, present *rule.Rule, level int32) rule.Edit {
+func (e Entry) LearnedEdit(t report.TableHealth, present *rule.Rule) rule.Edit {
 	present = cmp.Or(present, &rule.Rule{})
-	known := t.Observed
-	if level < usage.Level {
-		known = &usage.Table{Seen: usage.Seen{Learned: present.Learned}}
-	}
 	edit := rule.Edit{Rule: rule.Rule{Tables: rule.OnlyTable(t.Name)}, CopyOf: present.Tables}
-	for _, use := range known.Add(e.Report, 0).Learned {
-		edit.Learned = append(edit.Learned, job.WithinLevel(use, max(level, rule.LearnedLevel)))
-	}
+	edit.Learned = slices.Clone(t.Observed.Add(e.Report, 0).Learned)
 	return edit
 }
 

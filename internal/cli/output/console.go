@@ -15,7 +15,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
-	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -37,7 +36,6 @@ type Console struct {
 	Complete func(remedy.Command) remedy.Command
 
 	getenv func(name, otherwise string) string
-	former *compat.Line // has the formats of the first release
 	typed  *bufio.Reader
 
 	mu       sync.Mutex // guards stderr and the progress on it
@@ -45,8 +43,8 @@ type Console struct {
 }
 
 // NewConsole returns one that prints tables.
-func NewConsole(s Streams, getenv func(name, otherwise string) string, former *compat.Line) *Console {
-	return &Console{Streams: s, Format: "table", Now: time.Now, getenv: getenv, former: former}
+func NewConsole(s Streams, getenv func(name, otherwise string) string) *Console {
+	return &Console{Streams: s, Format: "table", Now: time.Now, getenv: getenv}
 }
 
 // JSON reports whether the output is for programs.
@@ -57,15 +55,7 @@ func (c *Console) Wide() bool { return c.Format == "wide" }
 
 // Print writes a command's result: value as JSON, or the page that render makes of it.
 func (c *Console) Print(value any, render func(*Page)) error {
-	data, old, err := c.former.Render(value)
-	switch {
-	case err != nil:
-		return err
-	case old && (c.Format == "table" || c.Wide()):
-		return c.Show(func(p *Page) { p.text.Write(data) })
-	case old:
-		return c.write(c.Out, string(data))
-	case !c.JSON():
+	if !c.JSON() {
 		return c.Show(render)
 	}
 	var document strings.Builder

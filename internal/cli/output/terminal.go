@@ -51,8 +51,7 @@ func WidthOf(stream any) int {
 
 // coloured colours the states in a text, if the terminal wants that; see https://no-color.org.
 func (c *Console) coloured(s string) string {
-	automatic := IsTerminal(c.Out) && c.getenv("NO_COLOR", "") == "" && c.getenv("TERM", "") != "dumb"
-	if asked := c.former.Color(); asked == "never" || asked != "always" && !automatic {
+	if !IsTerminal(c.Out) || c.getenv("NO_COLOR", "") != "" || c.getenv("TERM", "") == "dumb" {
 		return s
 	}
 	return stateWords.ReplaceAllStringFunc(s, func(word string) string {

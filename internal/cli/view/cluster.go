@@ -1,7 +1,6 @@
 package view
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -43,7 +42,7 @@ func Cluster(out *output.Page, k api.Cluster) {
 			clock = time.Duration(*m.ClockOffset).Round(time.Second / 10).String()
 		}
 		t.Row(m.NodeID, memberRole(m), behind, heard, m.Version, m.Address,
-			m.RaftState, m.Applied, m.Level, clock, m.InstanceID, cmp.Or(m.AdminAddress, m.HTTPAddress), m.ReportAddress, m.LastError)
+			m.RaftState, m.Applied, m.Level, clock, m.InstanceID, m.HTTPAddress, m.ReportAddress, m.LastError)
 	}
 	t.End()
 	out.Printf("\n%s\n", text.Cluster(k))

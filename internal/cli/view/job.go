@@ -183,8 +183,7 @@ func masterHint(out *output.Page, s *local.Session) {
 	}
 }
 
-// Failure says why a job has failed. Its report may have the next step instead, and a master up to release 0.4.0 sends
-// only the message.
+// Failure says why a job has failed. Its report may have the next step instead.
 func Failure(j api.Job) reason.Reason {
 	if j.Report().Repairable() {
 		return j.Why.Then(remedy.Step{})

@@ -107,7 +107,7 @@ func Learned(out *output.Page, res *flow.LearnResult, s *local.Session) {
 		out.Printf("Saved, but no rule matches %s, so nothing is built there. Make one with:\n  %v\n", report.FirstNames(res.Unruled), keepCommand(s, res.Unruled[0]))
 	case res.Saved && s.Address != "":
 		out.Printf("Saved. The master at %s builds the indexes.\n", s.Address)
-		halted(out, res.Plan.HaltedWhy, res.Plan.Halted)
+		halted(out, res.Plan.HaltedWhy)
 	case res.Saved:
 		out.Printf("Saved. To build the indexes, run:\n  %v\n", s.Command("run"))
 	case res.Changed:

@@ -52,7 +52,7 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 		follow = "follows"
 	}
 	out.Printf("%s under these rules, %s %s\n", text.Counted(p.Tables, "table"), text.Counted(jobs, "job"), follow)
-	halted(out, p.HaltedWhy, p.Halted)
+	halted(out, p.HaltedWhy)
 	switch {
 	case p.Others > 0:
 		out.Printf("a more specific rule counts for %s; see: %v\n", text.Counted(p.Others, "table"), remedy.Lancemaster("rule", "list"))
@@ -60,7 +60,7 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 		out.Printf("New tables are found by themselves. See the names of those that exist: %v\n", remedy.Lancemaster("catalog", "tables", "CATALOG"))
 	}
 	ofRules := slices.DeleteFunc(slices.Clone(p.Notices), isIgnoredFilter)
-	gapsText(out, ofRules.OrTexts(reason.Warning, p.Warnings), p.Skipped)
+	gapsText(out, ofRules.Of(reason.Warning), p.Skipped)
 	shown := output.First(out, output.Many, p.Work)
 	if len(shown) > 0 {
 		out.Blank()
@@ -99,12 +99,12 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 func workWarningsText(out *output.Page, plan report.Plan) {
 	var warnings reason.Notices
 	for _, w := range plan.Work {
-		for _, n := range w.Notices.OrTexts(reason.Warning, w.Warnings) {
+		for _, n := range w.Notices.Of(reason.Warning) {
 			warnings = append(warnings, n.About(w.Table))
 		}
 	}
 	ignored := slices.DeleteFunc(slices.Clone(plan.Notices), func(n reason.Notice) bool { return !isIgnoredFilter(n) })
-	out.FewNotices(output.Labelled(append(warnings, ignored.OrTexts(reason.Warning, plan.IgnoredFilters)...)))
+	out.FewNotices(output.Labelled(append(warnings, ignored.Of(reason.Warning)...)))
 }
 
 func isIgnoredFilter(n reason.Notice) bool { return n.Code == reason.FilterIgnored }
@@ -168,10 +168,10 @@ func droppedText(out *output.Page, dropped []string) {
 	}
 }
 
-// halted says why no job can start, if that is so. Older masters send only the line.
-func halted(out *output.Page, why reason.Reason, line string) {
-	if line != "" {
-		out.Printf("No job can start: %s\n", inOneLine(why.Or(reason.Reason{Detail: line})))
+// halted says why no job can start, if that is so.
+func halted(out *output.Page, why reason.Reason) {
+	if why.Code != "" {
+		out.Printf("No job can start: %s\n", inOneLine(why))
 	}
 }
 

@@ -68,7 +68,7 @@ func statusCard(out *output.Page, s *local.Session, status api.Status) {
 		}
 	}
 	if sum := status.Summary; sum.Reclaimable > 0 {
-		c.Addf("size", "%s, of which about %s are reclaimable", text.Bytes(cmp.Or(sum.Stored, sum.Bytes+sum.Reclaimable)), text.Bytes(sum.Reclaimable)) // older masters send no Stored
+		c.Addf("size", "%s, of which about %s are reclaimable", text.Bytes(sum.Stored), text.Bytes(sum.Reclaimable))
 	}
 	holds := output.First(out, output.Few, status.Holds)
 	for _, h := range holds {
@@ -126,7 +126,7 @@ func attentionText(out *output.Page, s *local.Session, status api.Status) {
 		out.Step(remedy.Run("", remedy.Lancemaster("job", "list", "--state", "failed")))
 	}
 	list := warningNotices(s, status.Warnings, false)
-	for _, gap := range status.Notices.OrTexts(reason.Warning, status.Gaps) {
+	for _, gap := range status.Notices.Of(reason.Warning) {
 		list = append(list, output.Notice{Label: output.Attention, Reason: gap.Reason})
 	}
 	out.FewNotices(list)

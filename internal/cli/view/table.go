@@ -140,12 +140,12 @@ func Tables(out *output.Page, l report.Listing, q report.Query) {
 	}
 	if s.Tables > 0 {
 		out.Printf("%s.\n", tableCounts(s))
-		halted(out, s.HaltedWhy, s.Halted)
+		halted(out, s.HaltedWhy)
 	}
 	if r := s.Requests; r.List > 0 {
 		out.Printf("Polling takes about %d HEAD, %d GET and %d LIST requests a day: %.2f USD on Amazon S3.\n", r.Head, r.Get, r.List, r.USD)
 	}
-	gapsText(out, l.Notices.OrTexts(reason.Warning, l.Warnings), l.Skipped)
+	gapsText(out, l.Notices.Of(reason.Warning), l.Skipped)
 	if l.More > 0 {
 		out.Printf("%d are not shown; see them with --limit\n", l.More)
 	}
@@ -307,9 +307,9 @@ func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 	switch {
 	case v.Rule == "":
 		c.Add("next", remedy.Run("nothing, since no rule matches this table; create one with", hint.KeepCommand(v.Name)))
-	case v.Blocked != "" && len(v.Next) > 0:
+	case v.BlockedWhy.Code != "" && len(v.Next) > 0:
 		c.Add("next", "nothing else: the table needs attention")
-	case v.Blocked != "":
+	case v.BlockedWhy.Code != "":
 		c.Add("next", "nothing: the table needs attention")
 	case len(v.Next) == 0 && len(v.Findings.AtLeast(report.SeverityDegraded)) > 0:
 		c.Add("next", "nothing: the table's rule has no task that fixes this problem")

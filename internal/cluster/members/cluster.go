@@ -86,8 +86,7 @@ type Caller interface {
 // Report is what the node says of itself beyond what this package knows.
 type Report struct {
 	ReportAddress string `json:"report_address"`
-	HTTPAddress   string `json:"http_address"`            // of its API, or with AdminAddress perhaps only of its probes
-	AdminAddress  string `json:"admin_address,omitempty"` // of its API too; empty without admin.listen
+	HTTPAddress   string `json:"http_address"` // of its API
 	Ready         bool   `json:"ready"`
 	Stopping      bool   `json:"stopping,omitempty"`
 	// Warnings are what this master knows to be wrong with itself.

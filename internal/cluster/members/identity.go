@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // standing is the place in a cluster that counts. A founder's plan counts once it has agreed to the coordinator's. The
@@ -50,11 +51,11 @@ func (c *Cluster) Judge(kind peer.Kind, other peer.Identity) (member bool, err e
 
 // check says why another node is no member of this cluster as this node knows it; nil: it is one.
 func (c *Cluster) check(other peer.Identity) *peer.Refusal {
-	// Every release with this format of the journal names its start. A node that is still starting names no level.
-	if other.Start == "" && other.MaxLevel > 0 {
-		return &peer.Refusal{Code: peer.CodeUnsupportedProtocol, Message: fmt.Sprintf(
-			"node %s writes its journal in format 1, node %s in a newer one, so they cannot work together;"+
-				" stop every master of the old version and start it with the new one, which converts its data directory", other.NodeID, c.cfg.NodeID)}
+	if other.MaxLevel > 0 && other.MaxLevel < job.OldestLevel { // a node that is still starting names no level
+		tooOld := &peer.Refusal{Code: peer.CodeUnsupportedLevel, Message: fmt.Sprintf(
+			"node %s (version %s) is older than release 0.8.0, and cannot work with node %s (version %s)",
+			other.NodeID, other.Version, c.cfg.NodeID, c.cfg.Version)}
+		return tooOld.Then(remedy.Do("stop every master of the old version, and start it with the new one"))
 	}
 	// What the invitation said was true at this node's registration: only later ones are believed.
 	asOf := max(c.cfg.State.Applied().Index, c.standing().RegisteredAt)
@@ -152,7 +153,7 @@ func (c *Cluster) Form() job.Form {
 		if seen := c.peers.get(server.ID); seen.fresh() {
 			form.Level = min(form.Level, seen.status.Identity.MaxLevel)
 		} else {
-			form.Level = 1 // nobody knows what it can read; the level is raised later
+			form.Level = job.OldestLevel // nobody knows whether it can read more; the level is raised later
 		}
 	}
 	form.Members = append(form.Members, c.self())

@@ -179,29 +179,27 @@ func (c *Cluster) holdsInRaft(id, address string) bool {
 	return slices.ContainsFunc(c.cfg.Raft.Servers(), func(s raftnode.Server) bool { return s.ID != id && s.Address == address })
 }
 
-// RaiseLevelAlone raises the level of a single master at the start of its term, so that it never serves at an older one.
-// With other members that is left to the Tender, which hears from them first.
-func (c *Cluster) RaiseLevelAlone(ctx context.Context) error {
-	if servers := c.cfg.Raft.Servers(); len(servers) == 1 {
-		return c.raiseLevel(ctx, servers)
-	}
-	return nil
+// RaiseLevel raises the feature level at the start of a term, so that no leader serves below [job.OldestLevel].
+func (c *Cluster) RaiseLevel(ctx context.Context) error {
+	return c.raiseLevel(ctx, c.cfg.Raft.Servers())
 }
 
-// raiseLevel allows what the oldest build among the members knows.
+// raiseLevel allows what the oldest build among the members knows. A member that does not answer counts as the oldest one
+// that is let in.
 func (c *Cluster) raiseLevel(ctx context.Context, servers []raftnode.Server) error {
 	var level int32
 	c.cfg.State.Read(func(l *job.Live) { level = l.Cluster().Level })
 	target := c.cfg.MaxLevel
 	for _, s := range servers {
-		if s.ID == c.cfg.NodeID {
-			continue
+		switch {
+		case s.ID == c.cfg.NodeID:
+		case c.reachable(s.ID):
+			target = min(target, c.peers.get(s.ID).status.Identity.MaxLevel)
+		default:
+			target = job.OldestLevel
 		}
-		if !c.reachable(s.ID) {
-			return nil // nobody knows what it can read
-		}
-		target = min(target, c.peers.get(s.ID).status.Identity.MaxLevel)
 	}
+	target = max(target, job.OldestLevel)
 	if target <= level {
 		return nil
 	}
@@ -209,7 +207,7 @@ func (c *Cluster) raiseLevel(ctx context.Context, servers []raftnode.Server) err
 		Header: c.header(job.ActorSystem), Level: target, Defaults: c.cfg.LevelDefaults(level, target),
 	})
 	if err == nil {
-		c.log.Info("every member supports a higher feature level, which holds from now on; older builds cannot join any more", "from", level, "to", target)
+		c.log.Info("the feature level has risen; older builds cannot join any more", "from", level, "to", target)
 	}
 	return err
 }

@@ -23,7 +23,7 @@ type Identity struct {
 	Version      string `json:"version"`   // of its build, for people
 
 	// Start is random, and new at each start of the process. Term and LastEntry are what its disk held then.
-	Start     string `json:"start,omitempty"` // empty while the node starts, and with format 1 of the journal
+	Start     string `json:"start,omitempty"` // empty while the node starts
 	Term      uint64 `json:"term,omitempty"`
 	LastEntry uint64 `json:"last_entry,omitempty"`
 }
@@ -94,7 +94,7 @@ type Refusal struct {
 	Code Code `json:"code"`
 	// Message says what was refused, why, and what to do next, to the operator of either side.
 	Message string `json:"message"`
-	// Detail and Step are the parts of Message, if it has a next step. Older masters send neither.
+	// Detail and Step are the parts of Message, if it has a next step.
 	Detail string `json:"detail,omitzero"`
 	remedy.Step
 	// ByOther is true when the other side refused, false when this one did.

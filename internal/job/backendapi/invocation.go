@@ -101,7 +101,7 @@ type WorkerInfo struct {
 	Engine     string           `json:"engine"`
 	JobMemory  int64            `json:"job_memory_bytes,omitzero" doc:"how much memory a job may use; missing: it is not limited"`
 	LocalFiles bool             `json:"local_files" doc:"whether it sees the master's files"`
-	Protocol   int32            `json:"protocol,omitzero" doc:"2: it keeps the parameters of a rebuilt index, and heeds the oldest reader; 3: it heeds filter columns, too"`
+	Protocol   int32            `json:"protocol,omitzero" doc:"rises when workers learn something that jobs depend on"`
 	Jobs       []Progress       `json:"jobs"`
 }
 

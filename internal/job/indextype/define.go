@@ -17,25 +17,22 @@ type Definition struct {
 }
 
 // Define completes the index that Choose has returned for a request with the given properties.
-func Define(x Definition, m mutation.Kind, given map[string]string, c Column, s settings.Settings, level int32) (Definition, *refuse.Refusal) {
+func Define(x Definition, m mutation.Kind, given map[string]string, c Column, s settings.Settings) (Definition, *refuse.Refusal) {
 	d, _ := Find(string(x.Type))
 	named, _ := d.given(given, c, s) // Choose has read them
 	if x.Type == Inverted {
-		x.Properties = openTokenizer(x.Properties, named, m, level)
+		x.Properties = openTokenizer(x.Properties, named, m)
 	}
 	if x.Type == JSON && m == mutation.Create && named[jsonPath.Name] == "" {
 		return x, refuse.With(refuse.CodeInvalid, "a JSON index needs the key whose values it holds", "give it as --set path=KEY")
 	}
 	x.Extended = d.extends(named, c, s)
-	if x.Extended && level < 2 {
-		return x, refuse.AboveLevel("this index type, column type or parameter", 2, level)
-	}
 	return x, nil
 }
 
 // openTokenizer leaves the tokenizer and what goes with it to the worker, unless the request names one. It corrects named
 // to what the job then asks of the worker, and returns the job's properties.
-func openTokenizer(stored string, named map[string]string, m mutation.Kind, level int32) string {
+func openTokenizer(stored string, named map[string]string, m mutation.Kind) string {
 	if name := named[tokenizer.Name]; name != "" && name != AutoTokenizer {
 		return stored
 	}
@@ -44,15 +41,12 @@ func openTokenizer(stored string, named map[string]string, m mutation.Kind, leve
 		delete(named, stopWords.Name) // LanceDB's clients always send it, and it does not suit every tokenizer
 	}
 	delete(named, tokenizer.Name)
-	properties[tokenizer.Name] = tokenizer.Default
-	if level >= 2 {
-		maps.DeleteFunc(properties, func(name, _ string) bool {
-			return named[name] == "" && (name == tokenizer.Name || name == stemming.Name || name == stopWords.Name)
-		})
-		if m == mutation.Replace { // what that leaves out, it inherits
-			properties[tokenizer.Name] = AutoTokenizer
-			named[tokenizer.Name] = AutoTokenizer
-		}
+	maps.DeleteFunc(properties, func(name, _ string) bool {
+		return named[name] == "" && (name == tokenizer.Name || name == stemming.Name || name == stopWords.Name)
+	})
+	if m == mutation.Replace { // what that leaves out, it inherits
+		properties[tokenizer.Name] = AutoTokenizer
+		named[tokenizer.Name] = AutoTokenizer
 	}
 	text, _ := json.Marshal(properties) // strings always encode
 	return string(text)

@@ -35,7 +35,7 @@ type Goal struct {
 
 	Calls *Calls `cbor:"13,keyasint,omitzero" json:"calls,omitzero" level:"6" doc:"nobody has named the index, so it is built only if one of these calls uses it, and none gets worse"`
 
-	// Limits and ExactDistances come from the table's rule. They bind no dispatch, so older workers ignore them.
+	// Limits and ExactDistances come from the table's rule.
 	Limits         []int64 `cbor:"9,keyasint,omitzero" json:"limits,omitzero" level:"5" doc:"of the application's queries, other than 10; the recall must hold there, too"`
 	ExactDistances bool    `cbor:"10,keyasint,omitzero" json:"exact_distances,omitzero" level:"5" doc:"its queries need them, as for distance ranges, so the worker chooses no type that estimates distances"`
 
@@ -59,8 +59,8 @@ func (g Goal) IsZero() bool {
 // worker, and lets other backends build what they always did.
 func (g Goal) Binding() bool { return g.Recall != 0 || g.MaxSize != 0 || len(g.Filters) > 0 }
 
-// CheckGoal refuses a goal that is malformed, or that the job or the cluster cannot take.
-func CheckGoal(level int32, m mutation.Kind, g Goal) *refuse.Refusal {
+// CheckGoal refuses a goal that is malformed, or that the job cannot take.
+func CheckGoal(m mutation.Kind, g Goal) *refuse.Refusal {
 	switch {
 	case g.IsZero():
 		return nil
@@ -71,16 +71,7 @@ func CheckGoal(level int32, m mutation.Kind, g Goal) *refuse.Refusal {
 	case (g.NoWorse || g.Inherited) && m != mutation.Replace:
 		return refuse.Invalid("only a REPLACE has an old index to compare with")
 	}
-	if refusal := cmp.Or(g.checkLearned(m), g.CheckBounds()); refusal != nil {
-		return refusal
-	}
-	if len(g.Filters) > 0 && level < FilterLevel {
-		return refuse.AboveLevel("a filter column", FilterLevel, level)
-	}
-	if level < 2 {
-		return refuse.AboveLevel("a recall target or a size bound", 2, level)
-	}
-	return nil
+	return cmp.Or(g.checkLearned(m), g.CheckBounds())
 }
 
 // CheckBounds refuses a recall, a size, a filter column or a limit that is none. 0 stands for one that is not set.

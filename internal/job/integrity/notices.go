@@ -3,7 +3,6 @@ package integrity
 import (
 	"slices"
 
-	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
@@ -16,7 +15,7 @@ func (r *Report) Notices() reason.Notices {
 	case len(r.Remarks) > 0:
 		return r.Remarks.Notices()
 	}
-	return oldtext.Notes(r.Notes)
+	return reason.Uncoded(reason.Note, r.Notes)
 }
 
 // Says reports whether a notice has the code.
@@ -38,24 +37,12 @@ func (r *Report) WithLines() *Report {
 	return &lined
 }
 
-// AtLevel returns the report as a feature level stores it: with either remarks or notes. The report may be nil.
-func (r *Report) AtLevel(level int32) *Report {
-	if r == nil {
-		return nil
+// Stored returns the report as the journal keeps it: with either remarks or notes. The report may be nil.
+func (r *Report) Stored() *Report {
+	if r == nil || len(r.Remarks) == 0 {
+		return r
 	}
 	kept := *r
-	if level < KeyLevel {
-		kept.Key = nil
-	}
-	if level < LateLevel && r.Plan != nil {
-		kept.Plan = new(*r.Plan)
-		kept.Plan.LateDeletes = ""
-	}
-	if level < reason.PartsLevel {
-		kept.Remarks = nil
-	}
-	if len(kept.Remarks) > 0 {
-		kept.Notes = nil
-	}
+	kept.Notes = nil
 	return &kept
 }

@@ -59,16 +59,13 @@ func (list Notices) Lines(severity Severity) []string {
 	return lines
 }
 
-// OrTexts returns the notices of one severity. An older master sends only texts, which become notices without a code.
-func (list Notices) OrTexts(severity Severity, texts []string) Notices {
-	if len(list) > 0 {
-		return list.Of(severity)
-	}
-	var found Notices
+// Uncoded returns notices for a stored record that has only their texts.
+func Uncoded(severity Severity, texts []string) Notices {
+	var list Notices
 	for _, text := range texts {
-		found = append(found, Reason{Detail: text}.As(severity))
+		list = append(list, Reason{Detail: text}.As(severity))
 	}
-	return found
+	return list
 }
 
 // AllLines is [Notices.Lines] for a released list of warnings, some of which are only notes now.

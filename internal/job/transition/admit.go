@@ -219,8 +219,8 @@ func checkSpec(level int32, s settings.Settings, spec job.Spec) *refuse.Refusal 
 	if spec.MaxNumPartitions <= 0 || spec.MaxNumSubVectors <= 0 {
 		return refuse.Invalid("the bounds on partitions and sub-vectors must be positive")
 	}
-	if r := cmp.Or(mutation.CheckLevel(level, spec.Mutation), CheckOlderThan(level, s, spec), CheckEngine(spec),
-		indextype.CheckGoal(level, spec.Mutation, spec.Goal), job.CheckGoalFits(spec), checkQueries(spec),
+	if r := cmp.Or(mutation.CheckLevel(level, spec.Mutation), CheckOlderThan(leastRetention(level, s), spec), CheckEngine(spec),
+		indextype.CheckGoal(spec.Mutation, spec.Goal), checkGoalLevel(level, spec.Goal), job.CheckGoalFits(spec), checkQueries(spec),
 		spec.Integrity.Check(spec.Mutation), checkUndoes(spec)); r != nil {
 		return r
 	}
@@ -233,8 +233,8 @@ func checkSpec(level int32, s settings.Settings, spec job.Spec) *refuse.Refusal 
 	return nil
 }
 
-// CheckOlderThan refuses a cleanup of versions that are younger than LeastRetention, and its options in other jobs.
-func CheckOlderThan(level int32, s settings.Settings, spec job.Spec) *refuse.Refusal {
+// CheckOlderThan refuses a cleanup of versions that are younger than least, and its options in other jobs.
+func CheckOlderThan(least times.Duration, spec job.Spec) *refuse.Refusal {
 	if refusal := checkReclaim(spec); refusal != nil {
 		return refusal
 	}
@@ -247,8 +247,8 @@ func CheckOlderThan(level int32, s settings.Settings, spec job.Spec) *refuse.Ref
 		}
 		return nil
 	}
-	if least := job.LeastRetention(level, s); spec.OlderThan < least && !spec.Reclaim {
-		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("versions younger than %s are kept, and %s was asked for", least, spec.OlderThan), keepLonger(level))
+	if spec.OlderThan < least && !spec.Reclaim {
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("versions younger than %s are kept, and %s was asked for", least, spec.OlderThan), keepLonger)
 	}
 	return nil
 }
@@ -474,9 +474,22 @@ func checkUndoes(spec job.Spec) *refuse.Refusal {
 }
 
 // keepLonger is the next step when a retention is too short.
-func keepLonger(level int32) string {
+const keepLonger = "keep them for longer"
+
+// leastRetention is [job.LeastRetention] for a log entry. At feature level 1, it covered the longest possible job.
+func leastRetention(level int32, s settings.Settings) times.Duration {
 	if level < 2 {
-		return "keep them for longer, or upgrade every master: until then the limit is twice the setting dispatch.max_execute_deadline"
+		return times.Duration(2 * s.MaxExecuteDeadline)
 	}
-	return "keep them for longer"
+	return job.LeastRetention(s)
+}
+
+func checkGoalLevel(level int32, g indextype.Goal) *refuse.Refusal {
+	switch {
+	case len(g.Filters) > 0 && level < indextype.FilterLevel:
+		return refuse.AboveLevel("a filter column", indextype.FilterLevel, level)
+	case !g.IsZero() && level < 2:
+		return refuse.AboveLevel("a recall target or a size bound", 2, level)
+	}
+	return nil
 }

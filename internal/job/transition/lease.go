@@ -48,7 +48,7 @@ func takeLease(v job.View, p job.Position, c job.TakeLease) (job.Change, *refuse
 			continue
 		}
 		if why := book.LeasesAgainst(r).Why(); why.Code != "" {
-			stopped, _ := cancel(v, p, job.Stop(c.Header, r, why.Detail, cluster.Level)) // one that cannot be is awaited
+			stopped, _ := cancel(v, p, job.Stop(c.Header, r, why.Detail)) // one that cannot be is awaited
 			change.Jobs = append(change.Jobs, stopped.Jobs...)
 		}
 	}

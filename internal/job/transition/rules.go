@@ -166,9 +166,9 @@ func checkRules(v ruleView, c job.ChangeRules) (put []rule.Rule, _ *refuse.Refus
 		if refusal := checkRooted(v, r.Tables); refusal != nil {
 			return nil, refusal
 		}
-		if least := job.LeastRetention(v.Cluster().Level, v.Settings()); r.KeepVersions != 0 && r.KeepVersions < least {
+		if least := leastRetention(v.Cluster().Level, v.Settings()); r.KeepVersions != 0 && r.KeepVersions < least {
 			return nil, refuse.With(refuse.CodeInvalid, fmt.Sprintf("the rule for %+q keeps versions for %s; jobs may need those of the last %s", safetext.Clipped(r.Tables), r.KeepVersions, least),
-				keepLonger(v.Cluster().Level))
+				keepLonger)
 		}
 		if slices.Contains(c.Remove, r.Tables) || rule.Find(put, r.Tables) != nil {
 			return nil, refuse.Invalid("the rule for %+q is given twice", safetext.Clipped(r.Tables))

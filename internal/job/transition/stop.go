@@ -20,9 +20,7 @@ func PrepareRules(c job.ChangeRules, l *job.Live) (job.ChangeRules, []job.Forbid
 	}
 	rules := rulesAfter(l.Rules(), change.Rules)
 	book := job.Rulebook{Rules: rules, Catalogs: l.Catalogs(), Observed: l.Observed().After(change.Observed), ClosedHours: job.ClosedHours(rules, c.At.Time())}
-	if l.Cluster().Level >= job.MandateLevel {
-		c.ClosedHours = book.ClosedHours[:min(len(book.ClosedHours), maxClosedHours)]
-	}
+	c.ClosedHours = book.ClosedHours[:min(len(book.ClosedHours), maxClosedHours)]
 	return c, book.Forbidden(l), nil
 }
 
@@ -45,12 +43,11 @@ func stopForbidden(c *job.Change, v job.View, p job.Position, cause job.ChangeRu
 	}
 	book := job.Rulebook{Rules: rulesAfter(v.Rules(), c.Rules), Catalogs: v.Catalogs(), Observed: v.Observed().After(c.Observed), ClosedHours: cause.ClosedHours}
 	c.Answer.Forbidden = book.Forbidden(v)
-	level := v.Cluster().Level
-	if level < job.MandateLevel {
+	if v.Cluster().Level < job.MandateLevel {
 		return
 	}
 	for _, f := range c.Answer.Forbidden {
-		stopped, _ := cancel(v, p, job.Stop(cause.Header, v.Job(f.Job), f.Reason, level)) // one that cannot be is too late
+		stopped, _ := cancel(v, p, job.Stop(cause.Header, v.Job(f.Job), f.Reason)) // one that cannot be is too late
 		c.Jobs = append(c.Jobs, stopped.Jobs...)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -85,26 +84,6 @@ func (c Call) invalid() bool {
 	}
 	return !slices.Contains(Kinds, c.Kind) || unknownMetric(c.Metric) || len(c.Conditions) > MaxConditions || slices.ContainsFunc(c.Conditions, unknown) ||
 		c.Indexed < 0 || c.Count < c.Indexed || c.Count > maxCount || c.Limit < 0
-}
-
-// AtLevel returns the report without what the masters of a feature level do not know.
-func (r Report) AtLevel(level int32) Report {
-	if level < HistoryLevel {
-		r.History = History{}
-	}
-	if level >= indextype.UnfilteredLevel {
-		return r
-	}
-	r.Upserts = Upserts{}
-	r.Calls = slices.Clone(r.Calls)
-	for i := range r.Calls {
-		r.Calls[i].Limit = 0
-	}
-	r.Searches = slices.Clone(r.Searches)
-	for i := range r.Searches {
-		r.Searches[i].FilteredAt = 0
-	}
-	return r
 }
 
 // Until returns the report without times after the present one, as from a clock that is ahead. Those of upserts stay, since they

@@ -15,7 +15,7 @@ import (
 // HoldIfBehind journals a hold on deletions if a table has the mark of a job that this journal has lost. Each job that
 // changes the table replaces that mark, so it is read at the job's admission, and again before it acts.
 func (s *Service) HoldIfBehind(ctx context.Context, table job.Target) error {
-	if cluster := s.cluster(); cluster.Level < job.MarkLevel || cluster.Hold.Active() {
+	if s.cluster().Hold.Active() {
 		return nil
 	}
 	marks, err := s.tables.Marks(ctx, table)
@@ -58,7 +58,7 @@ func (s *Service) noteHold(ctx context.Context, p *plan) error {
 // isAsked reports whether the request itself says what may be deleted. The role maintain is always held to the stored rules.
 func (p *plan) isAsked() bool {
 	switch {
-	case p.level < job.MarkLevel, p.protection != nil:
+	case p.protection != nil:
 		return false
 	case p.sub.Origin.Rule != "":
 		return p.sub.Asked

@@ -54,7 +54,7 @@ func checkRequest(p *plan) error {
 		MaxNumPartitions: p.settings.MaxNumPartitions, MaxNumSubVectors: p.settings.MaxNumSubVectors,
 		ExecuteDeadline: deadline, Engine: sub.Engine,
 	}
-	if refusal := cmp.Or(p.takeOptions(), mutation.CheckLevel(p.level, sub.Mutation), transition.CheckEngine(p.spec)); refusal != nil {
+	if refusal := cmp.Or(p.takeOptions(), transition.CheckEngine(p.spec)); refusal != nil {
 		return refusal
 	}
 	if err := takeIntegrity(p); err != nil {
@@ -65,7 +65,7 @@ func checkRequest(p *plan) error {
 			return err
 		}
 	}
-	if refusal := transition.CheckOlderThan(p.level, p.settings, p.spec); refusal != nil {
+	if refusal := transition.CheckOlderThan(job.LeastRetention(p.settings), p.spec); refusal != nil {
 		return refusal
 	}
 	if sub.Mutation.Builds() {
@@ -77,22 +77,17 @@ func checkRequest(p *plan) error {
 	return nil
 }
 
-// takeOptions gives the job the request's options and origin, as far as the feature level has fields for what a rule says.
+// takeOptions gives the job the request's options and origin.
 func (p *plan) takeOptions() *refuse.Refusal {
 	if p.sub.Routine != (job.Routine{}) && p.sub.Origin.Rule == "" {
 		return invalid("leave it out", "only a rule's job has a routine")
 	}
 	p.spec.Options = p.sub.Options
 	p.spec.OldestReader = 0       // guardReaders decides
-	if !p.sub.Mutation.Upkeep() { // released clients may send these with a build or a drop
+	if !p.sub.Mutation.Upkeep() { // the API takes these with a build or a drop, too
 		p.spec.OlderThan, p.spec.FreshHandles = 0, false
 	}
-	if p.level >= 2 {
-		p.spec.Origin = p.sub.Origin
-	}
-	if p.level < job.RoutineLevel {
-		p.spec.Routine = job.Routine{}
-	}
+	p.spec.Origin = p.sub.Origin
 	return nil
 }
 

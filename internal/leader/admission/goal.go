@@ -18,18 +18,16 @@ import (
 // checkGoal makes the checks of a request's recall, size and filter columns that need no table.
 func checkGoal(p *plan) error {
 	goal := p.asked()
-	if refusal := indextype.CheckGoal(p.level, p.sub.Mutation, goal); refusal != nil {
+	if refusal := indextype.CheckGoal(p.sub.Mutation, goal); refusal != nil {
 		return refusal
 	}
 	if goal.Binding() && p.onlyOthers {
 		return refuse.New(refuse.CodeInvalid, "only lancemaster workers can meet a recall target, a size bound or a filter, and none is registered",
 			remedy.Run("ask without them, or start one with", remedy.Lancemaster("worker")))
 	}
-	if p.level >= 2 {
-		goal.NoWorse = p.sub.Mutation == mutation.Replace && p.sub.Actor == job.ActorSystem
-		goal.NoFilters = p.declinesFilters()
-		p.spec.Goal = goal
-	}
+	goal.NoWorse = p.sub.Mutation == mutation.Replace && p.sub.Actor == job.ActorSystem
+	goal.NoFilters = p.declinesFilters()
+	p.spec.Goal = goal
 	return nil
 }
 
@@ -45,12 +43,12 @@ func (p *plan) asked() indextype.Goal {
 // declinesFilters reports whether a person's request has an empty list of filter columns, where it would inherit some.
 func (p *plan) declinesFilters() bool {
 	inherits := p.sub.Mutation == mutation.Replace || p.sub.Mutation == mutation.Check
-	return inherits && p.level >= indextype.FilterLevel && p.sub.Actor != job.ActorSystem && p.sub.Filters != nil && len(p.sub.Filters) == 0
+	return inherits && p.sub.Actor != job.ActorSystem && p.sub.Filters != nil && len(p.sub.Filters) == 0
 }
 
 // leavesChoice reports whether the worker may choose the index, as far as the request and the cluster say.
 func (p *plan) leavesChoice() bool {
-	return p.level >= 2 && p.workers && indextype.LeavesChoice(p.sub.IndexType, p.sub.Properties)
+	return p.workers && indextype.LeavesChoice(p.sub.IndexType, p.sub.Properties)
 }
 
 // rebuildGoal completes the goal of a REPLACE. A person's is held to that of the old index, unless it says how to build it.
@@ -58,7 +56,7 @@ func (p *plan) leavesChoice() bool {
 func (s *Service) rebuildGoal(p *plan, d *lance.Dataset, old lance.Index, vectors bool) error {
 	// A target may change the type of a vector index. The type of another one says which queries it answers.
 	p.spec.Goal.Choose = p.leavesChoice() && p.asked().Binding() && (old.Vector() || vectors)
-	if p.level < 2 || p.onlyOthers {
+	if p.onlyOthers {
 		return nil
 	}
 	if p.sub.Actor == job.ActorSystem {
@@ -151,7 +149,7 @@ func defineType(p *plan, column indextype.Column) *refuse.Refusal {
 	if refusal != nil {
 		return refusal
 	}
-	if refusal := p.spec.Define(kind, properties, p.sub.Properties, column, p.settings, p.level); refusal != nil {
+	if refusal := p.spec.Define(kind, properties, p.sub.Properties, column, p.settings); refusal != nil {
 		return refusal
 	}
 	return job.CheckGoalFits(p.spec)

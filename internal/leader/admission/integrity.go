@@ -6,7 +6,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
-	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -87,7 +86,7 @@ func (s *Service) integritySnapshot(ctx context.Context, p *plan, d *lance.Datas
 	default:
 		p.snapshot.DatasetVersion, p.snapshot.Transaction = d.Version, d.Transaction
 	}
-	if p.sub.Mutation == mutation.Verify && p.level >= integrity.KeyLevel {
+	if p.sub.Mutation == mutation.Verify {
 		s.askForKey(p)
 	}
 	if p.sub.Mutation != mutation.Undo && !p.spec.Integrity.KeyOnly { // damage that only decoding found must not be overlooked

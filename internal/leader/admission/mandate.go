@@ -29,9 +29,7 @@ func (p *plan) takeMandate() *refuse.Refusal {
 		return refusal
 	}
 	m.Rule, m.AutoCleanup = inForce, p.autoCleanup
-	if p.level >= job.MandateLevel {
-		p.spec.Mandate = m
-	}
+	p.spec.Mandate = m
 	return nil
 }
 

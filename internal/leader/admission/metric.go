@@ -59,7 +59,7 @@ func (p *plan) noteMetric(d *lance.Dataset) {
 		metric := planner.MetricChoice{Metric: p.spec.Properties()[indextype.Metric], Source: p.sub.MetricSource}
 		p.notices = append(p.notices, planner.BuildChangesMetric(d, p.target.IndexName, p.spec.Column, metric)...)
 	}
-	if p.level >= indextype.MetricSourceLevel && !p.onlyOthers {
+	if !p.onlyOthers {
 		p.spec.MetricSource = p.sub.MetricSource
 	}
 }

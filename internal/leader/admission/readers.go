@@ -63,12 +63,8 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 		refusal.Message, refusal.Step = engine.Words(refusal.Message), refusal.Reworded(engine.Words)
 		return refusal
 	}
-	if !reader.Before(readers.CurrentLance) {
-		return nil
-	}
-	p.spec.OldestReader = reader
-	if p.level < 2 && !p.spec.NeedsProtocol() { // jobs that depend on it are refused until the level has risen
-		p.spec.OldestReader = 0
+	if reader.Before(readers.CurrentLance) {
+		p.spec.OldestReader = reader
 	}
 	return nil
 }
@@ -121,14 +117,14 @@ func checkFindings(p *plan, d *lance.Dataset, reader readers.LanceVersion) *refu
 // guardAutoCleanup protects clones and history from the table's own cleanup, which any commit can set off. Only the worker
 // knows which versions the job will commit, so it is told what the rule keeps.
 func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, d *lance.Dataset, rule *rule.Rule, lastWrite times.Millis) error {
-	if rule != nil && p.level >= 2 {
+	if rule != nil {
 		stored, err := s.state.TableRecord(p.target.TableKey())
 		if err != nil {
 			return err
 		}
 		p.spec.KeepSince = stored.KeepsSince(rule, times.Millis(s.now().UnixMilli()))
 	}
-	if p.level >= 2 && lastWrite != 0 && (rule == nil || !rule.FreshHandles) { // an open handle may be at that version
+	if lastWrite != 0 && (rule == nil || !rule.FreshHandles) { // an open handle may be at that version
 		p.spec.KeepSince = min(cmp.Or(p.spec.KeepSince, lastWrite), lastWrite)
 	}
 	if p.hold.Active() && !p.sub.Asked {
@@ -138,7 +134,7 @@ func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, d *lance.Datase
 	// Nobody can tag a version of a table that does not open. A repair that brings all of it back, and sets off no cleanup, leaves a
 	// clone as safe as it was before the damage.
 	restores := d == nil && p.spec.Mutation == mutation.Repair && p.spec.Integrity.Accept == integrity.Lossless
-	if refuse.Is(err, refuse.CodeInUse) && restores && p.level >= 2 {
+	if refuse.Is(err, refuse.CodeInUse) && restores {
 		p.spec.KeepSince = job.KeepAll
 		return nil
 	}
@@ -170,7 +166,7 @@ func (s *Service) recentWriters(ctx context.Context, p *plan, history inspect.Hi
 		return nil, err
 	}
 	recent := history.Recent(stored.SafetyFacts().Writers, s.now())
-	if p.sub.DryRun || p.level < 2 || stored.SafetyFacts().Remembers(recent) {
+	if p.sub.DryRun || stored.SafetyFacts().Remembers(recent) {
 		return recent, nil
 	}
 	_, err = s.journal.Propose(ctx, job.NoteTable{

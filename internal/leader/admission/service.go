@@ -54,9 +54,6 @@ type Clones interface {
 
 // Service admits index jobs. It keeps no state of its own but its metrics.
 type Service struct {
-	// Repeats, if set, is asked about a request id that the hash of its request does not lead to. It returns the job
-	// that the request repeats nevertheless, a refusal, or neither.
-	Repeats func(intake.Submission) (*job.Record, error)
 	// StoredWidth and JobMemory, if set, make estimates more exact; see estimate.Setting.
 	StoredWidth func(ctx context.Context, table job.Target, column string) float64
 	JobMemory   func(job.BackendID) int64
@@ -161,7 +158,7 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (intake.
 		p.hold = l.Cluster().Hold
 		backends := l.Backends()
 		p.workers = len(backends) == 0 || slices.ContainsFunc(backends, func(b *job.Backend) bool { return b.Worker })
-		p.onlyOthers, p.level = !p.workers, l.Cluster().Level
+		p.onlyOthers = !p.workers
 	})
 	if gate != nil && !sub.DryRun {
 		return intake.SubmissionOutcome{}, gate
@@ -181,9 +178,6 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (intake.
 	}
 	p.spec.Asked = p.spec.Destructive() && p.isAsked()
 	limits := s.limits(p)
-	if !p.onlyOthers {
-		limits = append(limits, p.spec.CheckProtocol(p.level))
-	}
 	if sub.DryRun {
 		out := p.dryRun(append(limits, gate), s.now())
 		out.Estimate = s.estimate(ctx, p)
@@ -223,11 +217,6 @@ func (s *Service) known(sub intake.Submission, hash job.Hash) (*job.Record, erro
 	if err != nil || rec != nil && rec.RequestHash == hash {
 		return rec, err
 	}
-	if s.Repeats != nil {
-		if repeated, err := s.Repeats(sub); repeated != nil || err != nil {
-			return repeated, err
-		}
-	}
 	if rec != nil {
 		return nil, transition.RequestConflict(rec)
 	}
@@ -246,7 +235,6 @@ type plan struct {
 	settings   settings.Settings
 	workers    bool // there are some, or the job waits for the first; they build more than every backend does
 	onlyOthers bool // backends are registered, and none is a worker
-	level      int32
 	hold       job.DeletionHold
 	target     job.Target
 	given      job.Target // the table as the caller has spelled it, if that is another locator

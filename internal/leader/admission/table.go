@@ -70,9 +70,7 @@ func (s *Service) locate(ctx context.Context, p *plan) error {
 		p.given = p.target
 	}
 	p.found = found
-	if p.target = found.Target; p.level < 2 {
-		p.target.Name = ""
-	}
+	p.target = found.Target
 	return nil
 }
 

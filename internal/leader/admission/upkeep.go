@@ -29,7 +29,7 @@ func checkUpkeep(p *plan) error {
 		return invalid("leave the table's version and what belongs to it out", "%s needs a table that the master can read", sub.Mutation)
 	}
 	if p.sub.Mutation == mutation.Cleanup && p.sub.OlderThan == 0 && !p.sub.Reclaim {
-		p.spec.OlderThan = max(times.Duration(keepVersions), job.LeastRetention(p.level, p.settings))
+		p.spec.OlderThan = max(times.Duration(keepVersions), job.LeastRetention(p.settings))
 	}
 	return nil
 }

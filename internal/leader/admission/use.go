@@ -22,9 +22,9 @@ func (s *Service) takeUse(p *plan, d *lance.Dataset) {
 		use := s.ruleOf(p).UseOf(p.spec.Column)
 		goal.Limits = indextype.OtherLimits(use.Limits)
 		goal.FilteredPercent = use.FilteredPercent
-		rescores := d != nil && p.level >= rule.LearnedLevel && d.Application().NeedsExactHits(p.spec.Column)
+		rescores := d != nil && d.Application().NeedsExactHits(p.spec.Column)
 		goal.ExactDistances = use.ExactDistances || rescores
-		if goal.Choose && len(goal.Filters) == 0 && p.level >= indextype.UnfilteredLevel {
+		if goal.Choose && len(goal.Filters) == 0 {
 			goal.Unfiltered = s.usageOf(p).Unfiltered(s.ruleOf(p), p.spec.Column, times.MillisOf(s.now()))
 		}
 	case p.isTried(d):
@@ -36,18 +36,18 @@ func (s *Service) takeUse(p *plan, d *lance.Dataset) {
 
 // isTried reports whether the job gives a column a scalar or full-text index for a rule: its first, or a BTREE for its BLOOMFILTER.
 func (p *plan) isTried(d *lance.Dataset) bool {
-	if p.sub.Origin.Rule == "" || p.level < indextype.TrialLevel {
+	if p.sub.Origin.Rule == "" {
 		return false
 	}
 	isStandIn := func(x lance.Index) bool { return x.Name == p.target.IndexName && x.Type == indextype.BloomFilter }
-	upgrades := p.level >= indextype.UnfilteredLevel && p.spec.IndexType.MatchesKeys() && d != nil && slices.ContainsFunc(d.Indexes, isStandIn)
+	upgrades := p.spec.IndexType.MatchesKeys() && d != nil && slices.ContainsFunc(d.Indexes, isStandIn)
 	return p.sub.Mutation == mutation.Create || p.sub.Mutation == mutation.Replace && upgrades
 }
 
 func (s *Service) takeCalls(p *plan) {
 	goal := &p.spec.Goal
 	goal.Calls = s.ruleOf(p).CallsFor(p.spec.Column, p.spec.IndexType)
-	if goal.Calls == nil || p.level < indextype.UnfilteredLevel {
+	if goal.Calls == nil {
 		return
 	}
 	seen := s.usageOf(p).Value()
@@ -69,7 +69,7 @@ func (s *Service) usageOf(p *plan) (seen *usage.Table) {
 // guardKeys is for the indexes that nobody has named. mayLoseRows says that the application's Lance is too old to upsert
 // through one, or is not known.
 func (s *Service) guardKeys(p *plan, mayLoseRows bool) error {
-	if !mayLoseRows || p.level < job.KeyGuardLevel || p.sub.Origin.Rule == "" {
+	if !mayLoseRows || p.sub.Origin.Rule == "" {
 		return nil
 	}
 	if p.sub.Mutation != mutation.Check {

@@ -17,7 +17,7 @@ type result string
 
 const (
 	resultOK          result = "ok"
-	resultRefused     result = "refused"       // a status other than OK
+	resultRefused     result = "refused"       // a status other than OK, or a worker that is too old
 	resultNoStartTime result = "no_start_time" // OK, but not which process answered
 	resultTimeout     result = "timeout"
 	resultError       result = "error" // no complete answer
@@ -32,13 +32,17 @@ func judge(reply backendapi.HeartbeatReply, err error) result {
 		return resultTimeout
 	case err != nil:
 		return resultError
-	case reply.Status != 0:
+	case reply.Status != 0, isTooOld(reply):
 		return resultRefused
 	case reply.ProcessEpoch <= 0 || reply.RemoteAddr == "":
 		return resultNoStartTime
 	default:
 		return resultOK
 	}
+}
+
+func isTooOld(reply backendapi.HeartbeatReply) bool {
+	return reply.Worker != nil && reply.Worker.Protocol < job.OldestProtocol
 }
 
 type metrics struct{ heartbeats *prometheus.CounterVec }

@@ -339,6 +339,8 @@ func failure(reply backendapi.HeartbeatReply, err error, r result) string {
 	switch {
 	case err != nil:
 		return safetext.SanitizeMessage(err.Error())
+	case isTooOld(reply):
+		return "the worker is older than release 0.8.0, and gets no jobs; upgrade it"
 	case r == resultNoStartTime:
 		return "the answer does not say when the backend's process started (be_start_time)"
 	default:

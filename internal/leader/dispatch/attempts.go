@@ -76,7 +76,7 @@ func (r *run) sweepHopeless(s *state) time.Time {
 			last := rec.Attempts[len(rec.Attempts)-1]
 			due = append(due, proposal{rec, "no worker has enough memory for a job", job.Complete{
 				Header: r.header(), Identity: rec.Identity(), Code: job.CodeResourceRejected, Proof: job.ProofNone,
-				Message: message(last.Message), Parts: last.Parts, Why: r.storable(reason.OutOfMemory),
+				Message: message(last.Message), Parts: last.Parts, Why: reason.OutOfMemory,
 			}})
 		}
 	}

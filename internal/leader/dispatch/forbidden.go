@@ -7,18 +7,17 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-// A change of rules stops its jobs itself. This file is for the rest: hours that end, a catalog that renames tables, and
-// changes below job.MandateLevel.
+// A change of rules stops its jobs itself. This file is for the rest: hours that end, and a catalog that renames tables.
 
-func (r *run) rulebook() (book job.Rulebook, level int32) {
+func (r *run) rulebook() (book job.Rulebook) {
 	now := r.header().At.Time()
-	r.d.cfg.Reader.Read(func(l *job.Live) { book, level = job.RulebookAt(l, now), l.Cluster().Level })
-	return book, level
+	r.d.cfg.Reader.Read(func(l *job.Live) { book = job.RulebookAt(l, now) })
+	return book
 }
 
 // sweepForbidden stops the jobs that the rules do not permit. It judges a record only once under the same rules.
 func (r *run) sweepForbidden(s *state) time.Time {
-	book, level := r.rulebook()
+	book := r.rulebook()
 	judged := r.permitted
 	if !book.Same(r.judgedBy) {
 		judged = nil
@@ -32,7 +31,7 @@ func (r *run) sweepForbidden(s *state) time.Time {
 		}
 		r.permitted[rec] = why == ""
 		if why != "" {
-			due = append(due, proposal{rec, "a job was stopped, as the rules no longer permit it", job.Stop(r.header(), rec, why, level)})
+			due = append(due, proposal{rec, "a job was stopped, as the rules no longer permit it", job.Stop(r.header(), rec, why)})
 		}
 	}
 	return r.proposeAll(due, slog.LevelInfo)
@@ -43,6 +42,5 @@ func (a *attempt) forbidden() string {
 	if !a.rec.Stoppable() {
 		return ""
 	}
-	book, _ := a.run.rulebook()
-	return book.Forbids(a.rec)
+	return a.run.rulebook().Forbids(a.rec)
 }

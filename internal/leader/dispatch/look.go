@@ -13,7 +13,6 @@ import (
 // state is what one round looks at. The records are immutable; all lists but waiting are in ascending order of their ids.
 type state struct {
 	settings   settings.Settings
-	level      int32
 	leased     job.Rulebook // has only the holds on tables
 	open       []*job.Record
 	waiting    []*job.Record // to be sent, in this order
@@ -33,7 +32,6 @@ func (r *run) look() *state {
 	s := &state{catalogs: make(map[string]*catalog.Catalog)}
 	r.d.cfg.Reader.Read(func(live *job.Live) {
 		s.settings, s.backends, s.open = live.Settings(), live.Backends(), live.Jobs()
-		s.level = live.Cluster().Level
 		if leases := live.Cluster().Leases; len(leases) > 0 {
 			s.leased = job.Rulebook{Catalogs: live.Catalogs(), Leases: leases}
 		}

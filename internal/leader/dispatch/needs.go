@@ -7,7 +7,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -19,14 +18,6 @@ type needs struct {
 	short    bool
 	local    bool // the table is in the master's file system
 	worker   bool // only a lancemaster worker will do
-	protocol bool // job.GoalProtocol
-	goal     bool // somebody has set a recall target or a size bound
-	filters  bool // job.FilterProtocol
-	erases   bool // job.ErasureProtocol
-	tries    bool // job.TrialProtocol
-	keys     bool // job.KeyGuardProtocol
-	keepsAll bool // job.KeepAllProtocol
-	finishes bool // job.RecheckProtocol
 	writes   bool
 	nullable bool
 	memory   int64          // that was too little
@@ -47,15 +38,8 @@ func needsOf(rec *job.Record) needs {
 	if rec.Settling != "" {
 		return n
 	}
-	n.memory, n.protocol = rec.Memory, spec.NeedsProtocol()
-	n.tries = spec.Goal.Calls != nil && spec.Goal.Calls.Text // untried, such an index could change scores
-	n.goal = spec.Goal.Binding()
-	n.filters = len(spec.Goal.Filters) > 0
-	n.erases = spec.Erase
-	n.keys = spec.GuardsKeys
-	n.keepsAll = spec.Mutation == mutation.Repair && spec.KeepSince == job.KeepAll // a clone may depend on it
-	n.finishes = spec.Step == job.StepFiles
-	n.worker = n.worker || n.goal || spec.Extended || n.keys
+	n.memory = rec.Memory
+	n.worker = n.worker || spec.Goal.Binding() || spec.Extended || spec.GuardsKeys
 	if spec.Mutation.Builds() {
 		n.index, n.engine = spec.IndexType, spec.Engine
 	}
@@ -65,15 +49,6 @@ func needsOf(rec *job.Record) needs {
 // TooSmall reports whether the job has already failed with as much memory as a worker has.
 func TooSmall(w *backendapi.WorkerInfo, rec *job.Record) bool {
 	return w != nil && rec.Settling == "" && atMost(w, rec.Memory)
-}
-
-func asksForPermits(w *backendapi.WorkerInfo, rec *job.Record, level int32) bool {
-	needs := rec.NeedsPermits() || level >= lease.Level && rec.WaitsForLeases()
-	return needs && w != nil && w.Protocol >= job.PermitProtocol
-}
-
-func rechecksClones(w *backendapi.WorkerInfo, level int32) bool {
-	return level >= job.RecheckLevel && w != nil && w.Protocol >= job.RecheckProtocol
 }
 
 func atMost(w *backendapi.WorkerInfo, memory int64) bool {
@@ -104,34 +79,10 @@ func (n *needs) unmet(w *backendapi.WorkerInfo, nullable, alone bool) string {
 		return "only cleans up"
 	case n.mutation != "" && !slices.Contains(w.Mutations, n.mutation):
 		return "is too old to do " + n.mutation
-	case n.unmetProtocol(w.Protocol) != "":
-		return n.unmetProtocol(w.Protocol)
 	case n.engine != "" && !w.Runs(n.engine):
 		return "does not build with " + n.engine
 	case n.index != "" && !slices.Contains(w.IndexTypes, n.index):
 		return "builds no " + string(n.index)
-	}
-	return ""
-}
-
-func (n *needs) unmetProtocol(protocol int32) string {
-	switch {
-	case n.keys && protocol < job.KeyGuardProtocol:
-		return "is too old to keep a BTREE off the key of upserts; upgrade it"
-	case n.keepsAll && protocol < job.KeepAllProtocol:
-		return "is too old to keep all versions from the table's own cleanup; upgrade it"
-	case n.finishes && protocol < job.RecheckProtocol:
-		return "is too old to delete the files of retired versions; upgrade it"
-	case n.tries && protocol < job.TrialProtocol:
-		return "is too old to try an index on text searches; upgrade it"
-	case n.erases && protocol < job.ErasureProtocol:
-		return "is too old to erase; upgrade it"
-	case n.filters && protocol < job.FilterProtocol:
-		return "is too old to measure recall under filters; upgrade it"
-	case n.goal && protocol < job.GoalProtocol:
-		return "is too old to meet a recall target or a size bound; upgrade it"
-	case n.protocol && protocol < job.GoalProtocol:
-		return "is too old to keep the parameters and formats of this table's indexes; upgrade it"
 	}
 	return ""
 }
@@ -141,23 +92,12 @@ func (n *needs) beyondCleanup(w *backendapi.WorkerInfo) bool {
 	return n.mutation == "" && slices.Equal(w.Mutations, []string{mutation.Cleanup.String()})
 }
 
-// oldestSafeLance is the oldest Lance with which a release's workers were measured to write safely. It does not move with
-// the pin: masters are upgraded first, and the workers of earlier releases must keep writing.
-var oldestSafeLance = readers.Lance(15, 0)
-
-// mayWrite reports whether a worker has a pylance whose jobs were measured. One that has not the pylance of its own release
-// offers only checks, but the first workers offer everything with any pylance.
+// mayWrite reports whether a worker offers more than checks. One without the pylance of its own release does not.
 func mayWrite(w *backendapi.WorkerInfo) bool {
-	var major int32
-	if _, err := fmt.Sscanf(w.Engine, "pylance %d", &major); err != nil {
-		return true
-	}
-	onlyChecks := len(w.Mutations) > 0 && !slices.ContainsFunc(w.Mutations, func(name string) bool {
+	return len(w.Mutations) == 0 || slices.ContainsFunc(w.Mutations, func(name string) bool {
 		kind, _ := mutation.Parse(name)
 		return !kind.Def().ReadOnly
 	})
-	oldest := min(oldestSafeLance, readers.CurrentLance) // `make qualify` may pin an older one
-	return !onlyChecks && readers.Lance(major+1, 0) > oldest
 }
 
 // unmetPlain is unmet for a backend that is no lancemaster worker.

@@ -95,7 +95,7 @@ func (r *run) consider(
 		return nil, reason, time.Time{}
 	}
 	res := &reservation{job: rec.ID, backend: to.backend.ID, short: rec.Short(), token: !to.backend.Worker}
-	recheck := rechecksClones(to.worker, s.level)
+	recheck := to.worker != nil // only our workers ask for clones again before they delete
 	if prepares || st.prep.tooOldFor(recheck) {
 		res.until = now.Add(prepareReserve)
 		r.reservations[rec.ID] = res
@@ -111,7 +111,7 @@ func (r *run) consider(
 	st.prep = nil
 	if to.backend.Worker {
 		a.slots = int32(to.limits.Total()) //nolint:gosec // as the worker told it
-		a.asks = asksForPermits(to.worker, rec, s.level)
+		a.asks = to.worker != nil && (rec.NeedsPermits() || rec.WaitsForLeases())
 	}
 	return a,
 		hold{HoldSending, "it is being sent"}, time.Time{}

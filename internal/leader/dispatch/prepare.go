@@ -216,7 +216,7 @@ func (a *attempt) others() backendapi.Others {
 	mandate := a.rec.Spec.Mandate
 	others := backendapi.Others{Unattended: true, DefaultRetention: m == mutation.Cleanup && !a.rec.Spec.Erase && mandate != nil && mandate.Rule.DefaultRetention()}
 	if lastHeld := a.run.d.cfg.LastHeld; lastHeld != nil {
-		book, _ := a.run.rulebook()
+		book := a.run.rulebook()
 		span := lastHeld(job.PlacesOf(book.Catalogs, a.rec.Target.Locator, a.rec.Target.Name)...)
 		others.Held = [2]int64{int64(span[0]), int64(span[1])}
 	}

@@ -125,7 +125,7 @@ func (r *run) conclusionCommand(rec *job.Record, e *send, c *conclusion) (job.Co
 		return job.Complete{
 			Header: r.header(), Identity: e.identity, Code: job.CodeResourceRejected,
 			Message: c.message, Proof: job.ProofNone, NotEnqueued: true, MayRetry: rec.Dispatch.Settles,
-			Parts: r.storableParts(reason.Parts{Detail: c.cause}, c.message),
+			Parts: reason.Parts{Detail: c.cause}.Beside(c.message),
 		}, true
 	case rec.State == job.StateRunning:
 		return job.Complete{
@@ -167,7 +167,7 @@ func notEnqueued(format string, args ...any) *conclusion {
 	return &conclusion{notEnqueued: true, message: message(notStarted + cause), cause: cause}
 }
 
-// notStarted begins the message of a job that no backend has accepted. Programs of the first release look for it.
+// notStarted begins the message of a job that no backend has accepted.
 const notStarted = "nothing was sent or nothing was accepted; safe to resubmit: "
 
 func untrusted(format string, args ...any) *conclusion {

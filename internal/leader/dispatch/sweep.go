@@ -53,7 +53,7 @@ func (r *run) expiry(rec *job.Record) job.Complete {
 	c := job.Complete{
 		Header: r.header(), Identity: rec.Identity(), Code: job.CodeNoTrustedResult, Proof: job.ProofNone,
 		Message: fmt.Sprintf("the execute deadline of %s passed without a report", took), MayRetry: rec.Dispatch.Settle,
-		Why: r.storable(reason.DeadlineExceeded),
+		Why: reason.DeadlineExceeded,
 	}
 	if rec.Waiting() && rec.AwaitsStore() {
 		c.Code, c.Outcome = job.OutcomeUnreachable.Code(), job.OutcomeUnreachable
@@ -63,19 +63,9 @@ func (r *run) expiry(rec *job.Record) job.Complete {
 			Action: "submit the job again once it is back",
 		}.Bounded(message)
 		c.Message = parts.Line()
-		c.Parts = r.storableParts(parts, c.Message)
+		c.Parts = parts.Beside(c.Message)
 	}
 	return c
-}
-
-// storable returns a code, or nothing while some master could not read it.
-func (r *run) storable(code reason.Code) (stored reason.Code) {
-	r.d.cfg.Reader.Read(func(l *job.Live) {
-		if l.Cluster().Level >= reason.Level {
-			stored = code
-		}
-	})
-	return stored
 }
 
 // ownerConcludes reports whether the send's owner will say how it ended. It closes the latch. The owner will if the
@@ -193,14 +183,4 @@ func hostOf(address string) string {
 		return host
 	}
 	return address
-}
-
-// storableParts returns the parts to store beside a message, or nil while some master could not read them.
-func (r *run) storableParts(parts reason.Parts, line string) (stored *reason.Parts) {
-	r.d.cfg.Reader.Read(func(l *job.Live) {
-		if l.Cluster().Level >= reason.PartsLevel {
-			stored = parts.Beside(line)
-		}
-	})
-	return stored
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func (p *planner) retention() times.Duration {
-	return max(p.Rule.Keeps(), job.LeastRetention(job.CurrentLevel, p.Settings))
+	return max(p.Rule.Keeps(), job.LeastRetention(p.Settings))
 }
 
 // keeper names what has set the retention.

@@ -89,7 +89,7 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 		if t.Failed.Code != "" {
 			return
 		}
-		if !urgent[0].isIn(inBlocked | inLockOut) {
+		if !urgent[0].isFrom(fromBlocker, fromLockOut) {
 			undone = slices.IndexFunc(t.Outlook.Tasks, func(c planner.Task) bool { return c.State.NeedsPerson() })
 		}
 	case p.NotSubmitted:

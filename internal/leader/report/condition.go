@@ -107,7 +107,7 @@ const (
 // attention is 0 for a table that needs no person, or only for its recall.
 func (list Findings) attention() int {
 	for _, f := range list.AtLeast(SeverityAttention) {
-		if f.isIn(inError) {
+		if f.origin == fromPoll {
 			return unreadable
 		}
 		if !f.onlyRecall {

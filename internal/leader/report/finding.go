@@ -49,10 +49,38 @@ type Finding struct {
 	Refused bool         `json:"refused,omitzero" doc:"it is about work that the rule asks for, and that is not done"`
 	Job     job.ID       `json:"job_id,omitzero" doc:"the job that has failed, or has left its work unfinished"`
 
-	keys       releasedKeys
-	repeats    bool    // an earlier finding says the same, so only the released keys have this one
+	origin     origin
+	repeats    bool    // an earlier finding says the same, so the list of a table leaves this one out
 	onlyRecall bool    // searches work, but find too little
 	degree     float64 // orders the tables that have the same code
+}
+
+// origin says what kind of evidence a finding rests on.
+type origin int
+
+const (
+	fromPoll      origin = iota + 1 // the last poll has failed
+	fromBlocker                     // damage or a newer Lance stops most work
+	fromLoss                        // files are missing
+	fromErasure                     // an erasure has missed its deadline
+	fromProblem                     // a problem of the table's health
+	fromLockOut                     // a problem that keeps the application from opening or writing the table
+	fromRefusal                     // a task is refused
+	fromJournal                     // an earlier leader has found it
+	fromLag                         // an index lags
+	fromRetention                   // versions expire, though nobody has chosen for how long they are kept
+	fromWarning                     // a warning of the planner
+	fromNote                        // what others have done, and what an undo keeps from being done again
+)
+
+func (f Finding) isFrom(origins ...origin) bool { return slices.Contains(origins, f.origin) }
+
+// isTrouble reports whether alerts are about the finding. A low recall counts also while it is being cured.
+func (f Finding) isTrouble() bool {
+	if f.isFrom(fromProblem, fromLockOut) {
+		return f.Severity == SeverityAttention || f.onlyRecall
+	}
+	return f.isFrom(fromPoll, fromBlocker, fromErasure, fromRefusal, fromJournal, fromLag)
 }
 
 // TableFinding is a finding in a list about several tables.

@@ -22,20 +22,20 @@ import (
 func (t *Table) findings(d Details, now time.Time) Findings {
 	o := &t.Outlook
 	c := collector{table: t}
-	c.add(Finding{Severity: SeverityAttention, Reason: t.Failed, SeenAt: t.FailedAt, keys: inError | inTroubles})
-	c.add(Finding{Severity: SeverityAttention, Reason: o.Blocked, keys: inBlocked | inTroubles})
+	c.add(Finding{Severity: SeverityAttention, Reason: t.Failed, SeenAt: t.FailedAt, origin: fromPoll})
+	c.add(Finding{Severity: SeverityAttention, Reason: o.Blocked, origin: fromBlocker})
 	c.addLoss(d.Loss)
-	c.add(Finding{Severity: SeverityAttention, Reason: o.Erasure.Missed(now), keys: inProblems | inTroubles, degree: now.Sub(o.Erasure.At).Seconds()})
+	c.add(Finding{Severity: SeverityAttention, Reason: o.Erasure.Missed(now), origin: fromErasure, degree: now.Sub(o.Erasure.At).Seconds()})
 	c.addProblems(health.Problem.NeedsPerson, now)
 	c.addRefusals()
 	c.addProblems(func(p health.Problem) bool { return !p.NeedsPerson() }, now)
 	c.addRemembered()
 	c.addLag(now)
 	if o.UnchosenRetention != 0 && t.Rule != nil {
-		c.add(Finding{Severity: SeverityWarning, Reason: hint.VersionsExpire(t.Rule, o.UnchosenRetention)})
+		c.add(Finding{Severity: SeverityWarning, Reason: hint.VersionsExpire(t.Rule, o.UnchosenRetention), origin: fromRetention})
 	}
 	for _, warning := range o.Warnings {
-		c.addRemark(warning.Reason, inWarnings)
+		c.addRemark(warning.Reason, fromWarning)
 	}
 	c.addNotes(d, now)
 	c.list.sort()
@@ -58,8 +58,8 @@ func (c *collector) add(f Finding) {
 }
 
 // addRemark adds a warning, or a note if there is no next step.
-func (c *collector) addRemark(why reason.Reason, keys releasedKeys) {
-	f := Finding{Severity: SeverityWarning, Reason: why, keys: keys}
+func (c *collector) addRemark(why reason.Reason, from origin) {
+	f := Finding{Severity: SeverityWarning, Reason: why, origin: from}
 	if why.Next == "" && why.Code != reason.TableSkipped { // that one explains why nothing is done
 		f.Severity = SeverityNote
 	}
@@ -68,7 +68,7 @@ func (c *collector) addRemark(why reason.Reason, keys releasedKeys) {
 
 func (c *collector) addLoss(loss reason.Reason) {
 	blocked := c.table.Outlook.Blocked
-	f := Finding{Severity: SeverityWarning, Reason: loss, keys: inProblems}
+	f := Finding{Severity: SeverityWarning, Reason: loss, origin: fromLoss}
 	if blocked.Code != "" {
 		f.Severity = SeverityAttention
 		f.repeats = loss.Detail == blocked.Detail
@@ -85,12 +85,12 @@ func (c *collector) addProblems(which func(health.Problem) bool, now time.Time) 
 }
 
 func (t *Table) findingOf(p health.Problem, now time.Time) Finding {
-	f := Finding{Severity: SeverityRoutine, Reason: p.Then(t.advice(p)), SeenAt: t.lastEvidence(p), keys: inProblems}
+	f := Finding{Severity: SeverityRoutine, Reason: p.Then(t.advice(p)), SeenAt: t.lastEvidence(p), origin: fromProblem}
 	if t.unplanned(p) {
 		f.Severity = SeverityDegraded
 	}
 	if p.Cure == health.Repair {
-		f.keys |= inLockOut
+		f.origin = fromLockOut
 	}
 	if p.Code == reason.SearchesScan {
 		f.Detail += planner.LastSeen(f.SeenAt)
@@ -98,12 +98,10 @@ func (t *Table) findingOf(p health.Problem, now time.Time) Finding {
 	switch {
 	case p.NeedsPerson(), p.Code == reason.IndexWrong:
 		f.Severity = SeverityAttention
-		f.keys |= inTroubles
 	case p.Code == reason.RecallLow, p.Code == reason.RecallPoor:
 		recall, _ := planner.QualityOf(t.Outlook.Quality, p.Index).Recall()
 		f.degree = -recall
 		f.onlyRecall = true
-		f.keys |= inTroubles
 		if !t.due(now) { // else the work may cure it
 			f.Severity = SeverityAttention
 		}
@@ -161,7 +159,7 @@ func (c *collector) addRefusals() {
 		}
 	}
 	for _, task := range joined {
-		f := Finding{Severity: SeverityDegraded, Reason: task.Refusal(), SeenAt: task.TriedAt, Refused: true, keys: inTroubles}
+		f := Finding{Severity: SeverityDegraded, Reason: task.Refusal(), SeenAt: task.TriedAt, Refused: true, origin: fromRefusal}
 		if task.State.NeedsPerson() {
 			f.Severity = SeverityAttention
 		}
@@ -178,7 +176,7 @@ func sameCause(a, b planner.Task) bool {
 // addRemembered adds what an earlier leader has found. Whether work is due against a low recall is not known.
 func (c *collector) addRemembered() {
 	for _, code := range c.table.Remembered {
-		f := Finding{Severity: SeverityAttention, Reason: code.With(""), keys: inTroubles}
+		f := Finding{Severity: SeverityAttention, Reason: code.With(""), origin: fromJournal}
 		if code == reason.RecallLow || code == reason.RecallPoor {
 			f.Severity = SeverityRoutine
 			f.onlyRecall = true
@@ -199,18 +197,18 @@ func (c *collector) addLag(now time.Time) {
 			break
 		}
 	}
-	c.add(Finding{Severity: SeverityBehind, Reason: late, keys: inTroubles, degree: t.Overdue(now).Seconds()})
+	c.add(Finding{Severity: SeverityBehind, Reason: late, origin: fromLag, degree: t.Overdue(now).Seconds()})
 }
 
 func (c *collector) addNotes(d Details, now time.Time) {
 	t := c.table
 	if t.Outlook.NewerWriter != 0 {
-		c.addRemark(newerWriter(t.Outlook.NewerWriter), inNotes)
+		c.addRemark(newerWriter(t.Outlook.NewerWriter), fromNote)
 	}
 	if t.Rule != nil && d.Status != nil {
 		for _, h := range d.Status.Holds {
 			if !t.explains(h) {
-				c.addRemark(reason.JobUndone.With(planner.UndoText(h)).Then(remedy.Step{}), inNotes)
+				c.addRemark(reason.JobUndone.With(planner.UndoText(h)).Then(remedy.Step{}), fromNote)
 			}
 		}
 	}
@@ -218,11 +216,11 @@ func (c *collector) addNotes(d Details, now time.Time) {
 		for _, what := range slices.Sorted(maps.Keys(d.Others)) {
 			ago := times.FormatDuration(now.Sub(d.Others[what]).Truncate(time.Minute))
 			why := reason.OtherProgram.Withf("somebody else %s, last seen %s ago", what, ago)
-			c.add(Finding{Severity: SeverityNote, Reason: why, SeenAt: times.MillisOf(d.Others[what]), keys: inNotes})
+			c.add(Finding{Severity: SeverityNote, Reason: why, SeenAt: times.MillisOf(d.Others[what]), origin: fromNote})
 		}
 	}
 	for _, why := range d.Notes {
-		c.addRemark(why, inNotes)
+		c.addRemark(why, fromNote)
 	}
 }
 

@@ -19,13 +19,14 @@ import (
 
 // TableHealth is how a table is, and what will be done for it.
 type TableHealth struct {
-	Name      string        `json:"table"`
-	Locator   string        `json:"locator"`
-	Rule      string        `json:"rule,omitzero" doc:"the pattern of the rule that counts; missing: there is none, and nothing is done by itself"`
-	Health    health.Report `json:"health"`
-	Condition Condition     `json:"condition" enum:"attention,behind,degraded,due,healthy,no_rule"`
-	Findings  Findings      `json:"findings,omitzero" doc:"all that is wrong with it or worth knowing, the worst first"`
-	Released
+	Name       string        `json:"table"`
+	Locator    string        `json:"locator"`
+	Rule       string        `json:"rule,omitzero" doc:"the pattern of the rule that counts; missing: there is none, and nothing is done by itself"`
+	Health     health.Report `json:"health"`
+	Condition  Condition     `json:"condition" enum:"attention,behind,degraded,due,healthy,no_rule"`
+	Findings   Findings      `json:"findings,omitzero" doc:"all that is wrong with it or worth knowing, the worst first"`
+	BlockedWhy reason.Reason `json:"blocked_why,omitzero" doc:"blocked, with its code"`
+	ByKey
 
 	Quality      []planner.IndexQuality  `json:"quality,omitzero" doc:"of the indexes that have a measurement or a target"`
 	Behind       map[string]times.Millis `json:"behind,omitzero" doc:"indexes that miss rows, and since when"`
@@ -116,7 +117,8 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 	o := &t.Outlook
 	all := t.findings(d, now)
 	v := TableHealth{
-		Name: t.Name, Locator: t.Locator, Health: o.Report, Condition: t.condition(all, now), Released: t.released(all),
+		Name: t.Name, Locator: t.Locator, Health: o.Report, Condition: t.condition(all, now),
+		BlockedWhy: o.Blocked.For(t.Name), ByKey: t.byKey(all),
 		Next: append([]planner.Task{}, o.Tasks...), Halted: d.Halted.Line(), HaltedWhy: d.Halted,
 		Quality: o.Quality, OldestReader: o.OldestReader, LookedAt: times.MillisOf(t.Polled), LookAt: times.MillisOf(d.NextPoll),
 		Application: o.Application.Name, Engine: o.Engine, FreshHandles: o.Application.FreshHandles(),

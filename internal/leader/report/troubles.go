@@ -57,17 +57,17 @@ func ReasonOf(err error) reason.Reason {
 // Troubles returns those of the table, the worst first.
 func (t *Table) Troubles(now time.Time) []Trouble { return t.troubles(t.findings(Details{}, now)) }
 
-// troubles has the worst finding of each code that alerts are about. A low recall counts also while it is being cured.
+// troubles has the worst finding of each code that alerts are about.
 func (t *Table) troubles(all Findings) (list []Trouble) {
 	for _, f := range all {
-		if !f.isIn(inTroubles) || slices.ContainsFunc(list, func(earlier Trouble) bool { return earlier.Code == f.Code }) {
+		if !f.isTrouble() || slices.ContainsFunc(list, func(earlier Trouble) bool { return earlier.Code == f.Code }) {
 			continue
 		}
 		trouble := Trouble{Table: t.Name, Condition: Condition(f.Severity), Reason: f.Reason, degree: f.degree}
 		if f.onlyRecall {
 			trouble.Condition = Attention
 		}
-		if f.isIn(inProblems) {
+		if f.isFrom(fromErasure, fromProblem, fromLockOut) {
 			trouble.Step = f.Step.Or(f.Code.With("").For(t.Name).Step)
 		}
 		trouble.Remembered = t.Polled.IsZero() && f.Code != t.Failed.Code

@@ -17,7 +17,6 @@ var floors = [][]string{
 	{"api"},         // who may call, TLS, the client
 	{"worker"},      // runs jobs
 	{"web"},         // the pages for browsers
-	{"compat"},      // the data and the programs of the first release
 	{"cli", "app", "config", "metrics"},
 	{"test"}, // clusters, oracles and faults; imported by tests alone
 }

@@ -94,7 +94,9 @@ func about(cfg Config) backend.TBackendInfo {
 	if cfg.Slots == 0 {
 		return info
 	}
-	info.Slots, info.ShortSlots, info.Protocol = &cfg.Slots, &cfg.ShortSlots, new(int32(job.ErasureProtocol)) // it asks for no permits
+	info.Slots = &cfg.Slots
+	info.ShortSlots = &cfg.ShortSlots
+	info.Protocol = new(int32(job.WorkerProtocol))
 	info.Engine, info.LocalFiles, info.JobMemoryBytes = new("simulated"), new(true), new(int64(1<<40))
 	for _, k := range mutation.All() {
 		info.Mutations = append(info.Mutations, k.Name)
@@ -174,7 +176,7 @@ func (w *Worker) SubmitLanceIndexJob(_ context.Context, d *Dispatch) (*shared.TS
 
 func (w *Worker) work(ctx context.Context, d *Dispatch) *Report {
 	takes, r := w.cfg.Work(d)
-	if !pass(ctx, takes) {
+	if !pass(ctx, takes) || !w.permitted(ctx, d) {
 		return Result(d, job.OutcomeStopped, nil)
 	}
 	if w.cfg.Ended != nil {
@@ -183,17 +185,43 @@ func (w *Worker) work(ctx context.Context, d *Dispatch) *Report {
 	return r
 }
 
-// retryPause is the time between two tries of a report.
+// permitted asks for the permit that a commit needs, until a leader answers.
+func (w *Worker) permitted(ctx context.Context, d *Dispatch) bool {
+	if !d.GetNeedsPermits() {
+		return true
+	}
+	request := &report.TLanceIndexJobPermitRequest{
+		JobID: d.JobID, DispatchRevision: d.DispatchRevision, InvocationID: d.InvocationID, BeProcessEpoch: d.BeProcessEpoch,
+		InvocationSecret: d.InvocationSecret,
+	}
+	var answer *shared.TStatus
+	ask := func(c *report.ReportServiceClient) (err error) {
+		answer, err = c.PermitLanceIndexJob(ctx, request)
+		return err
+	}
+	for w.call(ask) != nil {
+		if !pass(ctx, retryPause) {
+			return false
+		}
+	}
+	return answer.StatusCode == shared.TStatusCode_OK
+}
+
+// retryPause is the time between two tries of a call.
 const retryPause = time.Second
 
 // deliver repeats a report until a master takes it.
 func (w *Worker) deliver(r *Report) {
-	for w.life.Err() == nil && w.send(r) != nil {
+	send := func(c *report.ReportServiceClient) error {
+		_, err := c.ReportLanceIndexJobResult_(w.life, r)
+		return err
+	}
+	for w.life.Err() == nil && w.call(send) != nil {
 		pass(w.life, retryPause)
 	}
 }
 
-func (w *Worker) send(r *Report) error {
+func (w *Worker) call(f func(*report.ReportServiceClient) error) error {
 	w.mu.Lock()
 	master := w.master
 	w.mu.Unlock()
@@ -206,8 +234,7 @@ func (w *Worker) send(r *Report) error {
 		return err
 	}
 	defer c.Close()
-	_, err = report.NewReportServiceClient(c).ReportLanceIndexJobResult_(w.life, r)
-	return err
+	return f(report.NewReportServiceClient(c))
 }
 
 // pass waits, and reports whether ctx lasted.

@@ -6,8 +6,6 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
-	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -115,23 +113,15 @@ func (s *Reports) complete(ctx context.Context, e Report, rec *job.Record) (Verd
 		MetadataAdvanced: e.Result.Advanced, Proof: e.Proof, MayRetry: e.Result.MayRetry, Commit: e.Result.Commit,
 		Memory: e.Result.Memory, HandedBack: e.Result.Back, Work: e.Result.Work,
 	}
-	var level int32
-	s.cfg.State.Read(func(l *job.Live) { level = l.Cluster().Level })
-	if rec.Dispatch.Settles && level >= job.OutcomeLevel {
+	if rec.Dispatch.Settles {
 		c.Outcome = e.Result.Outcome
 		c.Figures = e.Result.Figures
 		for _, m := range e.Result.Measurements {
-			c.Measurements = append(c.Measurements, m.AtLevel(level))
+			c.Measurements = append(c.Measurements, m.Stored())
 		}
-	}
-	if rec.Dispatch.Settles && level >= mutation.Verify.Def().Level {
-		c.Integrity = e.Result.Integrity.AtLevel(level)
-	}
-	if rec.Dispatch.Settles && level >= reason.Level {
+		c.Integrity = e.Result.Integrity.Stored()
 		c.Why = e.Result.Why
 		c.Skipped = e.Result.Skipped
-	}
-	if rec.Dispatch.Settles && level >= reason.PartsLevel {
 		c.Parts = e.Result.Parts
 		c.Remarks = e.Result.Remarks
 	}

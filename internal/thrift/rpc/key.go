@@ -40,8 +40,8 @@ func (s *Reports) RenewLanceIndexJobKey(ctx context.Context, r *report.TLanceInd
 	if err != nil {
 		return nil, err
 	}
-	if v.Key == nil { // a leader of an earlier release calls the request malformed, and the next one may not
-		return &report.TLanceIndexJobKey{Error: "the leader gives no key: " + v.Detail, Refused: v.Fate != fateMalformed}, nil
+	if v.Key == nil {
+		return &report.TLanceIndexJobKey{Error: "the leader gives no key: " + v.Detail, Refused: true}, nil
 	}
 	return &report.TLanceIndexJobKey{StorageOptions: v.Key.Options, Error: v.Key.Error, Refused: v.Key.Refused, Action: v.Key.Action}, nil
 }

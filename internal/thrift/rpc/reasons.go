@@ -5,7 +5,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
@@ -18,12 +17,6 @@ func reasonOf(r *report.TLanceIndexJobReport) reason.Code {
 		return code
 	case r.GetMemoryBytes() > 0:
 		return reason.OutOfMemory
-	case r.IsSetReason():
-		return ""
-	}
-	switch job.WorkerOutcome(r.GetOutcome()) {
-	case job.OutcomeRefused, job.OutcomeFailed, job.OutcomeStopped:
-		return oldtext.Code(r.GetSanitizedMessage())
 	default:
 		return ""
 	}
@@ -32,11 +25,7 @@ func reasonOf(r *report.TLanceIndexJobReport) reason.Code {
 // skippedOf keeps the skipped indexes that are within the bounds.
 func skippedOf(r *report.TLanceIndexJobReport) (kept []job.SkippedIndex) {
 	var reported []job.SkippedIndex
-	if !r.IsSetReason() {
-		for _, x := range oldtext.Skipped(r.GetSanitizedMessage()) {
-			reported = append(reported, job.SkippedIndex{Index: x.Subject, Code: x.Code, Detail: x.Parts.Detail})
-		}
-	} else if json.Unmarshal([]byte(r.GetSkippedJSON()), &reported) != nil {
+	if json.Unmarshal([]byte(r.GetSkippedJSON()), &reported) != nil {
 		return nil
 	}
 	for _, x := range reported[:min(len(reported), job.MaxSkippedIndexes)] {

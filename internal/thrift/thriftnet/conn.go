@@ -78,7 +78,6 @@ func (c *conn) serve() {
 		err := secure.HandshakeContext(ctx)
 		cancel()
 		if err != nil {
-			c.refuseClearText(err)
 			s.cfg.Observe(IncidentHandshake)
 			s.cfg.Logger.Debug("a TLS handshake failed", "service", s.cfg.Name, "peer", c.peer, "error", err.Error())
 			return
@@ -88,13 +87,15 @@ func (c *conn) serve() {
 	}
 	t := newTransport(c.nc, s.cfg.Framed, s.cfg.MaxMessage, &s.shared)
 	t.writeBy = func() time.Time { return time.Now().Add(s.cfg.WriteTimeout) }
-	for fresh := true; c.await(t, fresh) && c.request(t); {
-		fresh = false
+	for c.await(t) {
+		if !c.request(t) {
+			return
+		}
 	}
 }
 
-// await waits for the first byte of a request; fresh says that it is the connection's first.
-func (c *conn) await(t *transport, fresh bool) bool {
+// await waits for the first byte of a request.
+func (c *conn) await(t *transport) bool {
 	if !c.enter(idle) {
 		return false
 	}
@@ -103,10 +104,6 @@ func (c *conn) await(t *transport, fresh bool) bool {
 	}
 	first, err := t.reader.Peek(1)
 	if err != nil {
-		return false
-	}
-	if fresh && c.server.http.takes(first[0]) {
-		c.handOver(t.reader)
 		return false
 	}
 	if c.foreign(first[0]) {

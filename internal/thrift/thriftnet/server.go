@@ -100,7 +100,6 @@ type Server struct {
 	base     context.Context // ended when requests in progress are cut
 	cut      context.CancelFunc
 	draining chan struct{} // closed when Stop begins
-	http     *handover     // nil: the port is not shared
 
 	mu       sync.Mutex
 	listener net.Listener

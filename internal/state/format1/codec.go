@@ -1,4 +1,4 @@
-package compat
+package format1
 
 import (
 	"bytes"
@@ -24,26 +24,26 @@ import (
 // A command or record of format 1 is a mark, its feature level and its kind in two bytes each, and a struct in Thrift's
 // compact protocol. Field n of that struct is the nth field of today's type, in the order of the CBOR keys.
 const (
-	format1Command = 0xC1 // as today
-	format1Record  = 0xD1
-	format1Head    = 5
+	commandMark = 0xC1 // as today
+	recordMark  = 0xD1
+	headSize    = 5
 )
 
-// isFormat1Command looks at the upper byte of the kind, where today's commands begin their map.
-func isFormat1Command(data []byte) bool {
-	return len(data) > format1Head && data[0] == format1Command && data[3] == 0
+// isCommand looks at the upper byte of the kind, where today's commands begin their map.
+func isCommand(data []byte) bool {
+	return len(data) > headSize && data[0] == commandMark && data[3] == 0
 }
 
-func isFormat1Record(data []byte) bool { return len(data) > format1Head && data[0] == format1Record }
+func isRecord(data []byte) bool { return len(data) > headSize && data[0] == recordMark }
 
-// decodeFormat1 reads a command or record. kinds has a value of each type, by its number.
-func decodeFormat1(what string, data []byte, kinds []any) (any, error) {
+// decode reads a command or record. kinds has a value of each type, by its number.
+func decode(what string, data []byte, kinds []any) (any, error) {
 	level, kind := binary.BigEndian.Uint16(data[1:]), int(binary.BigEndian.Uint16(data[3:]))
 	if level != 1 || kind == 0 || kind >= len(kinds) {
 		return nil, &journal.UnsupportedError{What: what, Why: fmt.Sprintf("format 1 has no kind %d at feature level %d", kind, level)}
 	}
-	rest := &thrift.TMemoryBuffer{Buffer: bytes.NewBuffer(data[format1Head:])}
-	r := format1Reader{thrift.NewTCompactProtocolConf(rest, &thrift.TConfiguration{MaxMessageSize: journal.MaxSize})}
+	rest := &thrift.TMemoryBuffer{Buffer: bytes.NewBuffer(data[headSize:])}
+	r := reader{thrift.NewTCompactProtocolConf(rest, &thrift.TConfiguration{MaxMessageSize: journal.MaxSize})}
 	value := reflect.New(reflect.TypeOf(kinds[kind])).Elem()
 	err := r.read(context.Background(), thrift.STRUCT, value)
 	if err == nil && rest.Len() > 0 {
@@ -55,9 +55,9 @@ func decodeFormat1(what string, data []byte, kinds []any) (any, error) {
 	return value.Interface(), nil
 }
 
-type format1Reader struct{ *thrift.TCompactProtocol }
+type reader struct{ *thrift.TCompactProtocol }
 
-func (r format1Reader) read(ctx context.Context, wire thrift.TType, v reflect.Value) error {
+func (r reader) read(ctx context.Context, wire thrift.TType, v reflect.Value) error {
 	switch kind := v.Kind(); {
 	case kind == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
@@ -82,12 +82,12 @@ func (r format1Reader) read(ctx context.Context, wire thrift.TType, v reflect.Va
 		return err
 	case wire == thrift.I32, wire == thrift.I64: // both are zigzag varints
 		n, err := r.ReadI64(ctx)
-		return cmp.Or(err, setFormat1Number(v, n))
+		return cmp.Or(err, setNumber(v, n))
 	}
 	return fmt.Errorf("it has a %s in place of a %s", wire, v.Type())
 }
 
-func setFormat1Number(v reflect.Value, n int64) error {
+func setNumber(v reflect.Value, n int64) error {
 	const mostMillis = math.MaxInt64 / int64(time.Millisecond)
 	switch {
 	case v.Type() == reflect.TypeFor[times.Duration]():
@@ -102,7 +102,7 @@ func setFormat1Number(v reflect.Value, n int64) error {
 	return nil
 }
 
-func (r format1Reader) readList(ctx context.Context, v reflect.Value) error {
+func (r reader) readList(ctx context.Context, v reflect.Value) error {
 	wire, n, err := r.ReadListBegin(ctx)
 	for i := 0; i < n && err == nil; i++ {
 		v.Set(reflect.Append(v, reflect.Zero(v.Type().Elem())))
@@ -111,8 +111,8 @@ func (r format1Reader) readList(ctx context.Context, v reflect.Value) error {
 	return err
 }
 
-func (r format1Reader) readStruct(ctx context.Context, v reflect.Value) error {
-	fields := format1Fields(v.Type())
+func (r reader) readStruct(ctx context.Context, v reflect.Value) error {
+	fields := fieldsOf(v.Type())
 	if _, err := r.ReadStructBegin(ctx); err != nil {
 		return err
 	}
@@ -132,21 +132,21 @@ func (r format1Reader) readStruct(ctx context.Context, v reflect.Value) error {
 	}
 }
 
-var format1FieldsByType sync.Map
+var fieldsByType sync.Map
 
-// format1Fields returns a type's fields in the order of their keys. An embedded struct counts as one.
-func format1Fields(t reflect.Type) []reflect.StructField {
-	known, _ := format1FieldsByType.Load(t)
+// fieldsOf returns a type's fields in the order of their keys. An embedded struct counts as one.
+func fieldsOf(t reflect.Type) []reflect.StructField {
+	known, _ := fieldsByType.Load(t)
 	fields, ok := known.([]reflect.StructField)
 	if !ok {
 		fields = slices.DeleteFunc(slices.Collect(t.Fields()), func(f reflect.StructField) bool { return !f.IsExported() })
-		slices.SortFunc(fields, func(a, b reflect.StructField) int { return cmp.Compare(format1Key(a), format1Key(b)) })
-		format1FieldsByType.Store(t, fields)
+		slices.SortFunc(fields, func(a, b reflect.StructField) int { return cmp.Compare(keyOf(a), keyOf(b)) })
+		fieldsByType.Store(t, fields)
 	}
 	return fields
 }
 
-func format1Key(f reflect.StructField) int {
+func keyOf(f reflect.StructField) int {
 	if f.Anonymous {
 		f = f.Type.Field(0)
 	}

@@ -1,4 +1,4 @@
-package compat
+package format1
 
 import (
 	"bytes"
@@ -23,13 +23,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
 
-// DataFiles are the paths of a master's state file and Raft directory.
-type DataFiles struct{ State, Raft string }
+// Files are the paths of a master's state file and Raft directory.
+type Files struct{ State, Raft string }
 
-func (f DataFiles) log() string { return filepath.Join(f.Raft, "raft.db") }
+func (f Files) log() string { return filepath.Join(f.Raft, "raft.db") }
 
 // snapshots returns the files of Raft's snapshots.
-func (f DataFiles) snapshots() (paths []string) {
+func (f Files) snapshots() (paths []string) {
 	dirs, _ := os.ReadDir(filepath.Join(f.Raft, "snapshots"))
 	for _, dir := range dirs {
 		if filepath.Ext(dir.Name()) != ".tmp" {
@@ -39,10 +39,10 @@ func (f DataFiles) snapshots() (paths []string) {
 	return paths
 }
 
-// IsFormat1 reports whether a master's data must be converted. Its error names a format that this build does not know.
+// Detect reports whether a master's data must be converted. Its error names a format that this build does not know.
 // It writes nothing. Files that are missing, damaged, or locked for longer than wait are left to whoever opens them.
-func IsFormat1(f DataFiles, wait time.Duration) (bool, error) {
-	var p format1Probe
+func Detect(f Files, wait time.Duration) (bool, error) {
+	var p probe
 	_ = viewBolt(f.State, wait, p.state)
 	_ = viewBolt(f.log(), wait, p.log)
 	for _, path := range f.snapshots() {
@@ -51,26 +51,26 @@ func IsFormat1(f DataFiles, wait time.Duration) (bool, error) {
 	return p.old && p.unknown == nil, p.unknown
 }
 
-type format1Probe struct {
+type probe struct {
 	old     bool
 	formed  bool   // the state has a cluster
 	applied uint64 // by the state
 	unknown error
 }
 
-func (p *format1Probe) refuse(err error) {
+func (p *probe) refuse(err error) {
 	if p.unknown == nil {
 		p.unknown = err
 	}
 }
 
-func (p *format1Probe) state(tx *bbolt.Tx) error {
+func (p *probe) state(tx *bbolt.Tx) error {
 	p.refuse(store.CheckFormat(tx))
 	if applied := storedValue(tx, "meta", []byte("applied")); len(applied) >= 8 {
 		p.applied = binary.BigEndian.Uint64(applied)
 	}
 	cluster := storedCluster(tx)
-	if p.formed, p.old = cluster != nil, isFormat1Record(cluster); p.formed && !p.old {
+	if p.formed, p.old = cluster != nil, isRecord(cluster); p.formed && !p.old {
 		if _, err := journal.DecodeRecord[job.Cluster](cluster); errors.As(err, new(*journal.UnsupportedError)) {
 			p.refuse(fmt.Errorf("the state file %s: %w", tx.DB().Path(), err))
 		}
@@ -79,7 +79,7 @@ func (p *format1Probe) state(tx *bbolt.Tx) error {
 }
 
 // log looks at the entries that the state has not applied.
-func (p *format1Probe) log(tx *bbolt.Tx) error {
+func (p *probe) log(tx *bbolt.Tx) error {
 	logs := tx.Bucket([]byte("logs"))
 	if logs == nil {
 		return nil
@@ -91,14 +91,14 @@ func (p *format1Probe) log(tx *bbolt.Tx) error {
 			return err
 		}
 		if entry.Type == raft.LogCommand {
-			p.old = p.old || isFormat1Command(entry.Data)
+			p.old = p.old || isCommand(entry.Data)
 			p.refuse(journal.CheckFormat(fmt.Sprintf("entry %d of the Raft log %s", entry.Index, tx.DB().Path()), entry.Data))
 		}
 	}
 	return nil
 }
 
-func (p *format1Probe) snapshot(path string) {
+func (p *probe) snapshot(path string) {
 	file, err := os.Open(path)
 	if err != nil {
 		return
@@ -109,13 +109,13 @@ func (p *format1Probe) snapshot(path string) {
 	}
 	// Without a state, and with no command behind it, only the snapshot's content tells its format.
 	if !p.old && !p.formed {
-		p.old = holdsFormat1Cluster(file)
+		p.old = containsCluster(file)
 	}
 }
 
-// holdsFormat1Cluster searches the pages of a snapshot, which bbolt could open only as a file of their own. In a page a
+// containsCluster searches the pages of a snapshot, which bbolt could open only as a file of their own. In a page a
 // value follows its key, and no name or text has the zero bytes of a record's head after an invalid UTF-8 sequence.
-func holdsFormat1Cluster(pages io.Reader) bool {
+func containsCluster(pages io.Reader) bool {
 	mark := []byte("cluster\xD1\x00\x01\x00\x05")
 	window := make([]byte, 1<<20)
 	for kept := 0; ; kept = copy(window, window[len(window)-len(mark):]) {
@@ -127,7 +127,7 @@ func holdsFormat1Cluster(pages io.Reader) bool {
 }
 
 // RoomToConvert estimates the bytes that ConvertFolder writes. A snapshot is unpacked, converted and packed again.
-func RoomToConvert(f DataFiles) uint64 {
+func RoomToConvert(f Files) uint64 {
 	size := func(path string) uint64 {
 		info, err := os.Stat(path)
 		if err != nil {
@@ -144,7 +144,7 @@ func RoomToConvert(f DataFiles) uint64 {
 
 // ConvertFolder writes a master's data of format 1 to new files, and leaves the old ones as they are. Every entry keeps
 // its index and term, committed or not, so that the masters of a cluster still agree. done is told of each step.
-func ConvertFolder(ctx context.Context, from, to DataFiles, done func(step string)) error {
+func ConvertFolder(ctx context.Context, from, to Files, done func(step string)) error {
 	if err := os.Mkdir(to.Raft, 0o700); err != nil {
 		return err
 	}
@@ -194,7 +194,7 @@ func convertLog(ctx context.Context, from, to string) (err error) {
 		if errors.Is(err, raft.ErrLogNotFound) { // a snapshot from the leader leaves a gap
 			continue
 		}
-		if err == nil && entry.Type == raft.LogCommand && isFormat1Command(entry.Data) {
+		if err == nil && entry.Type == raft.LogCommand && isCommand(entry.Data) {
 			entry.Data, err = convertCommand(entry.Data)
 			batch = append(batch, entry)
 		}
@@ -209,7 +209,7 @@ func convertLog(ctx context.Context, from, to string) (err error) {
 }
 
 // convertSnapshot converts the newest snapshot; a master uses no other.
-func convertSnapshot(ctx context.Context, from, to DataFiles) error {
+func convertSnapshot(ctx context.Context, from, to Files) error {
 	if len(from.snapshots()) == 0 {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package compat
+package format1
 
 import (
 	"bytes"
@@ -23,7 +23,7 @@ import (
 )
 
 // Buckets and keys are the same in both formats. These hold records; the others are copied.
-var format1RecordBuckets = []string{"jobs", "history", "catalogs", "backends", "members", "tokens", "settings", "settings_history"}
+var recordBuckets = []string{"jobs", "history", "catalogs", "backends", "members", "tokens", "settings", "settings_history"}
 
 const (
 	format1Batch    = 8 << 20 // bytes in one transaction of a conversion
@@ -59,10 +59,10 @@ func storedValue(tx *bbolt.Tx, bucket string, key []byte) []byte {
 
 func storedCluster(tx *bbolt.Tx) []byte { return storedValue(tx, "meta", []byte("cluster")) }
 
-func decodeFormat1Record[T any](data []byte) (record T, err error) {
+func decodeRecord[T any](data []byte) (record T, err error) {
 	var decoded any
-	if isFormat1Record(data) {
-		decoded, err = decodeFormat1("a record", data, format1Records)
+	if isRecord(data) {
+		decoded, err = decode("a record", data, recordKinds)
 	}
 	record, ok := decoded.(T)
 	if !ok && err == nil {
@@ -72,9 +72,9 @@ func decodeFormat1Record[T any](data []byte) (record T, err error) {
 }
 
 // Format1Cluster returns the cluster of a state file, if that has format 1.
-func Format1Cluster(path string) (c job.Cluster, ok bool) {
+func Cluster(path string) (c job.Cluster, ok bool) {
 	err := viewBolt(path, time.Second, func(tx *bbolt.Tx) (err error) {
-		c, err = decodeFormat1Record[job.Cluster](storedCluster(tx))
+		c, err = decodeRecord[job.Cluster](storedCluster(tx))
 		return err
 	})
 	return c, err == nil
@@ -94,7 +94,7 @@ func TodaysDescription(text []byte) []byte {
 
 // ConvertState converts a temporary copy of a state file in its place, if it has format 1.
 func ConvertState(ctx context.Context, path string) error {
-	if _, old := Format1Cluster(path); !old {
+	if _, old := Cluster(path); !old {
 		return nil
 	}
 	converted := path + ".converted"
@@ -118,7 +118,7 @@ func convertState(ctx context.Context, from, to string) (err error) {
 	if err != nil {
 		return err
 	}
-	w := &format1Writer{db: db}
+	w := &writer{db: db}
 	defer func() { err = errors.Join(err, w.commit(), db.Sync(), db.Close()) }()
 	if err := w.put(store.BarrierBucket, []byte("from format"), []byte{1}); err != nil || from == "" {
 		return err
@@ -133,7 +133,7 @@ func convertState(ctx context.Context, from, to string) (err error) {
 				return errors.Join(context.Cause(ctx), w.put(string(name), key, value))
 			})
 		})
-		if err != nil || !isFormat1Record(storedCluster(tx)) {
+		if err != nil || !isRecord(storedCluster(tx)) {
 			return err
 		}
 		return w.addSettings(tx)
@@ -141,14 +141,14 @@ func convertState(ctx context.Context, from, to string) (err error) {
 }
 
 func convertValue(tx *bbolt.Tx, bucket string, key, value []byte) ([]byte, error) {
-	isRecord := slices.Contains(format1RecordBuckets, bucket) || bucket == "meta" && string(key) == "cluster"
-	if !isRecord || !isFormat1Record(storedCluster(tx)) {
+	inRecords := slices.Contains(recordBuckets, bucket) || bucket == "meta" && string(key) == "cluster"
+	if !inRecords || !isRecord(storedCluster(tx)) {
 		return value, nil
 	}
-	record, err := decodeFormat1Record[any](value)
+	record, err := decodeRecord[any](value)
 	if r, ok := record.(job.Record); ok {
 		record, err = todaysJob(r, func() (job.Event, error) {
-			return decodeFormat1Record[job.Event](storedValue(tx, "history", binary.BigEndian.AppendUint64(bytes.Clone(key), 1)))
+			return decodeRecord[job.Event](storedValue(tx, "history", binary.BigEndian.AppendUint64(bytes.Clone(key), 1)))
 		})
 	}
 	if err != nil {
@@ -157,14 +157,14 @@ func convertValue(tx *bbolt.Tx, bucket string, key, value []byte) ([]byte, error
 	return journal.EncodeRecord(record)
 }
 
-// format1Writer fills a state file in transactions of bounded size.
-type format1Writer struct {
+// writer fills a state file in transactions of bounded size.
+type writer struct {
 	db   *bbolt.DB
 	tx   *bbolt.Tx
 	size int
 }
 
-func (w *format1Writer) put(bucket string, key, value []byte) (err error) {
+func (w *writer) put(bucket string, key, value []byte) (err error) {
 	if w.tx == nil {
 		if w.tx, err = w.db.Begin(true); err != nil {
 			return err
@@ -184,7 +184,7 @@ func (w *format1Writer) put(bucket string, key, value []byte) (err error) {
 	return w.commit()
 }
 
-func (w *format1Writer) commit() error {
+func (w *writer) commit() error {
 	tx := w.tx
 	if w.tx, w.size = nil, 0; tx == nil {
 		return nil
@@ -192,15 +192,15 @@ func (w *format1Writer) commit() error {
 	return tx.Commit()
 }
 
-// addSettings makes the settings and their history those of a formation that had format1Lacks too.
-func (w *format1Writer) addSettings(old *bbolt.Tx) error {
-	cluster, err := decodeFormat1Record[job.Cluster](storedCluster(old))
+// addSettings makes the settings and their history those of a formation that had addedSettings too.
+func (w *writer) addSettings(old *bbolt.Tx) error {
+	cluster, err := decodeRecord[job.Cluster](storedCluster(old))
 	if err := errors.Join(err, w.commit()); err != nil {
 		return err
 	}
 	return w.db.Update(func(tx *bbolt.Tx) error {
 		added := map[string][]byte{}
-		for _, v := range format1Lacks {
+		for _, v := range addedSettings {
 			value, err := journal.EncodeRecord(job.SettingChange{Name: v.Name, New: v.Value, At: cluster.FormedAt, Actor: job.ActorSystem})
 			if err := errors.Join(err, tx.Bucket([]byte("settings")).Put([]byte(v.Name), value)); err != nil {
 				return err
@@ -235,7 +235,7 @@ func addToFormation(tx *bbolt.Tx, formation map[string][]byte) error {
 	names := slices.Sorted(maps.Keys(formation))
 	names = names[len(names)-min(len(names), store.MaxHistory-later):]
 	for i, name := range names {
-		position := format1Settings + len(format1Lacks) - len(names) + i
+		position := format1Settings + len(addedSettings) - len(names) + i
 		err = errors.Join(err, history.Put(binary.BigEndian.AppendUint64(bytes.Clone(keys[0][:8]), uint64(position)), formation[name]))
 	}
 	count := binary.BigEndian.AppendUint64(nil, uint64(later+len(names)))

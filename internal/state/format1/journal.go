@@ -1,4 +1,4 @@
-package compat
+package format1
 
 import (
 	"crypto/sha256"
@@ -21,7 +21,7 @@ import (
 // converts the entry and applies it with today's transitions. Both must reach the same bytes. That is why each
 // conversion here depends on nothing but the command or the record, and why they come in pairs.
 
-var format1Commands = []any{
+var commandKinds = []any{
 	1: job.Form{}, job.Admit{}, job.MarkRunning{}, job.Complete{}, job.RecordTermination{}, job.RefreshStart{},
 	job.RefreshFinish{}, job.Cancel{}, job.RejectBeforeDispatch{}, job.ForceRelease{}, job.ReleaseSlot{},
 	job.RecordLateResult{}, job.Quarantine{}, job.TermStart{}, job.RemoveResolved{}, job.PutCatalog{}, job.RemoveCatalog{},
@@ -29,13 +29,13 @@ var format1Commands = []any{
 	job.PutMember{}, job.RemoveMember{}, job.PutToken{}, job.RemoveToken{},
 }
 
-var format1Records = []any{
+var recordKinds = []any{
 	1: job.Record{}, job.Event{}, catalog.Catalog{}, job.Backend{}, job.Cluster{}, job.SettingChange{}, job.Member{}, job.Token{},
 }
 
-// format1Lacks are the settings of feature level 1 that format 1 did not have. A formation without them is refused, and
+// addedSettings are the settings of feature level 1 that format 1 did not have. A formation without them is refused, and
 // with it every later command. The values must never change: masters may convert with different builds.
-var format1Lacks = []settings.Value{
+var addedSettings = []settings.Value{
 	{Name: "admission.any_address", Value: "false"},
 	{Name: "job.max_attempts", Value: "5"},
 	{Name: "upkeep.interval", Value: "10m"},
@@ -47,13 +47,13 @@ var format1Lacks = []settings.Value{
 	{Name: "worker.lost_after", Value: "30s"},
 }
 
-func lackedByFormat1(v settings.Value) bool {
-	return slices.ContainsFunc(format1Lacks, func(lacked settings.Value) bool { return lacked.Name == v.Name })
+func isAddedSetting(v settings.Value) bool {
+	return slices.ContainsFunc(addedSettings, func(lacked settings.Value) bool { return lacked.Name == v.Name })
 }
 
 // convertCommand returns the entry that does today what an entry of format 1 did.
 func convertCommand(data []byte) ([]byte, error) {
-	decoded, err := decodeFormat1("a command", data, format1Commands)
+	decoded, err := decode("a command", data, commandKinds)
 	if err != nil {
 		return nil, err
 	}
@@ -75,16 +75,16 @@ func refusedCommand(c job.Command) job.Command { return job.ChangeSettings{Heade
 func todaysCommand(c job.Command) job.Command {
 	switch c := c.(type) {
 	case job.Form:
-		c.Settings = slices.Concat(c.Settings, format1Lacks)
+		c.Settings = slices.Concat(c.Settings, addedSettings)
 		slices.SortFunc(c.Settings, func(a, b settings.Value) int { return strings.Compare(a.Name, b.Name) })
 		return c
 	case job.ChangeSettings:
-		if slices.ContainsFunc(c.Values, lackedByFormat1) {
+		if slices.ContainsFunc(c.Values, isAddedSetting) {
 			return refusedCommand(c)
 		}
 	case job.Admit:
 		t := c.Target
-		c.Spec.UUID = format1UUID(c.At, c.Actor, c.RequestID, t.IndexKey)
+		c.Spec.UUID = jobUUID(c.At, c.Actor, c.RequestID, t.IndexKey)
 		c.Checked = isDots(c.Actor, t.Store, t.Database, t.Table, t.IndexName, t.IndexKey)
 		return c
 	case job.Cancel:
@@ -94,7 +94,7 @@ func todaysCommand(c job.Command) job.Command {
 		c.Checked = isDots(c.Actor)
 		return c
 	case job.PutCatalog:
-		if !format1Accepts(c.Catalog) {
+		if !acceptedThen(c.Catalog) {
 			return refusedCommand(c)
 		}
 		c.Checked = isDots(c.Actor) || !acceptedToday(c.Catalog)
@@ -112,15 +112,15 @@ func todaysCommand(c job.Command) job.Command {
 // isDots reports whether there is a name that format 1 allowed and today's transitions refuse.
 func isDots(names ...string) bool { return slices.Contains(names, ".") || slices.Contains(names, "..") }
 
-// format1UUID stands for the random id by which workers recognize a job's commit. It also tells converted jobs from others.
-func format1UUID(at times.Millis, creator, requestID, indexKey string) string {
+// jobUUID stands for the random id by which workers recognize a job's commit. It also tells converted jobs from others.
+func jobUUID(at times.Millis, creator, requestID, indexKey string) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %q %q %q", int64(at), creator, requestID, indexKey))
 	return job.UUID([16]byte(sum[:16]))
 }
 
 // todaysJob is the record that the converted commands lead to. second returns the job's second event.
 func todaysJob(r job.Record, second func() (job.Event, error)) (job.Record, error) {
-	r.Spec.UUID = format1UUID(r.CreatedAt, r.Creator, r.RequestID, r.Target.IndexKey)
+	r.Spec.UUID = jobUUID(r.CreatedAt, r.Creator, r.RequestID, r.Target.IndexKey)
 	if r.Result == nil || r.Result.Reason != job.ReasonCancelledBeforeDispatch {
 		return r, nil
 	}
@@ -157,25 +157,25 @@ func acceptedToday(c catalog.Catalog) bool {
 	return catalog.Check(&c) == nil
 }
 
-// format1Accepts is the old check of a catalog. The only secret that it saw in a value was a URL's user, so it is today's
+// acceptedThen is the old check of a catalog. The only secret that it saw in a value was a URL's user, so it is today's
 // check without the characters by which that finds others.
-func format1Accepts(c catalog.Catalog) bool {
+func acceptedThen(c catalog.Catalog) bool {
 	accepted := true
 	plain := func(s string) string {
 		_, rest, _ := strings.Cut(s, "://")
 		if i := strings.IndexAny(rest, "/?#@"); i >= 0 && rest[i] == '@' {
 			accepted = false
 		}
-		return format1Separators.Replace(s)
+		return separators.Replace(s)
 	}
-	c.Store, c.Refresher.User, c.Options = plain(c.Store), format1Separators.Replace(c.Refresher.User), slices.Clone(c.Options)
+	c.Store, c.Refresher.User, c.Options = plain(c.Store), separators.Replace(c.Refresher.User), slices.Clone(c.Options)
 	for i, o := range c.Options {
 		c.Options[i].Value = plain(o.Value)
 	}
 	return accepted && acceptedToday(c)
 }
 
-var format1Separators = strings.NewReplacer(" ", "_", "=", "_", ":", "_", "@", "_", "-", "_", ".", "_")
+var separators = strings.NewReplacer(" ", "_", "=", "_", ":", "_", "@", "_", "-", "_", ".", "_")
 
 func markChecked(c job.Command) job.Command {
 	v := reflect.New(reflect.TypeOf(c)).Elem()
