@@ -15,5 +15,5 @@ manifests: $(KUBE)/done ## Regenerate deploy/kubernetes from the Helm chart (con
 .PHONY: kubernetes-test
 kubernetes-test: build pylance $(KUBE)/done $(BIN)/tools/versitygw ## The Helm chart and the manifests on a real API server; ONLY=regexp (conda-forge, full git history)
 	@PATH='$(KUBE)/bin':"$$PATH" bash .make/manifests.sh check $(VERSION)
-	PATH='$(BIN):$(BIN)/tools:$(KUBE)/bin':"$$PATH" LANCEMASTER_RELEASES='$(foreach release,$(RELEASES),$(COMMIT_$(release)))' \
+	PATH='$(BIN):$(BIN)/tools:$(KUBE)/bin':"$$PATH" LANCEMASTER_PREVIOUS_COMMIT='$(PREVIOUS_COMMIT)' \
 		$(GO) -C internal/test/k8stest test -tags programs -count=1 -timeout 20m -run '$(ONLY)' ./chart/

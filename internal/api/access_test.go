@@ -246,22 +246,18 @@ func TestATokenExpires(t *testing.T) {
 }
 
 func TestTokensThatCannotBeMade(t *testing.T) {
-	now, older := newShared(t).url, "http://"+apitest.NewAt(t, authz.AccessLevel-1).Serve(t)
+	url := newShared(t).url
 	for _, c := range []struct {
-		url, says string
+		says string
 		api.NewToken
 	}{
-		{now, "whole cluster", api.NewToken{Role: authz.RoleOperate, Tables: "lake/**"}},
-		{now, "whole cluster", api.NewToken{Role: authz.RoleWorker, Tables: "lake/**"}},
-		{now, "whole cluster", api.NewToken{Role: authz.RoleBackup, Tables: "lake/**"}},
-		{"http://" + apitest.NewAt(t, authz.BackupLevel-1).Serve(t), "feature level", api.NewToken{Role: authz.RoleBackup}},
-		{now, "CATALOG/NAME", api.NewToken{Role: authz.RoleRead, Tables: "*"}},
-		{older, "feature level", api.NewToken{Role: authz.RoleMaintain}},
-		{older, "feature level", api.NewToken{Role: authz.RoleRead, Tables: "lake/**"}},
-		{older, "feature level", api.NewToken{Role: authz.RoleRead, ExpiresIn: times.Duration(time.Hour)}},
+		{"whole cluster", api.NewToken{Role: authz.RoleOperate, Tables: "lake/**"}},
+		{"whole cluster", api.NewToken{Role: authz.RoleWorker, Tables: "lake/**"}},
+		{"whole cluster", api.NewToken{Role: authz.RoleBackup, Tables: "lake/**"}},
+		{"CATALOG/NAME", api.NewToken{Role: authz.RoleRead, Tables: "*"}},
 	} {
 		c.Name = "ci"
-		status, text := call(t, http.MethodPost, c.url+api.Prefix+"/tokens", "", c.NewToken)
+		status, text := call(t, http.MethodPost, url+api.Prefix+"/tokens", "", c.NewToken)
 		if status == http.StatusOK || problemIn(t, text).Code == refuse.CodeOutcomeUnknown || !strings.Contains(text, c.says) {
 			t.Errorf("%+v: %d %s", c.NewToken, status, text)
 		}

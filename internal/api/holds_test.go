@@ -1,10 +1,8 @@
 package api_test
 
 import (
-	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,7 +12,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/lance/lancetest"
 )
@@ -27,7 +24,7 @@ func TestAHoldCoversATableUnderEachOfItsNames(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	m := apitest.NewAt(t, job.CurrentLevel)
+	m := apitest.New(t)
 	for name, root := range map[string]string{"lake": lake, "inner": filepath.Dir(table), "links": links} {
 		m.Must(t, job.PutCatalog{Header: head(m, "ops"), Catalog: catalog.Catalog{Name: name, Root: root, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 	}
@@ -56,13 +53,5 @@ func TestAHoldCoversATableUnderEachOfItsNames(t *testing.T) {
 		if last := m.Config.Leases.LastHeld(j.Target.Locator); (last[0] == held.Since && last[1].Time().Sub(last[0].Time()) >= time.Minute) != covers {
 			t.Errorf("after a hold on %s, the table was last held %v", tables, last)
 		}
-	}
-}
-
-func TestAHoldNeedsItsFeatureLevel(t *testing.T) {
-	m := apitest.NewAt(t, lease.Level-1)
-	status, text := call(t, http.MethodPost, "http://"+m.Serve(t)+api.Prefix+"/holds", "", api.NewHold{Tables: []string{"s3://b/t"}})
-	if status == http.StatusOK || !strings.Contains(text, "UNSUPPORTED_LEVEL") || !strings.Contains(text, "upgrade every master") {
-		t.Errorf("%d %s", status, text)
 	}
 }

@@ -21,7 +21,7 @@ import (
 func isUrgent(w members.Warning) bool { return w.Urgent }
 
 func TestOnlyAWorkerThatWasStoppedOnPurposeGoesUnmentioned(t *testing.T) {
-	m := apitest.NewAt(t, job.CurrentLevel)
+	m := apitest.New(t)
 	for port := range int32(3) {
 		m.Must(t, job.AddBackend{Header: head(m, "w"), Worker: true, Address: job.Address{Host: "w", BePort: 10 + port, HeartbeatPort: 20 + port}})
 	}
@@ -38,7 +38,7 @@ func TestOnlyAWorkerThatWasStoppedOnPurposeGoesUnmentioned(t *testing.T) {
 }
 
 func TestAnOutageIsCriticalOnceARuleCoversTheCatalog(t *testing.T) {
-	m := apitest.NewAt(t, job.CurrentLevel)
+	m := apitest.New(t)
 	m.Config.TryCatalog = func(context.Context, *catalog.Catalog) (string, error) {
 		return "", &lance.Error{Reason: "connection refused", Down: true}
 	}

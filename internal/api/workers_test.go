@@ -19,9 +19,9 @@ import (
 )
 
 func TestAWorkersEntryBelongsToItsToken(t *testing.T) {
-	for name, level := range map[string]struct{ first, then int32 }{"level 1": {1, 1}, "upgraded": {1, 2}, "level 2": {2, 2}} {
+	for name, level := range map[string]int32{"an entry of level 1": 1, "a new entry": job.CurrentLevel} {
 		t.Run(name, func(t *testing.T) {
-			m := apitest.NewAt(t, level.first)
+			m := apitest.NewAt(t, level)
 			ctx, addresses := t.Context(), []string{m.Serve(t)}
 			admin := apitest.Client(t, client.Config{Addresses: addresses})
 			holder := func(name string) *client.Client {
@@ -40,11 +40,13 @@ func TestAWorkersEntryBelongsToItsToken(t *testing.T) {
 				}
 			}
 			first, second := holder("first"), holder("second")
-			register(first, 1, 1)
-			m.Must(t, job.RaiseLevel{Header: head(m, "system"), Level: level.then, Defaults: settings.LevelDefaults(level.first, level.then)})
-			if level.then >= job.CredentialLevel {
-				m.Must(t, job.SetBackendState{Header: head(m, "second"), Backend: 1, State: job.BackendDraining})
+			if level == job.CurrentLevel {
+				register(first, 1, 1)
+			} else { // it was stored without a credential
+				m.Must(t, job.AddBackend{Header: head(m, "first"), Worker: true, Address: job.Address{Host: "w", BePort: 1, HeartbeatPort: 9}})
+				m.Must(t, job.RaiseLevel{Header: head(m, "system"), Level: job.CurrentLevel, Defaults: settings.LevelDefaults(level, job.CurrentLevel)})
 			}
+			m.Must(t, job.SetBackendState{Header: head(m, "second"), Backend: 1, State: job.BackendDraining})
 			register(second, 1, refused)
 			register(second, 2, refused)
 			register(admin, 1, refused)
@@ -66,7 +68,7 @@ func TestAWorkersEntryBelongsToItsToken(t *testing.T) {
 }
 
 func TestOnlyItsOwnerStopsAWorkerAndARestartKeepsItsDrain(t *testing.T) {
-	m := apitest.NewAt(t, job.CurrentLevel)
+	m := apitest.New(t)
 	ctx := t.Context()
 	addresses := []string{m.Serve(t)}
 	admin := apitest.Client(t, client.Config{Addresses: addresses})

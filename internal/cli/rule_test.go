@@ -2,14 +2,10 @@ package cli
 
 import (
 	"encoding/json"
-	"net/http/httptest"
-	"os"
 	"strings"
 	"sync"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 )
@@ -35,23 +31,6 @@ func TestKeepLosesNoChange(t *testing.T) {
 	for _, want := range []string{"7m", "22:00-06:00", "never cleanup", "77 unindexed rows"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q was lost:\n%s", want, out)
-		}
-	}
-}
-
-// The stories of rules go the same way with a master that cannot merge them itself.
-func TestRulesAtAnOlderMaster(t *testing.T) {
-	text, err := os.ReadFile("testdata/rules.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for story := range strings.SplitSeq(string(text), "\n====\n") {
-		s := newSession(t)
-		older := httptest.NewServer(apitest.WithoutEdits(api.New(s.master.Config)))
-		t.Cleanup(older.Close)
-		s.addr = older.Listener.Addr().String()
-		if got, want := tell(t, s, story), strings.TrimRight(story, "\n"); got != want {
-			t.Error(firstDifference(want, got))
 		}
 	}
 }

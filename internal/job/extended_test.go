@@ -64,7 +64,7 @@ func TestIndexTypesAreThoseOfPylance(t *testing.T) {
 
 const floatVector = "fixed_size_list of float32"
 
-func define(m mutation.Kind, asked, columnType, set string, level int32) (job.Spec, *refuse.Refusal) {
+func define(m mutation.Kind, asked, columnType, set string) (job.Spec, *refuse.Refusal) {
 	settings, _ := settings.New(nil)
 	c := indextype.Column{Name: "c", Type: columnType, Rows: 1000}
 	if strings.Contains(columnType, " of ") {
@@ -74,12 +74,12 @@ func define(m mutation.Kind, asked, columnType, set string, level int32) (job.Sp
 	spec := job.Spec{Mutation: m}
 	kind, properties, refusal := indextype.Choose(asked, given, c, settings, true)
 	if refusal == nil {
-		refusal = spec.Define(kind, properties, given, c, settings, level)
+		refusal = spec.Define(kind, properties, given, c, settings)
 	}
 	return spec, refusal
 }
 
-func TestExtendedJobsNeedLevel2AndAWorker(t *testing.T) {
+func TestExtendedJobsNeedAWorker(t *testing.T) {
 	for _, tt := range []struct{ asked, column, set, want string }{
 		{"", "fixed_size_list of float64", "", `"index_type":"IVF_PQ"`},
 		{"", "fixed_size_list of uint8", "", `"index_type":"IVF_FLAT","metric":"hamming"`},
@@ -101,12 +101,9 @@ func TestExtendedJobsNeedLevel2AndAWorker(t *testing.T) {
 		{"", "geometry", "", ""},
 		{"fm", "utf8", "", ""},
 	} {
-		spec, refusal := define(mutation.Create, tt.asked, tt.column, tt.set, 2)
-		if refusal != nil || !spec.Extended || !spec.NeedsProtocol() || job.LevelOf(spec) != 2 || !strings.Contains(spec.PropertiesJSON, tt.want) {
+		spec, refusal := define(mutation.Create, tt.asked, tt.column, tt.set)
+		if refusal != nil || !spec.Extended || job.LevelOf(spec) != 2 || !strings.Contains(spec.PropertiesJSON, tt.want) {
 			t.Errorf("%v: %+v, %v", tt, spec, refusal)
-		}
-		if _, refusal = define(mutation.Create, tt.asked, tt.column, tt.set, 1); refusal == nil || refusal.Code != refuse.CodeUnsupportedLevel {
-			t.Errorf("%v at level 1: %v", tt, refusal)
 		}
 	}
 }
@@ -124,32 +121,27 @@ func TestBasicJobsKeepTheirProperties(t *testing.T) {
 		{"", "list<utf8>", "", indextype.LabelList, ""},
 		{"zonemap", "int64", "", indextype.ZoneMap, ""},
 	} {
-		for _, level := range []int32{1, 2} {
-			spec, refusal := define(mutation.Replace, tt.asked, tt.column, tt.set, level)
-			if refusal != nil || spec.NeedsProtocol() || job.LevelOf(spec) != 1 || spec.IndexType != tt.kind || spec.PropertiesJSON != tt.want {
-				t.Errorf("%v: %+v, %v", tt, spec, refusal)
-			}
+		spec, refusal := define(mutation.Replace, tt.asked, tt.column, tt.set)
+		if refusal != nil || spec.Extended || job.LevelOf(spec) != 1 || spec.IndexType != tt.kind || spec.PropertiesJSON != tt.want {
+			t.Errorf("%v: %+v, %v", tt, spec, refusal)
 		}
 	}
 }
 
 func TestTheWorkerChoosesAnUnnamedTokenizer(t *testing.T) {
 	for _, tt := range []struct {
-		mutation  mutation.Kind
-		set       string
-		level     int32
-		want      string
-		anyWorker bool
+		mutation   mutation.Kind
+		set        string
+		want       string
+		anyBackend bool
 	}{
-		{mutation.Create, "", 2, "", true},
-		{mutation.Create, "base_tokenizer=auto", 2, "", true},
-		{mutation.Create, "base_tokenizer=simple", 2, "simple", true},
-		{mutation.Replace, "base_tokenizer=auto", 2, "auto", false},
-		{mutation.Replace, "", 1, "simple", true},
-		{mutation.Replace, "base_tokenizer=auto", 1, "simple", true},
+		{mutation.Create, "", "", true},
+		{mutation.Create, "base_tokenizer=auto", "", true},
+		{mutation.Create, "base_tokenizer=simple", "simple", true},
+		{mutation.Replace, "base_tokenizer=auto", "auto", false},
 	} {
-		spec, refusal := define(tt.mutation, "fts", "utf8", tt.set, tt.level)
-		if refusal != nil || spec.Properties()["base_tokenizer"] != tt.want || spec.NeedsProtocol() == tt.anyWorker {
+		spec, refusal := define(tt.mutation, "fts", "utf8", tt.set)
+		if refusal != nil || spec.Properties()["base_tokenizer"] != tt.want || spec.Extended == tt.anyBackend {
 			t.Errorf("%v: %+v, %v", tt, spec, refusal)
 		}
 	}
@@ -173,7 +165,7 @@ func TestContradictionsAreRefused(t *testing.T) {
 		{"json", "json", "", "path=KEY"},
 		{"json", "json", "path=a.b", "top-level"},
 	} {
-		if _, refusal := define(mutation.Create, tt[0], tt[1], tt[2], 2); refusal == nil || !strings.Contains(refusal.Error(), tt[3]) {
+		if _, refusal := define(mutation.Create, tt[0], tt[1], tt[2]); refusal == nil || !strings.Contains(refusal.Error(), tt[3]) {
 			t.Errorf("%.60v: %v", tt, refusal)
 		}
 	}

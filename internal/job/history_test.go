@@ -5,9 +5,6 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/indextype"
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
-	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -32,21 +29,5 @@ func TestWhatARuleKeepsFromAutomaticCleanup(t *testing.T) {
 		if got := c.stored.KeepsSince(&c.rule, now); got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
 		}
-	}
-}
-
-func TestOnlyAWorkerThatKnowsTheGuardGetsAProtectedTable(t *testing.T) {
-	plain := job.Spec{Mutation: mutation.Create, IndexType: "BTREE"}
-	guarded := plain
-	guarded.KeepSince = 1
-	if plain.NeedsProtocol() || !guarded.NeedsProtocol() {
-		t.Errorf("needs a new worker: %t, and with protected history %t", plain.NeedsProtocol(), guarded.NeedsProtocol())
-	}
-}
-
-func TestARebuildThatInheritsWaitsForAllMasters(t *testing.T) {
-	spec := job.Spec{Mutation: mutation.Replace, IndexType: indextype.Inverted, PropertiesJSON: "{}"}
-	if old, now := spec.CheckProtocol(1), spec.CheckProtocol(2); old == nil || old.Code != refuse.CodeUnsupportedLevel || now != nil {
-		t.Errorf("at level 1: %v; at level 2: %v", old, now)
 	}
 }

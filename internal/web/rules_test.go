@@ -2,7 +2,6 @@ package web_test
 
 import (
 	"html"
-	"net/http/httptest"
 	"net/url"
 	"os"
 	"reflect"
@@ -12,15 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/web"
 )
 
 var (
@@ -156,23 +152,15 @@ func TestNewRulesKeepProtections(t *testing.T) {
 	b.see("/rules/edit?tables=lake/typed", 200, "come under the rule for <b>lake/**</b>", "They lose a protection: never compact")
 }
 
-// During a rolling upgrade the leader may be of a release that cannot merge rules.
 func TestThePreviewNamesUnprotectedRules(t *testing.T) {
-	for _, olderLeader := range []bool{false, true} {
-		b := open(t, authz.RoleAdmin)
-		if olderLeader {
-			server := httptest.NewServer(web.New(apitest.WithoutEdits(api.New(b.master.Config)), b.master.Now))
-			t.Cleanup(server.Close)
-			b.address = server.URL
-		}
-		narrower := rule.Rule{Tables: "lake/t*", Never: []string{"CHECK"}}
-		b.put(narrower)
-		b.see("/rules/edit?tables=lake/*ed", 200)
-		b.press("preview", 200, []string{"never", "cleanup"}, "leaves lake/typed without: never cleanup", "lancemaster keep &#39;lake/t*&#39; --never check,cleanup")
-		b.press("save", 200, nil, "<h1>Rules</h1>")
-		b.wantRule(rule.Rule{Tables: "lake/*ed", Never: []string{"CLEANUP"}})
-		b.wantRule(narrower)
-	}
+	b := open(t, authz.RoleAdmin)
+	narrower := rule.Rule{Tables: "lake/t*", Never: []string{"CHECK"}}
+	b.put(narrower)
+	b.see("/rules/edit?tables=lake/*ed", 200)
+	b.press("preview", 200, []string{"never", "cleanup"}, "leaves lake/typed without: never cleanup", "lancemaster keep &#39;lake/t*&#39; --never check,cleanup")
+	b.press("save", 200, nil, "<h1>Rules</h1>")
+	b.wantRule(rule.Rule{Tables: "lake/*ed", Never: []string{"CLEANUP"}})
+	b.wantRule(narrower)
 }
 
 func TestTheShortFormAimsItsIndexes(t *testing.T) {

@@ -35,14 +35,14 @@ type raftMaster struct {
 	barriers atomic.Uint64
 }
 
-func withRaftMaster(t *testing.T, level int32, test func(*testing.T, *raftMaster)) {
+func withRaftMaster(t *testing.T, test func(*testing.T, *raftMaster)) {
 	t.Helper()
 	folder, err := filepath.Abs("../../../testdata/lance")
 	if err != nil {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		m := &raftMaster{Master: apitest.NewAt(t, level), t: t, folder: folder}
+		m := &raftMaster{Master: apitest.New(t), t: t, folder: folder}
 		m.Config.Leadership = m
 		lake := catalog.Catalog{Name: "lake", Root: folder, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}
 		m.Must(t, job.PutCatalog{Header: job.Header{At: times.MillisOf(m.Now()), Actor: "ops"}, Catalog: lake})
@@ -120,7 +120,7 @@ func lookups(seen usage.Table) (n int64) {
 }
 
 func TestMereCountsWaitForTheHeartbeatOrTheEnd(t *testing.T) {
-	withRaftMaster(t, job.CurrentLevel, func(t *testing.T, m *raftMaster) {
+	withRaftMaster(t, func(t *testing.T, m *raftMaster) {
 		const rounds = int64(usage.Heartbeat / saveEvery) // they span one heartbeat
 		l := m.learn()
 		l.lookUp("indexed", 0)
@@ -147,7 +147,7 @@ func TestMereCountsWaitForTheHeartbeatOrTheEnd(t *testing.T) {
 }
 
 func TestTheHistoryAddsUpInstancesAndOutlastsTheLeader(t *testing.T) {
-	withRaftMaster(t, job.CurrentLevel, func(t *testing.T, m *raftMaster) {
+	withRaftMaster(t, func(t *testing.T, m *raftMaster) {
 		c := apitest.VirtualClient(t, m.handler)
 		expect := func(when string, want ...int64) {
 			t.Helper()
@@ -185,18 +185,6 @@ func TestTheHistoryAddsUpInstancesAndOutlastsTheLeader(t *testing.T) {
 		expect("under the next leader", 2, 1, 0, 2)
 		if seen := m.Config.Upkeep.List(report.Query{Scope: "lake/indexed", Limit: 1}).Tables[0].Observed; !seen.History.IsZero() || lookups(*seen) != 5 {
 			t.Errorf("a list has %+v", seen)
-		}
-	})
-}
-
-func TestAClusterWithoutHistoriesKeepsTheCounts(t *testing.T) {
-	withRaftMaster(t, usage.HistoryLevel-1, func(t *testing.T, m *raftMaster) {
-		m.learn().lookUp("indexed", 0)
-
-		passRound()
-
-		if seen := m.journaled(); lookups(seen) != 1 || !seen.History.IsZero() {
-			t.Errorf("the journal has %+v", seen)
 		}
 	})
 }

@@ -238,10 +238,8 @@ func TestTheSmallestLimitOfLookupsByASubstringIsKept(t *testing.T) {
 	} {
 		report := usage.Report{Seen: newTable(0).AddQueries(c.log...)}
 
-		older := report.AtLevel(indextype.TrialLevel)
-
-		if got := report.SubstringLimit("tenant"); got != c.want || older.SubstringLimit("tenant") != 0 || len(report.Calls) == 0 {
-			t.Errorf("%s: got %d, want %d, and the calls of an older level are %+v", name, got, c.want, older.Calls)
+		if got := report.SubstringLimit("tenant"); got != c.want || len(report.Calls) == 0 {
+			t.Errorf("%s: got %d, want %d", name, got, c.want)
 		}
 	}
 }

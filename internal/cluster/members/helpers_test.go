@@ -106,7 +106,7 @@ func newWorld(t *testing.T) *world {
 func (w *world) machine(id string) *node {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	n := &node{w: w, id: id, instance: "disk-" + id, address: id + ".example:9010", maxLevel: 1, ready: true}
+	n := &node{w: w, id: id, instance: "disk-" + id, address: id + ".example:9010", maxLevel: job.OldestLevel, ready: true}
 	if old := w.nodes[id]; old != nil {
 		n.instance, n.founders, n.join, n.clusterID = old.instance+"'", old.founders, old.join, old.clusterID
 	}
@@ -136,7 +136,7 @@ func (n *node) config() Config {
 	}
 	return Config{
 		NodeID: n.id, InstanceID: n.instance, Address: address, Founders: n.founders, Join: n.join, AwaitInit: n.awaitInit, ClusterID: n.clusterID,
-		Version: "v1", MaxLevel: n.maxLevel, LevelDefaults: levelDefaults,
+		Version: "v1", MaxLevel: n.maxLevel, LevelDefaults: settings.LevelDefaults,
 		AddressOf: func(id string) (string, bool) {
 			n.w.mu.Lock()
 			defer n.w.mu.Unlock()
@@ -159,13 +159,6 @@ func (n *node) config() Config {
 		Now:    func() time.Time { return time.Now().Add(n.clock) },
 		Logger: slog.New(slog.NewTextHandler(&n.log, nil)),
 	}
-}
-
-func levelDefaults(from, _ int32) []settings.Value {
-	if from > 0 {
-		return nil
-	}
-	return settings.Defaults()
 }
 
 // make makes the process without starting it.

@@ -243,7 +243,7 @@ func TestAnInvitedNodeRefusesReplacedDisks(t *testing.T) {
 	n.standing = Standing{ClusterID: 7, Incarnation: 1, RegisteredAt: 50, Instances: map[string]string{"a": "disk-a", "b": "disk-b2", "d": "disk-d"}}
 	c := n.make()
 	identity := func(id, disk string, at uint64) peer.Identity {
-		return peer.Identity{ClusterID: 7, Incarnation: 1, NodeID: id, InstanceID: disk, RegisteredAt: at, Level: 1, MaxLevel: 1, Start: "s"}
+		return peer.Identity{ClusterID: 7, Incarnation: 1, NodeID: id, InstanceID: disk, RegisteredAt: at, Level: 1, MaxLevel: job.OldestLevel, Start: "s"}
 	}
 	for _, tt := range []struct {
 		who  peer.Identity

@@ -8,6 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"github.com/lancemaster/lancemaster/internal/job"
 )
 
 func (n *node) warnings() string {
@@ -38,11 +40,11 @@ func TestOverview(t *testing.T) {
 		}
 		self, b := o.Members[0], o.Members[1]
 		if !self.Self || !self.Leader || !self.Voter || !self.Reachable || *self.LastHeard != 0 || self.RaftState != "Leader" ||
-			self.InstanceID != "disk-a" || self.Address != "a.example:9010" || !self.Ready || self.Level != 1 || self.ClockOffset != nil {
+			self.InstanceID != "disk-a" || self.Address != "a.example:9010" || !self.Ready || self.Level != job.OldestLevel || self.ClockOffset != nil {
 			t.Errorf("itself: %+v", self)
 		}
 		if b.Self || b.Leader || !b.Voter || !b.Reachable || *b.LastHeard < 0 || time.Duration(*b.LastHeard) > 2*time.Second || b.RaftState != "Follower" ||
-			b.InstanceID != "disk-b" || b.Applied == 0 || b.Version != "v1" || b.Level != 1 || b.MaxLevel != 1 || b.HTTPAddress != "b:8030" ||
+			b.InstanceID != "disk-b" || b.Applied == 0 || b.Version != "v1" || b.Level != job.OldestLevel || b.MaxLevel != job.OldestLevel || b.HTTPAddress != "b:8030" ||
 			b.ClockOffset == nil || b.LastError != "" || b.ConfiguredAddress != "" {
 			t.Errorf("b: %+v", b)
 		}

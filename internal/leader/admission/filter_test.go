@@ -8,14 +8,12 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/authz"
-	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
-	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 )
 
-func TestAFilterBindsTheTargetAndNeedsACurrentWorker(t *testing.T) {
+func TestAFilterBindsTheTarget(t *testing.T) {
 	filters := []string{"ID", "id"}
 	for recall, s := range map[float64]intake.Submission{
 		0.95: {Table: "typed", Column: "vec", IndexType: "ivf_pq", Filters: filters},
@@ -29,16 +27,6 @@ func TestAFilterBindsTheTargetAndNeedsACurrentWorker(t *testing.T) {
 		}
 		if goal := out.Job.Spec.Goal; goal.Recall != recall || !slices.Equal(goal.Filters, []string{"id"}) {
 			t.Errorf("%s has the goal %+v", s.Mutation, goal)
-		}
-		w := backendapi.WorkerInfo{IndexTypes: []indextype.Type{indextype.IVFPQ}, Mutations: []string{"CHECK"}, LocalFiles: true}
-		for protocol, want := range map[int32]string{job.GoalProtocol: "is too old to measure recall under filters; upgrade it", job.WorkerProtocol: ""} {
-			w.Protocol = protocol
-			if why := dispatch.Unable(&w, out.Job, c.Settings(), true); why != want {
-				t.Errorf("%s with protocol %d: %q", s.Mutation, protocol, why)
-			}
-		}
-		if _, err := newClusterAt(t, 2).submit(s); err == nil || !strings.Contains(err.Error(), "needs feature level 3") {
-			t.Errorf("%s at level 2: %v", s.Mutation, err)
 		}
 	}
 }

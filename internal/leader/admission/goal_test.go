@@ -100,21 +100,15 @@ func TestGoalsThatAreRefused(t *testing.T) {
 	}
 }
 
-// An older master or another backend builds what it always did, and refuses what it cannot promise.
-func TestGoalsNeedTheLevelAndAWorker(t *testing.T) {
-	old, others := newClusterAt(t, 1), newCluster(t)
-	others.backend("be.example.org")
-	for c, says := range map[*cluster]string{old: "needs feature level 2", others: "lancemaster worker"} {
-		if _, err := c.submit(intake.Submission{Table: "typed", Column: "vec", Recall: 0.9}); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("got %v, want %q", err, says)
-		}
-		out, err := c.submit(intake.Submission{Table: "typed", Column: "vec"})
-		if err != nil || out.Job.Spec.IndexType != indextype.IVFPQ || out.Job.Spec.Goal.Choose {
-			t.Errorf("got %+v, %v", out.Job, err)
-		}
+// Another backend builds what it always did, and a target that it cannot promise is refused.
+func TestGoalsNeedAWorker(t *testing.T) {
+	c := newCluster(t)
+	c.backend("be.example.org")
+	if _, err := c.submit(intake.Submission{Table: "typed", Column: "vec", Recall: 0.9}); err == nil || !strings.Contains(err.Error(), "lancemaster worker") {
+		t.Errorf("got %v", err)
 	}
-	out, err := old.submit(intake.Submission{Table: "indexed", Column: "vec", Mutation: mutation.Replace, Actor: job.ActorSystem})
-	if err != nil || !out.Job.Spec.Goal.IsZero() {
+	out, err := c.submit(intake.Submission{Table: "typed", Column: "vec"})
+	if err != nil || out.Job.Spec.IndexType != indextype.IVFPQ || out.Job.Spec.Goal.Choose {
 		t.Errorf("got %+v, %v", out.Job, err)
 	}
 }

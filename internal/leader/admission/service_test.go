@@ -60,12 +60,7 @@ func (r reader) Open(ctx context.Context, t job.Target) (*lance.Dataset, error) 
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	return newClusterAt(t, job.CurrentLevel)
-}
-
-func newClusterAt(t *testing.T, level int32) *cluster {
-	t.Helper()
-	c := &cluster{State: jobtest.FormedAt(level), t: t, members: 1}
+	c := &cluster{State: jobtest.Formed(), t: t, members: 1}
 	datasets := tables.New(state{c.State}, dispatch.NewReferences())
 	open := func(ctx context.Context, table job.Target) (*lance.Dataset, error) {
 		c.reads++

@@ -72,7 +72,7 @@ func TestWorkersHearWhatToStop(t *testing.T) {
 			SecretHash: job.Hash{1}, DeadlineAt: header.At + 3_600_000, Slots: 1,
 		}).Job
 		f.mu.Lock()
-		f.worker = &backendapi.WorkerInfo{Jobs: []backendapi.Progress{{InvocationID: "inv-1"}}}
+		f.worker = &backendapi.WorkerInfo{Protocol: job.WorkerProtocol, Jobs: []backendapi.Progress{{InvocationID: "inv-1"}}}
 		f.mu.Unlock()
 		advance(time.Minute)
 		if len(f.last.Cancelled) > 0 {
@@ -84,7 +84,7 @@ func TestWorkersHearWhatToStop(t *testing.T) {
 			t.Errorf("told to stop %v, want inv-1", f.last.Cancelled)
 		}
 		f.mu.Lock()
-		f.worker = &backendapi.WorkerInfo{Jobs: []backendapi.Progress{{InvocationID: "old"}}}
+		f.worker = &backendapi.WorkerInfo{Protocol: job.WorkerProtocol, Jobs: []backendapi.Progress{{InvocationID: "old"}}}
 		f.mu.Unlock()
 		advance(time.Minute)
 		if !slices.Equal(f.last.Cancelled, []string{"inv-1", "old"}) {

@@ -21,9 +21,8 @@ func TestWhoWritesDoesNotDependOnThePin(t *testing.T) {
 		mutations []string
 		writes    bool
 	}{
-		{"pylance 15.0.0, ray", all, true}, // as in release 0.5.0
-		{"pylance 14.0.3", all, false},     // a worker that does not check its pylance
-		{"pylance 16.0.0", all, true},      // a worker of a later release, with its own measurements
+		{"pylance 15.0.0, ray", all, true},
+		{"pylance 16.0.0", all, true}, // a worker of a later release, with its own measurements
 		{"pylance 16.0.0", []string{"CHECK"}, false},
 		{"pylance 15.0.0", []string{"CHECK"}, false}, // a worker was upgraded, and its Python was not
 	} {
@@ -37,28 +36,6 @@ func TestWhoWritesDoesNotDependOnThePin(t *testing.T) {
 					t.Errorf("%s with %s and %v, under masters with %s: %q", m, c.engine, c.mutations, pin, why)
 				}
 			}
-		}
-	}
-}
-
-// An older worker would do an ordinary compaction, and report success.
-func TestOnlyAWorkerThatErasesGetsAnErasure(t *testing.T) {
-	for protocol, want := range map[int32]string{job.FilterProtocol: "is too old to erase; upgrade it", job.WorkerProtocol: ""} {
-		w := &backendapi.WorkerInfo{Mutations: []string{"COMPACT"}, Protocol: protocol}
-		if why := Unable(w, &job.Record{Spec: job.Spec{Mutation: mutation.Compact, Options: job.Options{Erase: true}}}, settings.Settings{}, true); why != want {
-			t.Errorf("with protocol %d: %q", protocol, why)
-		}
-	}
-}
-
-// An older worker would let the table's own cleanup remove the version of a clone.
-func TestOnlyAWorkerThatKeepsAllVersionsGetsARepairThatMust(t *testing.T) {
-	for protocol, able := range map[int32]bool{job.KeepAllProtocol - 1: false, job.WorkerProtocol: true} {
-		w := &backendapi.WorkerInfo{Mutations: []string{"REPAIR"}, Protocol: protocol}
-		repair := &job.Record{Spec: job.Spec{Mutation: mutation.Repair}}
-		repair.Spec.KeepSince = job.KeepAll
-		if why := Unable(w, repair, settings.Settings{}, true); (why == "") != able {
-			t.Errorf("with protocol %d: %q", protocol, why)
 		}
 	}
 }

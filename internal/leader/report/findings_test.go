@@ -61,6 +61,6 @@ func TestTheReleasedKeysFollowFromTheFindings(t *testing.T) {
 
 	counts := []int{len(v.Problems), len(v.Warnings), len(v.Notes), len(v.Notices), len(v.Troubles)}
 	if !slices.Equal(counts, []int{2, 1, 1, 4, 3}) || v.Blocked != v.Problems[0] || !slices.Equal(v.Routine, []reason.Code{reason.DeadSpace}) {
-		t.Errorf("the keys are %+v", v.Released)
+		t.Errorf("the keys are %+v", v.ByKey)
 	}
 }

@@ -103,5 +103,5 @@ func (p places) plansAlike(o places) bool {
 	a, b := p.settings, o.settings
 	return p.deletionPause.Active() == o.deletionPause.Active() &&
 		a.UpkeepInterval == b.UpkeepInterval && a.MaxNumPartitions == b.MaxNumPartitions &&
-		a.MaxNumSubVectors == b.MaxNumSubVectors && job.LeastRetention(job.CurrentLevel, a) == job.LeastRetention(job.CurrentLevel, b)
+		a.MaxNumSubVectors == b.MaxNumSubVectors && job.LeastRetention(a) == job.LeastRetention(b)
 }

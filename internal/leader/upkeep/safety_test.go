@@ -194,7 +194,7 @@ func TestWhatAManifestDoesNotSayIsLeftToTheWorker(t *testing.T) {
 		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec", Type: indextype.IVFPQ, Set: []string{"metric=cosine"}}}})
 		w.expect(hour, "replace t", 0)
 		replace := intake.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: mutation.Replace, DryRun: true}
-		if out, err := w.submit(w.t.Context(), replace); err != nil || out.Job.Spec.PropertiesJSON != "{}" || !out.Job.Spec.NeedsProtocol() {
+		if out, err := w.submit(w.t.Context(), replace); err != nil || out.Job.Spec.PropertiesJSON != "{}" || len(out.Job.Spec.Inherited()) == 0 {
 			t.Errorf("the rebuild of the vector index is %+v, %v", out.Job, err)
 		}
 		replace.Column = "id"
@@ -204,9 +204,9 @@ func TestWhatAManifestDoesNotSayIsLeftToTheWorker(t *testing.T) {
 	})
 }
 
-func TestJobsThatWaitForANewerWorkerTakeNoSlots(t *testing.T) {
+func TestJobsThatWaitForAnotherWorkerTakeNoSlots(t *testing.T) {
 	play(t, func(w *world) {
-		w.idle = func(r *job.Record) bool { return r.Spec.NeedsProtocol() }
+		w.idle = func(r *job.Record) bool { return r.Spec.OldestReader != 0 }
 		for _, name := range []string{"old1", "old2", "old3", "t"} {
 			for range 60 {
 				w.write(name, 10)

@@ -1,9 +1,9 @@
 package release
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -38,6 +38,9 @@ func read(t *testing.T, path ...string) string {
 	return string(data)
 }
 
+// previousRelease is the newest one that is pinned.
+const previousRelease = "0.8.0"
+
 // eachRelease runs a test with the absolute path of each release's folder.
 func eachRelease(t *testing.T, test func(t *testing.T, pinned string)) {
 	t.Helper()
@@ -53,7 +56,7 @@ func eachRelease(t *testing.T, test func(t *testing.T, pinned string)) {
 // isFirst reports whether a release is the first one, which had neither an HTTP API nor maintenance.
 func isFirst(pinned string) bool { return filepath.Base(pinned) == "0.1.0" }
 
-// withoutConflicts drops from an answer of the first release what 0.2.0 prints otherwise. docs/reference/compatibility.md lists it.
+// withoutConflicts drops from an answer of the first release what 0.2.0 prints otherwise.
 func withoutConflicts(pinned string, a answer) answer {
 	if !isFirst(pinned) {
 		return a
@@ -68,8 +71,6 @@ func withoutConflicts(pinned string, a answer) answer {
 		}
 	}
 	switch a.Command {
-	case "health":
-		a.Output = nil
 	case "settings list":
 		drop("settings", "dispatch.execute_deadline", "default")
 	case "snapshot inspect snapshot.lms":
@@ -86,6 +87,9 @@ func unpack(t *testing.T, pinned string) {
 	if out, err := exec.CommandContext(t.Context(), "tar", "xzf", filepath.Join(pinned, "files.tar.gz")).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	if isFirst(pinned) { // the step of the upgrade notes
+		check(t, os.WriteFile("config.yaml", []byte(removedKeys.ReplaceAllString(read(t, "config.yaml"), "")), 0o600))
+	}
 }
 
 // serve starts a master with the release's configuration and returns its address. Its clock goes on where the release
@@ -100,9 +104,6 @@ func serve(t *testing.T, dataDir string) string {
 		"raft.heartbeat_timeout": "100ms", "raft.election_timeout": "100ms", "raft.leader_lease": "100ms", // it is alone
 	})
 	check(t, err)
-	if cfg.AdminListen != "" {
-		cfg.AdminListen = app.AnyPort
-	}
 	master, err := app.New(cfg, app.Options{
 		Logger:     slog.New(slog.NewTextHandler(t.Output(), nil)),
 		WallOffset: func() time.Duration { return offset },
@@ -116,7 +117,7 @@ func serve(t *testing.T, dataDir string) string {
 	defer cancel()
 	check(t, master.Start(ctx))
 	check(t, master.WaitReady(ctx))
-	return cmp.Or(master.Addrs().Admin, master.Addrs().HTTP)
+	return master.Addrs().HTTP
 }
 
 func TestDataFolder(t *testing.T) {
@@ -130,11 +131,11 @@ func TestDataFolder(t *testing.T) {
 		for _, a := range answers(t, pinned, "state.jsonl") {
 			withoutConflicts(pinned, a).want(t, address, values)
 		}
-		for _, a := range answers(t, pinned, "calls.jsonl") {
-			withoutConflicts(pinned, a).want(t, address, types)
-		}
-		if isFirst(pinned) {
+		if filepath.Base(pinned) != previousRelease {
 			return
+		}
+		for _, a := range answers(t, pinned, "calls.jsonl") {
+			a.want(t, address, types)
 		}
 		for _, a := range answers(t, pinned, "requests.jsonl") {
 			a.wantOverHTTP(t, address)
@@ -207,8 +208,11 @@ func wantTableStatus(t *testing.T, machine *fsm.Machine) {
 func TestSnapshot(t *testing.T) {
 	eachRelease(t, func(t *testing.T, pinned string) {
 		unpack(t, pinned)
-		find(t, answers(t, pinned, "calls.jsonl"), "snapshot restore").want(t, "", types)
-		address, state := serve(t, "restored"), answers(t, pinned, "state.jsonl")
+		state := answers(t, pinned, "state.jsonl")
+		content, _ := find(t, state, "snapshot inspect").Output.(map[string]any)
+		restore := fmt.Sprintf("snapshot restore snapshot.lms --data-dir restored --node-id master-1 --expect-cluster-id %.0f", content["cluster_id"])
+		answer{Command: restore}.want(t, "", types)
+		address := serve(t, "restored")
 		held := map[string]any{"deletion_hold": map[string]any{"cause": ""}}
 		answer{Command: "rule confirm --dry-run", Output: held}.want(t, address, types)
 		// A restore ends open jobs and closes admission. It leaves these as they were.

@@ -23,29 +23,26 @@ import (
 
 var (
 	programs = flag.String("programs", "", "for record.sh: write interfaces.txt from the programs in this folder")
+	recordTo = flag.String("to", "", "for record.sh: the file to write")
 	source   = flag.String("source", "", "for record.sh: their source tree")
 )
 
-// overruled are the interfaces of 0.1.0 that conflict with those of 0.2.0, which wins. docs/reference/compatibility.md lists them.
-var overruled = []string{"metric lancemaster_auth_failures_total label service"}
-
 func TestInterfaces(t *testing.T) {
-	now := append(declared(t, "../../.."), overruled...)
-	eachRelease(t, func(t *testing.T, pinned string) {
-		file := filepath.Join(pinned, "interfaces.txt")
-		if *programs != "" {
-			all := slices.Concat(commands(t, "lancemaster"), commands(t, "lanceworker-stub"), declared(t, *source))
-			slices.Sort(all)
-			check(t, os.WriteFile(file, []byte(strings.Join(slices.Compact(all), "\n")+"\n"), 0o644))
+	file := filepath.Join("testdata", previousRelease, "interfaces.txt")
+	if *programs != "" {
+		all := slices.Concat(commands(t, "lancemaster"), commands(t, "lanceworker-stub"), declared(t, *source))
+		slices.Sort(all)
+		check(t, os.WriteFile(*recordTo, []byte(strings.Join(slices.Compact(all), "\n")+"\n"), 0o644))
+		return
+	}
+	now := declared(t, "../../..")
+	roots := map[string]*cobra.Command{"lancemaster": cli.Command(), "lanceworker-stub": stubcli.Command(io.Discard, io.Discard)}
+	for _, line := range stillDeclared(strings.Split(strings.TrimSpace(read(t, file)), "\n")) {
+		program, usage, _ := strings.Cut(line, " ")
+		if root := roots[program]; !slices.Contains(now, line) && (root == nil || !accepts(root, usage)) {
+			t.Errorf("removed or changed: %s", line)
 		}
-		roots := map[string]*cobra.Command{"lancemaster": cli.Command(), "lanceworker-stub": stubcli.Command(io.Discard, io.Discard)}
-		for line := range strings.SplitSeq(strings.TrimSpace(read(t, file)), "\n") {
-			program, usage, _ := strings.Cut(line, " ")
-			if root := roots[program]; !slices.Contains(now, line) && (root == nil || !accepts(root, usage)) {
-				t.Errorf("removed or changed: %s", line)
-			}
-		}
-	})
+	}
 }
 
 var (
@@ -108,24 +105,13 @@ func accepts(root *cobra.Command, usage string) bool {
 func declared(t *testing.T, tree string) []string {
 	t.Helper()
 	reference := filepath.Join(tree, "docs/reference")
-	if _, err := os.Stat(reference); err != nil { // 0.1.0 and 0.2.0 have no such folder
-		reference = filepath.Dir(reference)
-	}
-	lines := metrics(read(t, reference, "metrics.md"))
-	if _, err := os.Stat(filepath.Join(reference, "openapi.json")); err == nil { // 0.1.0 had no HTTP API
-		lines = append(lines, openAPI(t, read(t, reference, "openapi.json"))...)
-	}
-	if _, err := os.Stat(filepath.Join(tree, "deploy/pip")); err == nil { // from 0.3.0 on
-		lines = append(lines, configKeys(read(t, reference, "configuration.md"))...)
-		module := pylance.Run(t, "module.py", filepath.Join(tree, "deploy/pip"))
-		lines = append(lines, strings.Split(strings.TrimSpace(string(module)), "\n")...)
-	}
+	module := pylance.Run(t, "module.py", filepath.Join(tree, "deploy/pip"))
+	lines := slices.Concat(metrics(read(t, reference, "metrics.md")), openAPI(t, read(t, reference, "openapi.json")),
+		configKeys(read(t, reference, "configuration.md")), strings.Split(strings.TrimSpace(string(module)), "\n"))
 	files, err := filepath.Glob(filepath.Join(tree, "idl/*.thrift"))
 	check(t, err)
 	for _, file := range files {
-		if !strings.HasPrefix(filepath.Base(file), "journal") { // the stored format of 0.1.0, which its data pins
-			lines = append(lines, thrift(read(t, file))...)
-		}
+		lines = append(lines, thrift(read(t, file))...)
 	}
 	return lines
 }

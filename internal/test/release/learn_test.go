@@ -16,11 +16,10 @@ import (
 const searchByDot = `import lance, sys
 lance.dataset(sys.argv[1]).to_table(nearest={"column": "vector", "q": [1.0] * 8, "k": 5, "metric": "dot"})`
 
-// Release 0.6.0 keeps what was learned in a copy of the rule. Each command line learns through the other's master, and the
-// result is the same after the upgrade.
+// Each command line learns through the other's master, and the result is the same after the upgrade.
 func TestProgramsLearn(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct{ client, master build }{"old master": {today, sixth}, "old client": {sixth, today}} {
+	for name, c := range map[string]struct{ client, master build }{"old master": {today, previous}, "old client": {previous, today}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
@@ -39,9 +38,6 @@ func TestProgramsLearn(t *testing.T) {
 			r := rule.Find(list.Rules, "local/items")
 			if r == nil || !slices.Equal(r.UseOf("vector").Metrics, []string{"dot"}) || !slices.Equal(r.Never, []string{"CLEANUP"}) {
 				t.Fatalf("the rules are %+v", list.Rules)
-			}
-			if c.master == sixth && !r.IsImplied() {
-				t.Errorf("the copy %+v was not migrated", r)
 			}
 		})
 	}

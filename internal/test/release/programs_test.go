@@ -1,6 +1,6 @@
 //go:build programs
 
-// The tests with this tag run the programs of the releases, which make releases builds. Their names begin with TestPrograms.
+// The tests with this tag run the programs of the previous release, which make releases builds. Their names begin with TestPrograms.
 
 package release
 
@@ -20,15 +20,8 @@ func TestMain(m *testing.M) { os.Exit(running.Main(m)) }
 type build string
 
 const (
-	first   build = "releases/0.1.0"
-	second  build = "releases/0.2.0"
-	third   build = "releases/0.3.0"
-	fourth  build = "releases/0.4.0"
-	fifth   build = "releases/0.5.0"
-	sixth   build = "releases/0.6.0"
-	seventh build = "releases/0.7.0"
-	eighth  build = "releases/0.8.0"
-	today   build = "."
+	previous build = "releases/" + previousRelease
+	today    build = "."
 )
 
 // patience bounds a wait that takes seconds on an idle machine.

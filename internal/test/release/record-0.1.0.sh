@@ -131,27 +131,3 @@ settings history dispatch.paused
 snapshot inspect snapshot.lms
 config show --config config.yaml
 EOF
-
-answers <<EOF | sed 's/"lm_[^"]*"/"TOKEN"/' >"$out/calls.jsonl"
-version
-health
-cluster status
-doctor
-catalog create more
-catalog update remote --option region=us
-index create more $(table more) --column id --type btree --schema-contract $contract
-index drop more $(table orders)
-job explain 8
-job cancel 8
-job wait 4
-job release-slot 2 --note gone --yes
-catalog remove remote
-settings set dispatch.interval=20s
-settings reset dispatch.interval
-token create more --role submit
-token revoke more
-backend undrain 1
-backend drain 1
-snapshot save again.lms
-snapshot restore snapshot.lms --data-dir restored --node-id master-1 --expect-cluster-id $cluster
-EOF

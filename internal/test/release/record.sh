@@ -374,4 +374,4 @@ POST /v1/transaction/4/describe {}
 EOF
 
 cd "$here"
-LANCEMASTER_PYTHON=$python go test . -run "TestInterfaces/$name" -programs "$programs" -source "$source"
+LANCEMASTER_PYTHON=$python go test . -run TestInterfaces -to "$out/interfaces.txt" -programs "$programs" -source "$source"

@@ -141,16 +141,7 @@ print(f"{table.count_rows()} rows, {unindexed} unindexed, {table.count_rows('id 
 // The old worker and the old command line serve throughout, with every mix of masters and a leader of either release.
 func TestProgramsRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	for old, level := range map[build]int{second: 1, third: 2, fourth: 3, fifth: 4, sixth: 5, seventh: 6, eighth: 7} {
-		t.Run(filepath.Base(string(old)), func(t *testing.T) {
-			t.Parallel()
-			roll(t, old, level)
-		})
-	}
-}
-
-func roll(t *testing.T, old build, oldLevel int) {
-	t.Helper()
+	const old, oldLevel = previous, 7
 	r := startRolling(t, old)
 	s3 := running.LaunchS3(t)
 	lance := func(script, table string) string {

@@ -18,7 +18,7 @@ lance.write_dataset(pa.table({"id": range(rows), "vector": vectors}), sys.argv[1
 // wantFields checks that a JSON document has every field of the release's, with its type.
 func wantFields(t *testing.T, what string, released, now any) {
 	t.Helper()
-	if lost := missing(types.facts("", released), types.facts("", now)); len(lost) > 0 {
+	if lost := missing(stillDue(types.facts("", released)), types.facts("", now)); len(lost) > 0 {
 		t.Errorf("%s: no longer true:\n%s\nit prints %v", what, strings.Join(lost, "\n"), now)
 	}
 }
@@ -27,16 +27,7 @@ func wantFields(t *testing.T, what string, released, now any) {
 // measurements. The old command line then works with today's up.
 func TestProgramsRun(t *testing.T) {
 	t.Parallel()
-	for _, old := range []build{third, fourth, fifth, sixth, seventh, eighth} {
-		t.Run(filepath.Base(string(old)), func(t *testing.T) {
-			t.Parallel()
-			continueRuns(t, old)
-		})
-	}
-}
-
-func continueRuns(t *testing.T, old build) {
-	t.Helper()
+	const old = previous
 	upgraded, fresh := t.TempDir(), t.TempDir()
 	write := func(dir, rows string) { pylance.Run(t, "-c", appendVectors, filepath.Join(dir, "items.lance"), rows) }
 	python := today.python(t)
@@ -86,23 +77,18 @@ func continueRuns(t *testing.T, old build) {
 // The recorded master has lost a catalog's folder, so it refuses a reclaim. Its report is compared here instead.
 func TestProgramsReclaim(t *testing.T) {
 	t.Parallel()
-	for old, flags := range map[build][]string{fifth: nil, sixth: {"--erase"}, seventh: {"--erase"}, eighth: {"--erase"}} {
-		t.Run(filepath.Base(string(old)), func(t *testing.T) {
-			t.Parallel()
-			wantFields(t, "reclaim", reclaimed(t, old, flags), reclaimed(t, today, flags))
-		})
-	}
+	wantFields(t, "reclaim", reclaimed(t, previous), reclaimed(t, today))
 }
 
 // reclaimed returns the plan and the report of a reclaim on a new table.
-func reclaimed(t *testing.T, b build, flags []string) map[string]any {
+func reclaimed(t *testing.T, b build) map[string]any {
 	t.Helper()
 	dir := t.TempDir()
 	for range 3 {
 		pylance.Run(t, "-c", appendVectors, filepath.Join(dir, "items.lance"), "100")
 	}
 	reclaim := func(mode string) (document any) {
-		b.decode(t, nil, &document, append([]string{"reclaim", dir, b.python(t), mode}, flags...)...)
+		b.decode(t, nil, &document, "reclaim", dir, b.python(t), mode, "--erase")
 		return document
 	}
 	return map[string]any{"plan": reclaim("--dry-run"), "report": reclaim("--yes")}

@@ -70,7 +70,6 @@ func TestEveryReleaseIsPinnedAndDocumented(t *testing.T) {
 	const table = "docs/reference/compatibility.md"
 	for where, releases := range map[string][]string{
 		"the changelog": sections[1:],
-		upgrades:        strings.Fields(captured(t, upgrades, `^RELEASES := (.+)$`)[0]),
 		table:           captured(t, table, "^\\| ([\\d.]+) \\| `\\w+` \\|"),
 	} {
 		slices.Sort(releases)
@@ -78,11 +77,9 @@ func TestEveryReleaseIsPinnedAndDocumented(t *testing.T) {
 			t.Errorf("%s has the releases %v, but testdata has %v", where, releases, pinned)
 		}
 	}
-	for _, release := range pinned {
-		documented := captured(t, table, "^\\| "+release+" \\| `(\\w+)` \\|")[0]
-		built := captured(t, upgrades, "^COMMIT_"+release+` := (\w+)$`)[0]
-		if documented != built {
-			t.Errorf("%s is commit %s in %s, but %s in %s", release, documented, table, built, upgrades)
-		}
+	documented := captured(t, table, "^\\| ([\\d.]+ \\| `\\w+)` \\|")[0]
+	built := captured(t, upgrades, `^PREVIOUS_RELEASE := (.+)$`)[0] + " | `" + captured(t, upgrades, `^PREVIOUS_COMMIT := (\w+)$`)[0]
+	if documented != built || sections[1] != previousRelease || !strings.HasPrefix(built, previousRelease+" ") {
+		t.Errorf("the previous release is %s in %s, %s in %s, and %s in the tests", documented, table, built, upgrades, previousRelease)
 	}
 }

@@ -47,13 +47,13 @@ type master struct {
 
 func newMaster(t testing.TB) *master {
 	t.Helper()
-	return newMasterAt(t, job.CurrentLevel, false)
+	return newMasterWith(t, false)
 }
 
-// newMasterAt has one backend, which may be a worker.
-func newMasterAt(t testing.TB, level int32, worker bool) *master {
+// newMasterWith has one backend, which may be a worker.
+func newMasterWith(t testing.TB, worker bool) *master {
 	t.Helper()
-	m := &master{state: jobtest.FormedAt(level), now: time.UnixMilli(1_700_000_000_000)}
+	m := &master{state: jobtest.Formed(), now: time.UnixMilli(1_700_000_000_000)}
 	m.must(t, job.ChangeSettings{Header: m.head(), Values: []settings.Value{{Name: "admission.enabled", Value: "true"}}})
 	m.must(t, job.PutCatalog{Header: m.head(), Catalog: catalog.Catalog{Name: "c", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 	m.must(t, job.AddBackend{Header: m.head(), Worker: worker, Address: job.Address{Host: "b", BePort: 9060, HeartbeatPort: 9050}})

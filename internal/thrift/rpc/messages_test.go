@@ -17,10 +17,10 @@ import (
 )
 
 // recorded has a worker send a report, and returns the job's record.
-func recorded(t *testing.T, level int32, outcome job.WorkerOutcome, fill func(*report.TLanceIndexJobReport)) *job.Record {
+func recorded(t *testing.T, outcome job.WorkerOutcome, fill func(*report.TLanceIndexJobReport)) *job.Record {
 	t.Helper()
 	b := newBench(t)
-	b.master = newMasterAt(t, level, true)
+	b.master = newMasterWith(t, true)
 	r := b.running(t, "a")
 	sent := reportOf(r, shared.TLanceIndexResultCode(outcome.Code()))
 	sent.Outcome = new(string(outcome))
@@ -66,7 +66,7 @@ func TestRewordingAReportChangesNoDecision(t *testing.T) {
 		"only the structure was checked",
 		"none of the damaged files can be taken from it",
 	} {
-		r := recorded(t, job.CurrentLevel, job.OutcomeRefused, saying(text))
+		r := recorded(t, job.OutcomeRefused, saying(text))
 
 		why := r.Why()
 		got := []any{
@@ -79,34 +79,32 @@ func TestRewordingAReportChangesNoDecision(t *testing.T) {
 	}
 }
 
-func TestEveryLevelShowsTheReleasedTexts(t *testing.T) {
-	for level, notices := range map[int32]int{reason.Level: 0, reason.PartsLevel: 1} {
-		stored := recorded(t, level, job.OutcomeRefused, saying("it"))
+func TestAResultShowsItsNoticesAsTextsToo(t *testing.T) {
+	stored := recorded(t, job.OutcomeRefused, saying("it"))
 
-		encoded, err := json.Marshal(stored.Shown().Result)
-		var shown job.Result
-		if err != nil || json.Unmarshal(encoded, &shown) != nil {
-			t.Fatalf("%s: %v", encoded, err)
-		}
+	encoded, err := json.Marshal(stored.Shown().Result)
+	var shown job.Result
+	if err != nil || json.Unmarshal(encoded, &shown) != nil {
+		t.Fatalf("%s: %v", encoded, err)
+	}
 
-		texts := slices.Concat([]string{shown.Message}, shown.Measurements[0].Warnings, shown.Integrity.Notes)
-		if want := []string{"it; it: lancemaster verify TABLE", "it", "it", "it"}; !slices.Equal(texts, want) {
-			t.Errorf("level %d shows %q, want %q", level, texts, want)
-		}
-		if job.LevelOf(stored) != level || len(shown.Notices()) != notices {
-			t.Errorf("level %d stores %+v and shows %s", level, stored.Result, encoded)
-		}
+	texts := slices.Concat([]string{shown.Message}, shown.Measurements[0].Warnings, shown.Integrity.Notes)
+	if want := []string{"it; it: lancemaster verify TABLE", "it", "it", "it"}; !slices.Equal(texts, want) {
+		t.Errorf("it shows %q, want %q", texts, want)
+	}
+	if len(shown.Notices()) != 1 {
+		t.Errorf("it stores %+v and shows %s", stored.Result, encoded)
 	}
 }
 
 func TestTheFieldsOfAMessageAreBoundedAndFreeOfSecrets(t *testing.T) {
 	const leak = "password=hunter2 "
 
-	short := recorded(t, job.CurrentLevel, job.OutcomeRefused, func(r *report.TLanceIndexJobReport) {
+	short := recorded(t, job.OutcomeRefused, func(r *report.TLanceIndexJobReport) {
 		saying(leak)(r)
 		r.Command = append(r.Command, "s3://user:hunter2@host")
 	})
-	long := recorded(t, job.CurrentLevel, job.OutcomeRefused, saying(strings.Repeat("x", 5000)))
+	long := recorded(t, job.OutcomeRefused, saying(strings.Repeat("x", 5000)))
 
 	if all := fmt.Sprint(short.Why(), short.Result.Notices(), short.Result.Measurements[0].Notices(), short.Report().Notices()); strings.Contains(all, "hunter2") {
 		t.Errorf("a secret is in %s", all)

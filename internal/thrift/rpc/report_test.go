@@ -458,7 +458,7 @@ func TestReportMessagesAreSanitizedAndBounded(t *testing.T) {
 	}
 }
 
-// Outcome and figures are kept of workers only, and only where every master can read them. Neither costs the result.
+// Outcome and figures are kept of workers only. Neither costs the result.
 func TestOutcomeAndFigures(t *testing.T) {
 	reported := map[string]int64{"": 1, "a\nb": 1, strings.Repeat("a", job.MaxFigureName+1): 1}
 	var kept job.Figures
@@ -469,19 +469,17 @@ func TestOutcomeAndFigures(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		level   int32
 		worker  bool
 		says    string
 		outcome job.WorkerOutcome
 		figures job.Figures
 	}{
-		{2, true, "done", job.OutcomeDone, kept},
-		{2, true, "of_a_later_release", "", kept},
-		{2, false, "done", "", nil},
-		{1, true, "done", "", nil},
+		{true, "done", job.OutcomeDone, kept},
+		{true, "of_a_later_release", "", kept},
+		{false, "done", "", nil},
 	} {
 		b := newBench(t)
-		b.master = newMasterAt(t, c.level, c.worker)
+		b.master = newMasterWith(t, c.worker)
 		r := b.running(t, "a")
 		w := reportOf(r, nativeOK)
 		w.Outcome, w.Figures = &c.says, reported
@@ -494,23 +492,19 @@ func TestOutcomeAndFigures(t *testing.T) {
 	}
 }
 
-// A current worker may report while masters of an earlier release are still there.
-func TestMeasurementsKeepToTheFeatureLevel(t *testing.T) {
+func TestAWrongScaleIsReportedAsAWarningAndStoredAsWrong(t *testing.T) {
 	const reported = `[{"index":"a","recall":0.97,"query_ms":5,"scan_ms":90,"fetches_rows":true,"filtered_recall":0.5,"distance_error":0,` +
 		`"filters":[{"filter":"6 rows","recall":1}],"filter_options":{"nprobes":9},"recall_at_100":0.9,"cold_bytes":7,` +
 		`"distance_scale":2,"warnings":["twice"]}]`
-	for level, queryMillis := range map[int32]float64{2: 0, 3: 5} {
-		b := newBench(t)
-		b.master = newMasterAt(t, level, true)
-		r := b.running(t, "a")
-		w := reportOf(r, nativeOK)
-		w.MeasurementsJSON = ptr(reported)
-		b.result(t, w, fateApplied)
-		r, _ = b.Job(r.ID)
-		m := r.Result.Measurements[0]
-		if job.LevelOf(r) != level || *m.Recall != 0.97 || m.QueryMillis != queryMillis || m.DistanceError != nil != (level == 3) ||
-			m.Wrong == "twice" != (level == 3) || len(m.Warnings) == 0 != (level == 3) {
-			t.Errorf("at level %d: %+v", level, m)
-		}
+	b := newBench(t)
+	b.master = newMasterWith(t, true)
+	r := b.running(t, "a")
+	w := reportOf(r, nativeOK)
+	w.MeasurementsJSON = ptr(reported)
+	b.result(t, w, fateApplied)
+	r, _ = b.Job(r.ID)
+	m := r.Result.Measurements[0]
+	if *m.Recall != 0.97 || m.QueryMillis != 5 || m.DistanceError == nil || m.Wrong != "twice" || len(m.Warnings) > 0 {
+		t.Errorf("got %+v", m)
 	}
 }

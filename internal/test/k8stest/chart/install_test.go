@@ -42,41 +42,45 @@ func TestEveryOptionInstallsUnderRestricted(t *testing.T) {
 	s.run("helm", "install", "test", chartDir, "-n=single", "--create-namespace", "--set=master.replicas=1")
 }
 
-func TestReleasedManifestsUpgradeAndMoveToHelm(t *testing.T) {
-	commits := strings.Fields(os.Getenv("LANCEMASTER_RELEASES"))
-	if len(commits) == 0 {
-		t.Fatal("LANCEMASTER_RELEASES names no commits; run: make kubernetes-test")
+func previousCommit(t *testing.T) string {
+	t.Helper()
+	commit := os.Getenv("LANCEMASTER_PREVIOUS_COMMIT")
+	if commit == "" {
+		t.Fatal("LANCEMASTER_PREVIOUS_COMMIT names no commit; run: make kubernetes-test")
 	}
+	return commit
+}
+
+func TestReleasedManifestsUpgradeAndMoveToHelm(t *testing.T) {
+	commit := previousCommit(t)
 	s := controlPlane(t)
 	git := shell{t: t, dir: repository} // with the caller's safe.directory
-	for _, commit := range commits {
-		namespace := "from-" + commit
-		s.run("kubectl", "create", "namespace", namespace)
-		files := strings.Fields(git.run("git", "ls-tree", "--name-only", commit, "deploy/kubernetes/"))
-		for _, file := range files {
-			s.run("kubectl", "-n", namespace, "apply", "-f", write(t, t.TempDir()+"/released.yaml", git.run("git", "show", commit+":"+file)))
-		}
-		objects := []string{"-n", namespace, "get", "statefulsets,services,configmaps,networkpolicies,pdb,hpa,cronjobs", "-o=name"}
-		released := strings.Fields(s.run("kubectl", objects...))
-		before := get[appsv1.StatefulSet](s, namespace, "statefulset/lancemaster")
+	namespace := "from-" + commit
+	s.run("kubectl", "create", "namespace", namespace)
+	files := strings.Fields(git.run("git", "ls-tree", "--name-only", commit, "deploy/kubernetes/"))
+	for _, file := range files {
+		s.run("kubectl", "-n", namespace, "apply", "-f", write(t, t.TempDir()+"/released.yaml", git.run("git", "show", commit+":"+file)))
+	}
+	objects := []string{"-n", namespace, "get", "statefulsets,services,configmaps,networkpolicies,pdb,hpa,cronjobs", "-o=name"}
+	released := strings.Fields(s.run("kubectl", objects...))
+	before := get[appsv1.StatefulSet](s, namespace, "statefulset/lancemaster")
 
-		var applied string
-		for _, file := range files {
-			applied += s.run("kubectl", "-n", namespace, "apply", "--warnings-as-errors", "-o=name", "-f", repository+"/"+file)
+	var applied string
+	for _, file := range files {
+		applied += s.run("kubectl", "-n", namespace, "apply", "--warnings-as-errors", "-o=name", "-f", repository+"/"+file)
+	}
+	for _, name := range released {
+		if !strings.Contains(applied, name+"\n") {
+			t.Errorf("%s of %s is left behind", name, commit)
 		}
-		for _, name := range released {
-			if !strings.Contains(applied, name+"\n") {
-				t.Errorf("%s of %s is left behind", name, commit)
-			}
-		}
+	}
 
-		s.run("helm", "install", "test", chartDir, "-n", namespace, "--take-ownership", "--server-side=false",
-			"--set=worker.autoscaling.enabled=true,master.image=lancemaster:new")
-		s.run("helm", "upgrade", "test", chartDir, "-n", namespace, "--reset-then-reuse-values", "--set=worker.image=lanceworker:new,master.config.log.level=debug")
-		after := get[appsv1.StatefulSet](s, namespace, "statefulset/lancemaster")
-		if after.UID != before.UID || after.Spec.Template.Spec.Containers[0].Image != "lancemaster:new" {
-			t.Errorf("the masters of %s were not upgraded in place", commit)
-		}
+	s.run("helm", "install", "test", chartDir, "-n", namespace, "--take-ownership", "--server-side=false",
+		"--set=worker.autoscaling.enabled=true,master.image=lancemaster:new")
+	s.run("helm", "upgrade", "test", chartDir, "-n", namespace, "--reset-then-reuse-values", "--set=worker.image=lanceworker:new,master.config.log.level=debug")
+	after := get[appsv1.StatefulSet](s, namespace, "statefulset/lancemaster")
+	if after.UID != before.UID || after.Spec.Template.Spec.Containers[0].Image != "lancemaster:new" {
+		t.Errorf("the masters of %s were not upgraded in place", commit)
 	}
 }
 
@@ -84,30 +88,21 @@ func TestReleasedChartsUpgradeWithTheirValues(t *testing.T) {
 	s := controlPlane(t)
 	git := shell{t: t, dir: repository}
 	reportTLS := regexp.MustCompile(`9020\\n  tls: \w+`)
-	upgraded := 0
-	for _, commit := range strings.Fields(os.Getenv("LANCEMASTER_RELEASES")) {
-		if git.run("git", "ls-tree", commit, "deploy/helm/lancemaster") == "" {
-			continue
+	commit := previousCommit(t)
+	dir := t.TempDir()
+	git.run("git", "archive", "--output", dir+"/deploy.tar", commit, "deploy")
+	s.run("tar", "-C", dir, "-xf", dir+"/deploy.tar")
+	for _, replicas := range []string{"1", "3"} {
+		namespace := "-n=of-" + replicas + "-from-" + commit
+		s.run("helm", "install", "test", dir+"/deploy/helm/lancemaster", namespace, "--create-namespace", "--set=master.replicas="+replicas)
+		reports := func() string {
+			return reportTLS.FindString(s.run("kubectl", namespace, "get", "configmap/lancemaster", "-o=jsonpath={.data}"))
 		}
-		dir := t.TempDir()
-		git.run("git", "archive", "--output", dir+"/deploy.tar", commit, "deploy")
-		s.run("tar", "-C", dir, "-xf", dir+"/deploy.tar")
-		for _, replicas := range []string{"1", "3"} {
-			namespace := "-n=of-" + replicas + "-from-" + commit
-			s.run("helm", "install", "test", dir+"/deploy/helm/lancemaster", namespace, "--create-namespace", "--set=master.replicas="+replicas)
-			reports := func() string {
-				return reportTLS.FindString(s.run("kubectl", namespace, "get", "configmap/lancemaster", "-o=jsonpath={.data}"))
-			}
-			before := reports()
-			s.run("helm", "upgrade", "test", chartDir, namespace, "--reuse-values") // without the new defaults
-			s.run("helm", "upgrade", "test", chartDir, namespace, "--reset-then-reuse-values", "--set=backup.enabled=true,backup.to=s3://backups")
-			if after := reports(); after != before || before == "" {
-				t.Errorf("the upgrade from %s changes whether backends need a certificate to report: from %q to %q", commit, before, after)
-			}
-			upgraded++
+		before := reports()
+		s.run("helm", "upgrade", "test", chartDir, namespace, "--reuse-values") // without the new defaults
+		s.run("helm", "upgrade", "test", chartDir, namespace, "--reset-then-reuse-values", "--set=backup.enabled=true,backup.to=s3://backups")
+		if after := reports(); after != before || before == "" {
+			t.Errorf("the upgrade from %s changes whether backends need a certificate to report: from %q to %q", commit, before, after)
 		}
-	}
-	if upgraded == 0 {
-		t.Fatal("no release in LANCEMASTER_RELEASES has a chart; run: make kubernetes-test")
 	}
 }

@@ -1,5 +1,4 @@
-{{- /* After helm upgrade --reuse-values from release 0.5.0, there is no section backup. */}}
-{{- if (.Values.backup).enabled -}}
+{{- if .Values.backup.enabled -}}
 {{- $backup := .Values.backup }}
 {{- $folder := printf "%s/" (trimSuffix "/" $backup.to) }}
 {{- $lasts := contains "://" $folder }}

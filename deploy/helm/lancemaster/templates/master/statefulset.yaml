@@ -36,7 +36,6 @@ spec:
               value: /etc/lancemaster/tls/$(LANCEMASTER_NODE_ID).crt
             - name: LANCEMASTER_TLS_KEY_FILE
               value: /etc/lancemaster/tls/$(LANCEMASTER_NODE_ID).key
-            # These are not in the file, since pods of an older release read that too, and refuse unknown keys.
             - name: LANCEMASTER_CONTROL_SOCKET
               value: /run/lancemaster/control.sock
             {{- if not (hasKey (dig "cluster" dict .Values.master.config) "await_init") }}

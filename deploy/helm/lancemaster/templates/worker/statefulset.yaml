@@ -40,7 +40,6 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-            # Not as a flag, which the image of an older release would refuse.
             - name: LANCEMASTER_HEALTH_PORT
               value: "9040"
             {{- with .Values.worker.env }}
