@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/lancemaster/lancemaster/internal/api"
@@ -12,3 +13,6 @@ func (v *visit) editRule(e rule.Edit, plan api.PlanScope, dryRun bool) (api.Edit
 	body := api.EditRulesBody{Rules: []rule.Edit{e}, Plan: plan}
 	return ask[api.EditedRules](v, http.MethodPost, api.EditPath(dryRun), nil, body)
 }
+
+// within is the visit with another context.
+func (v *visit) within(ctx context.Context) *visit { return &visit{v.site, ctx, v.r} }

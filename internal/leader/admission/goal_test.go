@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
@@ -34,32 +33,31 @@ func TestGoalOfARequest(t *testing.T) {
 	cosine, choose := map[string]string{"Metric": "cosine"}, indextype.Goal{Choose: true}
 	for name, tc := range map[string]struct {
 		request
-		goal     indextype.Goal
-		guess    indextype.Type
-		protocol bool // only a current worker may get it
+		goal  indextype.Goal
+		guess indextype.Type
 	}{
-		"nothing named":     {request{Table: "typed", Column: "vec"}, choose, indextype.IVFPQ, false},
-		"a scalar column":   {request{Table: "typed", Column: "id"}, choose, indextype.BTree, false},
-		"only the metric":   {request{Table: "typed", Column: "vec", Properties: cosine, Options: job.Options{OldestReader: readers.CurrentLance}}, choose, indextype.IVFPQ, false},
-		"a type":            {request{Table: "typed", Column: "vec", IndexType: "ivf_pq"}, indextype.Goal{}, indextype.IVFPQ, false},
-		"a parameter":       {request{Table: "typed", Column: "vec", Properties: map[string]string{"num_partitions": "2"}}, indextype.Goal{}, indextype.IVFPQ, false},
-		"a target":          {request{Table: "typed", Column: "vec", Recall: 1}, indextype.Goal{Choose: true, Recall: 1}, indextype.IVFPQ, true},
-		"a type and a size": {request{Table: "typed", Column: "id", IndexType: "btree", MaxSize: 9}, indextype.Goal{MaxSize: 9}, indextype.BTree, true},
-		"an old reader":     {request{Table: "typed", Column: "vec", Properties: cosine}, choose, indextype.IVFPQ, true},
+		"nothing named":     {request{Table: "typed", Column: "vec"}, choose, indextype.IVFPQ},
+		"a scalar column":   {request{Table: "typed", Column: "id"}, choose, indextype.BTree},
+		"only the metric":   {request{Table: "typed", Column: "vec", Properties: cosine, Options: job.Options{OldestReader: readers.CurrentLance}}, choose, indextype.IVFPQ},
+		"a type":            {request{Table: "typed", Column: "vec", IndexType: "ivf_pq"}, indextype.Goal{}, indextype.IVFPQ},
+		"a parameter":       {request{Table: "typed", Column: "vec", Properties: map[string]string{"num_partitions": "2"}}, indextype.Goal{}, indextype.IVFPQ},
+		"a target":          {request{Table: "typed", Column: "vec", Recall: 1}, indextype.Goal{Choose: true, Recall: 1}, indextype.IVFPQ},
+		"a type and a size": {request{Table: "typed", Column: "id", IndexType: "btree", MaxSize: 9}, indextype.Goal{MaxSize: 9}, indextype.BTree},
+		"an old reader":     {request{Table: "typed", Column: "vec", Properties: cosine}, choose, indextype.IVFPQ},
 		"rows unknown": {
 			request{Catalog: "lake", Table: "s3://bucket/t.lance", Column: "vec", DatasetVersion: 7, SchemaContract: vecContract},
-			choose, indextype.IVFFlat, true,
+			choose, indextype.IVFFlat,
 		},
-		"nothing to replace": {request{Table: "typed", Column: "vec", Mutation: replace}, choose, indextype.IVFPQ, false},
-		"a rebuild":          {request{Table: "indexed", Column: "vec", Mutation: replace}, indextype.Goal{}, indextype.IVFPQ, false},
+		"nothing to replace": {request{Table: "typed", Column: "vec", Mutation: replace}, choose, indextype.IVFPQ},
+		"a rebuild":          {request{Table: "indexed", Column: "vec", Mutation: replace}, indextype.Goal{}, indextype.IVFPQ},
 		"a rebuild with a target": {
-			request{Table: "indexed", Column: "vec", Mutation: replace, Recall: 0.9}, indextype.Goal{Choose: true, Recall: 0.9}, indextype.IVFPQ, true,
+			request{Table: "indexed", Column: "vec", Mutation: replace, Recall: 0.9}, indextype.Goal{Choose: true, Recall: 0.9}, indextype.IVFPQ,
 		},
 		"a rebuild by maintenance": {
-			request{Table: "indexed", Column: "vec", Mutation: replace, Actor: job.ActorSystem}, indextype.Goal{NoWorse: true}, indextype.IVFPQ, false,
+			request{Table: "indexed", Column: "vec", Mutation: replace, Actor: job.ActorSystem}, indextype.Goal{NoWorse: true}, indextype.IVFPQ,
 		},
 		"full text stays full text": {
-			request{Table: "nested", Column: "text", Mutation: replace, MaxSize: 9}, indextype.Goal{MaxSize: 9}, indextype.Inverted, true,
+			request{Table: "nested", Column: "text", Mutation: replace, MaxSize: 9}, indextype.Goal{MaxSize: 9}, indextype.Inverted,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -70,10 +68,6 @@ func TestGoalOfARequest(t *testing.T) {
 			}
 			if spec := out.Job.Spec; !reflect.DeepEqual(spec.Goal, tc.goal) || spec.IndexType != tc.guess {
 				t.Errorf("got %+v", spec)
-			}
-			old := &backendapi.WorkerInfo{IndexTypes: []indextype.Type{tc.guess}, LocalFiles: true}
-			if why := dispatch.Unable(old, out.Job, c.Settings(), true); why != "" != tc.protocol {
-				t.Errorf("a worker without the protocol: %q", why)
 			}
 			if dispatch.Unable(nil, out.Job, c.Settings(), true) == "" && tc.goal.Binding() {
 				t.Error("another backend may get it")

@@ -3,6 +3,7 @@ package backends
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -89,6 +90,20 @@ func TestWorkersHearWhatToStop(t *testing.T) {
 		advance(time.Minute)
 		if !slices.Equal(f.last.Cancelled, []string{"inv-1", "old"}) {
 			t.Errorf("told to stop %v, want inv-1 and old", f.last.Cancelled)
+		}
+	})
+}
+
+func TestAWorkerOfAnOlderReleaseIsRefusedWithTheUpgradeStep(t *testing.T) {
+	bubble(t, func(t *testing.T, f *fleet) {
+		id := f.addWorker("w")
+		f.worker = &backendapi.WorkerInfo{Protocol: job.OldestProtocol - 1}
+		f.start(7)
+
+		advance(time.Minute)
+
+		if status, _ := f.monitor.Status(id); status.Alive || !strings.Contains(status.LastError, "older than release 0.8.0, and gets no jobs; upgrade it") {
+			t.Errorf("its status is %+v", status)
 		}
 	})
 }
