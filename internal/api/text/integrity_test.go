@@ -28,7 +28,7 @@ func TestALossWithUnknownCommitsIsALowerBound(t *testing.T) {
 
 func TestAnUnusedCopyCastsNoDoubt(t *testing.T) {
 	report := &integrity.Report{
-		Version: 1, Notes: []string{"none of the damaged files can be taken from /backup: they are missing there too"},
+		Version: 1, Remarks: reason.Remarks{{Severity: reason.Note, Code: reason.CopyUseless}},
 		Plan: &integrity.Plan{Automatic: true, Steps: []integrity.Step{{Action: "restore_file"}}},
 	}
 	if got := text.PlanLoss(report, integrity.Options{Copy: "file:///backup"}); got != text.NoLoss {

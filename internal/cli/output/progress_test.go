@@ -21,7 +21,7 @@ func building(id job.ID, table string, at backendapi.Progress) api.Job {
 
 func TestProgressOnATerminal(t *testing.T) {
 	out := &screen{columns: 101}
-	p := NewConsole(Streams{Err: out}, noEnv, nil)
+	p := NewConsole(Streams{Err: out}, noEnv)
 	p.Now = func() time.Time { return time.UnixMilli(66_000) }
 	counted := building(7, "local/a", backendapi.Progress{Stage: "load_data", Done: 43, Total: 100, Left: times.Duration(8 * time.Second)})
 	uncounted := building(8, "local/\x1b"+strings.Repeat("表", 50), backendapi.Progress{Stage: "train_ivf"})
@@ -40,7 +40,7 @@ func TestProgressOnATerminal(t *testing.T) {
 
 func TestProgressWithoutATerminal(t *testing.T) {
 	out, now := &screen{}, time.UnixMilli(1000)
-	p := NewConsole(Streams{Err: out}, noEnv, nil)
+	p := NewConsole(Streams{Err: out}, noEnv)
 	p.Now = func() time.Time { return now }
 	for second := range int64(60) {
 		at := backendapi.Progress{Stage: "shuffle", Done: second, Total: 50}
