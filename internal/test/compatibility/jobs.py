@@ -20,7 +20,8 @@ from engine.maintenance import copying, tiers
 from engine.maintenance.segments import Index
 from engine.message import Message, Reason
 from engine.outcome import Outcome
-from engine.protocol import Request, Supervisor
+from engine.protocol import Supervisor
+from engine.request import decode
 from engine.safety import compatibility, readers
 from robustness import Failed
 from robustness.drivers import requests
@@ -29,7 +30,7 @@ NO_FINDINGS = {"pylance": lance.__version__, "releases": [], "findings": []}
 unguarded = mock.patch.object(compatibility, "table", lambda: NO_FINDINGS)
 
 
-def request(table: Path, mutation: str, reader: str = lance.__version__) -> Request:
+def request(table: Path, mutation: str, reader: str = lance.__version__) -> requests.Request:
     return requests.of(table, mutation, lance.dataset(table).version, reader, older_than_ms=0)
 
 
@@ -42,7 +43,7 @@ def index(table: Path, case: Case) -> None:
         asked = request(table, "CREATE") | requests.building(column, case.type, properties, lance.__version__)
         if text_format:
             asked["text_format_version"] = text_format
-        job = Job(asked, Supervisor())
+        job = Job(decode(asked), Supervisor())
         attempts, ds = Attempts(job), job.table.open()
         commit.transaction(job, ds, attempt(attempts, ds, build(job, ds)))
 

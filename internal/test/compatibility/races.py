@@ -19,9 +19,11 @@ from compatibility import jobs, rows, writes
 from compatibility.cases import NO_INDEX, STABLE, Case
 from compatibility.release import PAGED, Release, Wrong, attempt, beside_cron, is_new
 from engine.protocol import Supervisor
+from engine.request import decode
 from engine.safety import compatibility
 from robustness import Failed
 from robustness.client import Handle
+from robustness.drivers import requests
 
 KINDS = (NO_INDEX, "BTREE", "BITMAP", "INVERTED", "IVF_FLAT")
 CASES = [Case(kind, features) for kind, features in itertools.product(KINDS, [(), (STABLE,)])]
@@ -143,7 +145,7 @@ def check(environment: Path) -> int:
     """Return how many tables are worse off after a compaction beside the application's writes."""
     harmful = 0
     with Release.of(environment) as release:
-        if not compatibility.retries_after_compaction({"oldest_reader": release.lance}):
+        if not compatibility.retries_after_compaction(decode(requests.of("", "COMPACT", 1, release.lance))):
             return 0
         for case, table in tables(release, CASES):
             harm = after_carrying(release, case, table)

@@ -21,6 +21,7 @@ from compatibility.findings import Search
 from compatibility.release import Release
 from engine.quality import scores, vectors
 from engine.quality.query import K, Query
+from engine.request import decode
 from engine.safety.compatibility import RECALL
 from robustness import Failed
 from robustness.client import Handle
@@ -88,7 +89,7 @@ class Column:
         """Search as the engine does for this release. In one fragment, a row's id is its key."""
         ds = lance.dataset(table)
         (index,) = ds.describe_indices()
-        request = jobs.request(table, "CHECK", self.release.lance)
+        request = decode(jobs.request(table, "CHECK", self.release.lance))
         space = vectors.space_of(request, ds, index)
         factor = scores.correction(request, space, index)
         answers = [space.search(Query(vector), {"ef": BEAM}).hits for vector in self.queries]

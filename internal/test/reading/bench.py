@@ -26,7 +26,7 @@ import pyarrow as pa  # noqa: E402
 
 from engine import operations  # noqa: E402
 from engine.outcome import Outcome  # noqa: E402
-from engine.protocol import Request, Supervisor  # noqa: E402
+from engine.protocol import Supervisor  # noqa: E402
 
 DIMENSION, CLUSTERS, LATENT = 256, 1000, 24
 VOCABULARY, WORDS = 50_000, 20
@@ -107,8 +107,8 @@ def timed(table: Path, mutation: str) -> tuple[float, float]:
     return took
 
 
-def request(table: Path, mutation: str) -> Request:
-    asked: Request = {"mutation_type": mutation, "dataset_uri": str(table), "index_name": "", "invocation_id": "bench"}
+def request(table: Path, mutation: str) -> dict[str, object]:
+    asked = {"mutation_type": mutation, "dataset_uri": str(table), "index_name": "", "invocation_id": "bench"}
     return asked | {"admitted_dataset_version": lance.dataset(table).version, "job_uuid": str(uuid.uuid4())}
 
 

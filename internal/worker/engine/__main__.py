@@ -30,6 +30,7 @@ try:
 
     from engine import operations, selftest
     from engine.job import Cluster
+    from engine.request import SelfTest, typed
 
     cluster: Cluster | None = None
     if "--ray" in sys.argv:
@@ -46,8 +47,8 @@ except ImportError as error:
 
 worker = Pipes()
 while True:
-    request = worker.request()
-    if "selftest" in request:
-        worker.result(selftest.run(request, cluster))
+    line = worker.request()
+    if "selftest" in line:
+        worker.result(selftest.run(typed(SelfTest, line), cluster))
     else:
-        worker.result(operations.run(request, worker, cluster))
+        worker.result(operations.run(line, worker, cluster))

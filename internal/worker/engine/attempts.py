@@ -8,7 +8,6 @@ way to the store.
 from __future__ import annotations
 
 import time
-import uuid
 from collections import ChainMap
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -34,12 +33,11 @@ class Attempts:
         self.job = job
         self.table = job.table
         self.admitted = job.admitted
-        self.admitted_id = job.request.get("admitted_transaction")
-        # A master that gives the job no id has one attempt, and that has an id.
-        own = job.request.get("job_uuid") or str(uuid.uuid5(uuid.NAMESPACE_OID, job.request["invocation_id"]))
+        self.admitted_id: str | None = job.request.admitted_transaction
+        own = job.request.job_uuid
         self.guard = derive(own, "guard")
         self.seal = derive(own, "seal")
-        self.ids = [derive(own, f"attempt-{n + 1}") for n in range(job.request.get("attempt", 1))]
+        self.ids = [derive(own, f"attempt-{n + 1}") for n in range(job.request.attempt)]
 
     def gap(self, ds: LanceDataset) -> str:
         """Say what is missing of the history since admission; without it, nothing can be committed or proven."""

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import copy
-import json
 import time
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Generic, Protocol, TypeVar
 
 from lance import LanceDataset
 
@@ -15,11 +14,19 @@ from engine.lancelib.partitions import Partitions
 from engine.lancelib.private import serialized_manifest
 from engine.lancelib.table import Table
 from engine.message import Message
-from engine.protocol import Erasure, Measurement, Others, Recalls, Request, Supervisor
+from engine.protocol import Measurement, Supervisor
+from engine.request import Request
 
 if TYPE_CHECKING:
+    import typing_extensions
+
     from engine.indexes.assembly import Assembly
     from engine.safety.writers import Writers
+
+    # A plain Job is one of any kind. Python itself knows such defaults only from 3.13 on.
+    R_co = typing_extensions.TypeVar("R_co", bound=Request, default=Request, covariant=True)
+else:
+    R_co = TypeVar("R_co", covariant=True)
 
 ROUNDS = 10  # how often a job restarts when others win the commit
 
@@ -34,16 +41,17 @@ class Cluster(Protocol):
         """Build the parts that are left, or leave them to the worker."""
 
 
-class Job:
-    def __init__(self, request: Request, supervisor: Supervisor, cluster: Cluster | None = None) -> None:
-        self.request, self.supervisor, self.cluster = request, supervisor, cluster
-        self.table = Table(request["dataset_uri"], request.get("storage_options"), supervisor.create_object)
+class Job(Generic[R_co]):
+    def __init__(self, request: R_co, supervisor: Supervisor, cluster: Cluster | None = None) -> None:
+        self.request = request
+        self.supervisor = supervisor
+        self.cluster = cluster
+        self.table = Table(request.dataset_uri, request.storage_options, supervisor.create_object)
         self.main = self.table  # also in a job on a branch
         self.began = time.monotonic()
-        self.index, self.admitted = request["index_name"], request["admitted_dataset_version"]
-        self.erasure: Erasure | None = json.loads(request.get("erasure_json") or "null")
-        self.others: Others = json.loads(request.get("others_json") or "{}")
-        self.recalls: Recalls = json.loads(request.get("recalls_json") or "{}")
+        self.index = request.index_name
+        self.admitted = request.admitted_dataset_version
+        self.erasure = request.erasure
         self.figures: dict[str, int] = {}
         self.warnings: list[Message] = []  # for the measurement of the index that is being built
         self.measurements: list[Measurement] = []
@@ -55,15 +63,10 @@ class Job:
         self.damaged: set[str] = set()  # of a repair: the ids of the index segments that it replaces or drops
         self.coverage: set[int] = set()  # of a rebuild that must add no rows: the fragments of the old index
         self.own: set[str] = set()  # files and index segments that it has written, or knows to be committed
-        self.interrupted = list(request.get("interrupted", []))  # when this worker has left files in the table
+        self.interrupted = list(request.interrupted)  # when this worker has left files in the table
         self.partitions = Partitions()
         self.writers: Writers | None = None  # see writers.of
         self._segments: tuple[bytes, dict[str, str]] = (b"", {})
-
-    @property
-    def is_unfiltered(self) -> bool:
-        """Say whether the searches are known to have no prefilter; see indextype.Unfiltered."""
-        return self.request.get("unfiltered") in ("watched", "stated")
 
     def count(self, **more: int) -> None:
         """Add to the figures. The supervisor hears of it at once, since the process may be killed before its result."""
@@ -78,7 +81,7 @@ class Job:
             self._segments = message, manifest.segments(self.table, ds)
         return self._segments[1]
 
-    def on(self, branch: Table) -> Job:
+    def on(self, branch: Table) -> Job[R_co]:
         """Return this job as one on a branch of its table."""
         job = copy.copy(self)
         job.table = branch

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
+from typing import Any
 
 import lance
 
@@ -25,15 +26,16 @@ from engine.maintenance.optimize import optimize
 from engine.maintenance.overwritten import caught_up
 from engine.message import Message, Reason, Severity
 from engine.outcome import Failure, LackOfMemory, Outcome, Refusal
-from engine.protocol import Request, Result, Supervisor, failure_result
+from engine.protocol import Result, Supervisor, failure_result
 from engine.quality.check import check
+from engine.request import Step, decode, merging_of
 from engine.safety import compatibility, denial, diskwatch, formats, owner, readers, writers
 from engine.settle import settle
 
 
 @dataclass(frozen=True)
 class Operation:
-    run: Callable[[Job], Result]
+    run: Callable[[Job[Any]], Result]
     idempotent: bool = False  # it proves nothing from the table's history, so it may cache what it reads
     reads_data: bool = True  # or only manifests
     creates_files: bool = True
@@ -43,7 +45,7 @@ class Operation:
     waits_for_holds: bool = False
 
 
-# By the names in internal/job/mutation/kinds.go.
+# By the names in request.KINDS.
 OPERATIONS = {
     "CREATE": Operation(create),
     "REPLACE": Operation(create),
@@ -59,8 +61,7 @@ OPERATIONS = {
     "UNDO": Operation(undo, idempotent=True, reads_data=False, on_damage=True, waits_for_holds=True),
 }
 
-# What a request with one of these fields asks for in place of its job.
-ERRANDS = {"settle": settle, "abandon": abandon, "drafts": discard_drafts}
+ERRANDS = {Step.SETTLE: settle, Step.ABANDON: abandon, Step.DISCARD_DRAFTS: discard_drafts}  # in place of the job
 
 
 def offered() -> list[str]:
@@ -70,17 +71,18 @@ def offered() -> list[str]:
     return [name for name, operation in OPERATIONS.items() if operation.read_only and not operation.on_damage]
 
 
-def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None) -> Result:
-    """Do what the request says, and say how it ended."""
-    job, operation = Job(request, supervisor, cluster), OPERATIONS.get(request["mutation_type"])
-    if not operation:
-        why = f"this worker runs no {request['mutation_type']} jobs"
-        return failed(job, Refusal(Reason.WORKER_OUTDATED, why, "upgrade it"))
+def run(dispatch: Mapping[str, Any], supervisor: Supervisor, cluster: Cluster | None = None) -> Result:
+    """Do what the worker has sent, and say how it ended."""
+    kind = dispatch["mutation_type"]
+    if kind not in OPERATIONS:
+        return failure_result(Refusal(Reason.WORKER_OUTDATED, f"this worker runs no {kind} jobs", "upgrade it"))
+    operation = OPERATIONS[kind]
+    job = Job(decode(dispatch), supervisor, cluster)
     try:
-        with disk.reclaiming(request.get("reclaim", False)):
+        with disk.reclaiming(job.request.reclaim):
             result = perform(job, operation)
     except BaseException as error:  # a panic in Lance is no Exception
-        index = job.index if operation.reads_data and not request.get("settle") else None
+        index = job.index if operation.reads_data and job.request.step != Step.SETTLE else None
         failure = failures.classify(error, job.table, index)
         result = failed(job, denial.explain(failure, job.table, writes=not operation.read_only))
     if job.figures:
@@ -94,7 +96,7 @@ def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None
 
 def perform(job: Job, operation: Operation) -> Result:
     """Run the job's operation, with the precautions that keep the application's own writes working."""
-    if operation.read_only and not operation.on_damage and not job.request.get("settle"):
+    if operation.read_only and not operation.on_damage and job.request.step != Step.SETTLE:
         ds = job.table.open()
         formats.check_table(job, ds)
         formats.check_segments(job, ds)
@@ -102,11 +104,11 @@ def perform(job: Job, operation: Operation) -> Result:
     if not compatibility.may_write():
         why = f"this worker has pylance {lance.__version__}, and changes tables only with {pin.PYLANCE}"
         raise Failure(Outcome.FAILED, Message(Reason.WORKER_OUTDATED, why, "install that"), retry=True)
-    if operation.read_only and not job.request.get("settle"):  # another pylance could take a whole file for damaged
+    if operation.read_only and job.request.step != Step.SETTLE:  # another pylance could take a whole file for damaged
         return operation.run(job)
     with owner.adopted(job.table.uri, creates=operation.creates_files), job.table.durable():
-        if errand := next(filter(job.request.get, ERRANDS), None):
-            return ERRANDS[errand](job)
+        if job.request.step in ERRANDS:
+            return ERRANDS[job.request.step](job)
         result = change(job, operation)
         if result["outcome"] == Outcome.DONE:
             marks.leave(job)
@@ -138,13 +140,13 @@ def change(job: Job, operation: Operation) -> Result:
 
 def failed(job: Job, failure: Failure) -> Result:
     result = failure_result(failure)
-    if job.request.get("settle"):  # the question stays open, and the master decides when to give up
+    if job.request.step == Step.SETTLE:  # the question stays open, and the master decides when to give up
         result["retry"] = True
         if failure.outcome == Outcome.STALE:
             result["outcome"] = Outcome.UNPROVABLE
     elif job.landed:  # a drop goes on after its first commit
         result["outcome"] = Outcome.UNKNOWN
-    elif job.request.get("merge_only") and failure.outcome == Outcome.REFUSED:  # the table can do without
+    elif merging_of(job.request).merge_only and failure.outcome == Outcome.REFUSED:  # the table can do without
         outcome = Outcome.DONE if job.figures.get("bytes_written") else Outcome.NOTHING_TO_DO
         left = Message(Reason.OF_OUTCOME, "the merge was not finished")
         notices = [replace(failure.message, severity=Severity.NOTE)]

@@ -18,147 +18,13 @@ import sys
 import threading
 import time
 from dataclasses import asdict
-from typing import TypedDict, cast
+from typing import Any, TypedDict, cast
 
 from engine.message import Message, Reason, Severity
 from engine.outcome import Failure, Outcome
 from engine.report import Report
 
 PROGRESS_PAUSE = 0.2  # seconds between two reports on the same stage
-
-
-class Request(TypedDict, total=False):
-    """The fields of the dispatch in idl/backend.thrift that the engine reads, and some of the worker's own."""
-
-    mutation_type: str
-    settle: bool
-    invocation_id: str
-    job_id: int
-    job_uuid: str
-    attempt: int
-    dataset_uri: str
-    storage_options: dict[str, str]
-    admitted_dataset_version: int
-    admitted_transaction: str
-    index_name: str
-    column_name: str
-    index_type: str
-    properties_json: str
-    max_num_partitions: int
-    max_num_sub_vectors: int
-    text_format_version: int
-    oldest_reader: str
-    unreadable_index_types: dict[str, str]
-    by_name: bool
-    older_than_ms: int
-    keep_from_version: int
-    keep_versions: list[int]
-    keep_since_ms: int
-    reclaim: bool
-    orphan_age_ms: int
-    merge_floor_bytes: int
-    merge_room_bytes: int
-    merge_only: bool
-    all_worn: bool
-    routine: bool
-    choose: bool
-    min_recall: float
-    max_index_bytes: int
-    no_worse: bool
-    filter_columns: list[str]
-    limits: list[int]
-    exact_distances: bool
-    filtered_percent: int
-    skip_graphs: bool
-    unfiltered: str
-    metric_is_sent: bool
-    metric_is_named: bool
-    queries: str
-    integrity_json: str
-    undoes_json: str
-    erasure_json: str
-    calls_json: str
-    mark_json: str
-    others_json: str
-    recalls_json: str
-    guards_keys: bool
-    requested_columns: list[str]
-    rechecks_clones: bool
-    files_only: bool
-    hidden_variables: list[str]  # conflict with the storage options; in upper case
-    probed: bool  # the store has passed the probe lately
-    interrupted: list[Interruption]
-    abandon: bool  # the build was cancelled, so only remove its checkpoint
-    drafts: list[str]  # the job's process was killed, so only delete the files on these lists
-    selftest: bool  # in place of a job
-    read_only: bool  # with selftest: the worker will change no table
-    only_cleanup: bool  # with selftest: the worker will only delete files
-    brief: bool  # with selftest: try no index type
-
-
-class Erasure(TypedDict, total=False):
-    """What the master tells a job that erases; see internal/job/erasure.go."""
-
-    clones: list[str]
-    handles_from: int
-    busy: bool
-
-
-class Others(TypedDict, total=False):
-    """What the master knows beside the table's files, about others; see internal/job/backendapi/others.go."""
-
-    unattended: bool
-    default_retention: bool
-    held_ms: tuple[int, int]
-
-
-class PastRecall(TypedDict):
-    version: int
-    recall: float
-
-
-class KnownRecall(TypedDict, total=False):
-    target: float
-    measured: list[PastRecall]  # the oldest first, also of the indexes that it has replaced
-
-
-class Recalls(TypedDict, total=False):
-    """What the master knows of a table's vector indexes; see internal/job/backendapi/recalls.go."""
-
-    indexes: dict[str, KnownRecall]
-    never_rebuild: bool
-
-
-class Interruption(TypedDict):
-    """An earlier attempt on the table that may have left uncommitted files; see internal/worker/interrupted.go."""
-
-    from_ms: int
-    until_ms: int
-    data: bool
-
-
-class WholeUpserts(TypedDict):
-    """Those that a log has shown to send all columns."""
-
-    first_ms: int
-    last_ms: int
-    count: int
-
-
-class PartialUpserts(TypedDict):
-    key: list[str]
-
-
-class Calls(TypedDict, total=False):
-    """What an index that nobody has named is tried on; see internal/job/indextype/calls.go."""
-
-    operators: list[str]
-    key: list[str]
-    text: bool
-    filters: list[str]
-    whole_upserts: WholeUpserts
-    partial_upserts: list[PartialUpserts]
-    substring_limit: int
 
 
 class QueryOptions(TypedDict, total=False):
@@ -345,9 +211,9 @@ class Pipes(Supervisor):
         self._out.write(json.dumps({"event": event, **more}, default=asdict) + "\n")
         self._out.flush()
 
-    def request(self) -> Request:
+    def request(self) -> dict[str, Any]:
         self._shown = ("", 0.0)
-        return cast(Request, json.loads(self._lines.get()))
+        return dict(json.loads(self._lines.get()))
 
     def result(self, result: Result) -> None:
         self._tell("result", **result)

@@ -1,4 +1,4 @@
-"""What a job is asked to verify or repair, and what it reports. internal/job/integrity explains each field."""
+"""What a job that verifies or repairs reports. internal/job/integrity explains each field."""
 
 from __future__ import annotations
 
@@ -8,33 +8,6 @@ from typing import TypedDict
 from engine.message import Message
 
 MOST = 32  # entries of a list
-
-
-class Options(TypedDict, total=False):
-    read_share: float
-    read_bytes: int
-    read_from: int
-    suspects: list[str]
-    copy: str
-    strategy: str
-    accept: str
-    key: list[str]
-    count_keys: bool
-    key_only: bool
-    late_deletes: str
-
-
-def reads_data(options: Options) -> bool:
-    return bool(options.get("suspects") or options.get("read_share") or options.get("read_bytes"))
-
-
-class Undone(TypedDict, total=False):
-    job_id: int
-    mutation: str
-    uuid: str
-    index_name: str
-    version: int
-    transaction: str
 
 
 class Finding(TypedDict, total=False):

@@ -6,6 +6,7 @@ import json
 import re
 import sys
 import tempfile
+import uuid
 from typing import Any
 
 import lance
@@ -22,7 +23,8 @@ from engine.lancelib.errors import brief
 from engine.lancelib.kinds import KINDS, NEEDED
 from engine.operations import OPERATIONS, offered
 from engine.outcome import Failure, Outcome
-from engine.protocol import Request, Result, Supervisor
+from engine.protocol import Result, Supervisor
+from engine.request import BuildRequest, CreateRequest, SelfTest
 from engine.safety import compatibility
 from engine.settle import settle
 
@@ -45,41 +47,40 @@ QUERIES: dict[str, Query] = {
 }
 
 
-def run(request: Request, cluster: Cluster | None = None) -> Result:
+def run(request: SelfTest, cluster: Cluster | None = None) -> Result:
     """Say what this worker can do. One that only reads or cleans up has nothing to try."""
     try:
-        if request.get("read_only") or not compatibility.may_write():
+        if request.read_only or not compatibility.may_write():
             does = [name for name in offered() if OPERATIONS[name].read_only]
             return {"outcome": Outcome.DONE, "pylance": lance.__version__, "types": [], "does": does}
-        if request.get("only_cleanup"):
+        if request.only_cleanup:
             return {"outcome": Outcome.DONE, "pylance": lance.__version__, "types": [], "does": ["CLEANUP"]}
         if cluster:
             cluster.connect()
         with tempfile.TemporaryDirectory() as folder:
-            types = [name for name in KINDS if request.get("brief") or works(f"{folder}/{name}", name)]
+            types = [name for name in KINDS if request.brief or works(f"{folder}/{name}", name)]
             check_seal(f"{folder}/sealed")
     except BaseException as error:  # a panic in Lance is no Exception
         return {"outcome": Outcome.FAILED, "message": brief(error)}
     return {"outcome": Outcome.DONE, "pylance": lance.__version__, "types": types, "does": offered()}
 
 
-def job_on_new_table(uri: str, column: str, index_type: str) -> Job:
+def job_on_new_table(uri: str, column: str, index_type: str) -> Job[BuildRequest]:
     vectors = pa.array([[i % 17, i % 13, i % 7, i, 0, 0, 0, 0] for i in range(300)], pa.list_(pa.float32(), 8))
     words = [f"word{i}" for i in range(300)]
     table = pa.table({"number": range(300), "word": words, "words": [[word] for word in words], "vector": vectors})
     documents = pa.array([json.dumps({"number": i}) for i in range(300)], pa.json_())
     place = pa.field("place", pa.string(), metadata={"ARROW:extension:name": "geoarrow.wkt"})
     table = table.append_column("document", documents).append_column(place, [[f"POINT({i} 0)" for i in range(300)]])
-    request: Request = {
-        "mutation_type": "CREATE",
-        "invocation_id": uri,
-        "dataset_uri": uri,
-        "admitted_dataset_version": lance.write_dataset(table, uri).version,
-        "index_name": "tried",
-        "column_name": column,
-        "index_type": index_type,
-        "properties_json": json.dumps({"path": "number"} if index_type == "JSON" else {}),
-    }
+    request = CreateRequest(
+        job_uuid=str(uuid.uuid4()),
+        dataset_uri=uri,
+        admitted_dataset_version=lance.write_dataset(table, uri).version,
+        index_name="tried",
+        column_name=column,
+        index_type=index_type,
+        properties={"path": "number"} if index_type == "JSON" else {},
+    )
     return Job(request, Supervisor())
 
 

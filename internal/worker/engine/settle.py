@@ -13,6 +13,7 @@ from engine.job import ROUNDS, Job
 from engine.lancelib.transactions import added, stub
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
+from engine.request import DropRequest
 
 
 def settle(job: Job) -> Result:
@@ -24,7 +25,7 @@ def settle(job: Job) -> Result:
         gap = attempts.gap(ds)  # after the look: what is there now was there then
         if gap and not end:
             end = attempts.end(ds, 0)
-        if end and job.request["mutation_type"] == "DROP":
+        if end and isinstance(job.request, DropRequest):
             return dropped(attempts, ds)
         if end and added(end[1]):
             checkpoint.end(job, committed=True)

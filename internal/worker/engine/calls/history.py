@@ -27,7 +27,7 @@ from engine.keys.upserts import rewritten
 from engine.lancelib import errors, sources, transactions
 from engine.lancelib.deletions import Deletions
 from engine.lancelib.table import Table
-from engine.protocol import WholeUpserts
+from engine.request import WholeUpserts
 
 LOOK_BACK, PAGE = 1024, 128  # versions
 UPSERTS, INSERTS = 32, 8  # that are read; the latter have matched no row

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from lance import LanceDataset
 
 from engine.lancelib.history import written
-from engine.protocol import WholeUpserts
+from engine.request import WholeUpserts
 
 MOST_VERSIONS = 4096  # that are read
 LONGEST = 60  # seconds from the plan of an upsert to its commit
@@ -34,12 +34,12 @@ def find(ds: LanceDataset, seen: WholeUpserts, upserts: Callable[[range], Iterat
     def first_from(second: float) -> int:
         return bisect.bisect_left(range(ds.version + 1), second, lo=1, key=functools.partial(written, ds))
 
-    last = seen["last_ms"] // 1000  # a log has whole seconds
-    during = range(first_from(seen["first_ms"] // 1000), first_from(last + 1))
-    if len(during) > max(MOST_VERSIONS, seen["count"]):  # too many to count
+    last = seen.last_ms // 1000  # a log has whole seconds
+    during = range(first_from(seen.first_ms // 1000), first_from(last + 1))
+    if len(during) > max(MOST_VERSIONS, seen.count):  # too many to count
         return Proof()
     found = list(upserts(during[-MOST_VERSIONS:]))
-    missing = seen["count"] - len(found)
+    missing = seen.count - len(found)
     if missing < 0:
         return Proof()
     after = range(during.stop, first_from(last + LONGEST))[:MOST_VERSIONS]

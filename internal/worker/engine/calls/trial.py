@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
@@ -19,7 +18,7 @@ from engine.keys.possible import NEARLY_ALL
 from engine.lancelib import errors, fieldpaths
 from engine.lancelib.descriptions import Parameters
 from engine.outcome import Failure, Outcome
-from engine.protocol import Calls
+from engine.request import BuildRequest, Calls
 
 
 class HarmsUpserts(Failure):
@@ -30,40 +29,41 @@ class HarmsUpserts(Failure):
         self.harm = harm
 
 
-def require(job: Job, ds: LanceDataset, arguments: Parameters) -> None:
+def require(job: Job[BuildRequest], ds: LanceDataset, arguments: Parameters) -> None:
     """End the job unless somebody has named the index, or it passes. `arguments` are those of its build."""
-    if "calls_json" not in job.request:
+    calls = job.request.goal.calls
+    if calls is None:
         return
     job.supervisor.progress("choosing")
-    if not ds.count_rows() or not ds.lance_schema.field_case_insensitive(job.request["column_name"]):
+    if not ds.count_rows() or not ds.lance_schema.field_case_insensitive(job.request.column_name):
         raise Failure(Outcome.STALE, "the column or its rows are gone")
-    trial = Trial(job, ds, arguments)
+    trial = Trial(job, ds, arguments, calls)
     if objection := trial.objection():
         if trial.serves_lookups:
             raise HarmsUpserts(job.index, objection)
         raise Failure(Outcome.NOTHING_TO_DO, f"{job.index} is not built, since {objection}")
 
 
-def confirm(job: Job, tried: LanceDataset, arguments: Parameters) -> None:
+def confirm(job: Job[BuildRequest], tried: LanceDataset, arguments: Parameters) -> None:
     """Repeat the trial after the build, if the application has written meanwhile."""
-    if "calls_json" in job.request and (newest := job.table.open()).version != tried.version:
+    if job.request.goal.calls and (newest := job.table.open()).version != tried.version:
         require(job, newest, arguments)
 
 
 class Trial:
-    def __init__(self, job: Job, ds: LanceDataset, arguments: Parameters) -> None:
+    def __init__(self, job: Job[BuildRequest], ds: LanceDataset, arguments: Parameters, calls: Calls) -> None:
         self.job, self.ds, self.arguments = job, ds, arguments
-        self.calls: Calls = json.loads(job.request["calls_json"])
-        self.column = fieldpaths.spelled(ds, job.request["column_name"])
+        self.calls = calls
+        self.column = fieldpaths.spelled(ds, job.request.column_name)
         self.path = fieldpaths.path(ds, self.column)
         self.serves_lookups = False  # and only upserts are left to object
 
     def objection(self) -> str:
-        verdict = self.of_texts() if self.calls.get("text") else self.of_values()
+        verdict = self.of_texts() if self.calls.text else self.of_values()
         return verdict.harm or ("" if verdict.used else "Lance would use it for none of the application's calls")
 
     def of_texts(self) -> Verdict:
-        prefilters = list(filter(self.ds.lance_schema.field_case_insensitive, self.calls.get("filters", [])))
+        prefilters = list(filter(self.ds.lance_schema.field_case_insensitive, self.calls.filters))
         rows = miniature.rows_of(self.ds, {*map(self.root, [self.column, *prefilters])}, texts.BYTES)
         indexes = {self.path: self.arguments}
         return played(lambda: texts.play(*miniature.twins(self.ds, rows, indexes), self.column, prefilters))
@@ -83,7 +83,7 @@ class Trial:
         self.serves_lookups = reads.used
         if logged := self.logged_harm():
             return Verdict(harm=logged)
-        known = find.given(self.ds, self.calls.get("key", [])) or find.primary(self.ds)
+        known = find.given(self.ds, self.calls.key) or find.primary(self.ds)
         key = known["columns"] if known else [self.column]
         flat = {field.name for field in self.ds.schema if not pa.types.is_nested(field.type)}
         if self.column not in key or not set(key) <= flat:
@@ -94,8 +94,8 @@ class Trial:
 
     def logged_harm(self) -> str:
         """Say whether the log has shown upserts of some columns that would use the index. They need no trial."""
-        for some in self.calls.get("partial_upserts", []):
-            key = find.given(self.ds, some["key"])
+        for some in self.calls.partial_upserts:
+            key = find.given(self.ds, some.key)
             if key and faults.completes(self.ds, self.column, key["columns"]):
                 names = ", ".join(key["columns"])
                 return f"some upserts by {names} send only some columns, and {upserts.rewrites(self.ds)}"
@@ -107,9 +107,9 @@ class Trial:
 
     def operators(self) -> list[str]:
         """An application that upserts by a key also looks rows up by it, whether or not a log has shown that."""
-        key = find.given(self.ds, self.calls.get("key", []))
+        key = find.given(self.ds, self.calls.key)
         is_key = self.stands_in() and key is not None and self.column in key["columns"]
-        return self.calls.get("operators", []) + (["equals"] if is_key else [])
+        return [*self.calls.operators, "equals"] if is_key else list(self.calls.operators)
 
     def of_filters(self, deletes: Iterable[str]) -> Verdict:
         named = dict.fromkeys(filters.drawn(self.ds, self.path, self.operators()), "a test filter")
@@ -123,20 +123,20 @@ class Trial:
 
     def work_of_filters(self) -> readings.Work:
         if self.arguments["index_type"] == "NGRAM":
-            return readings.of_substrings(self.ds.count_rows(), self.calls.get("substring_limit", 0))
+            return readings.of_substrings(self.ds.count_rows(), self.calls.substring_limit)
         values = self.ds.scanner({"value": self.path}).projected_schema.field(0)
         return readings.of_comparisons(self.ds.count_rows(), is_number=pa.types.is_primitive(values.type))
 
     def of_upserts(self, writes: Writes, key: list[str]) -> Verdict:
         """Unless the key was learned, it is a guess, which can only speak against the index."""
-        is_learned = bool(find.given(self.ds, self.calls.get("key", [])))
+        is_learned = bool(find.given(self.ds, self.calls.key))
         if not is_learned and not writes.updates:
             return Verdict()
         sample = miniature.rows_of(self.ds, self.ds.schema.names)
         rows = upserts.unique(sample, key)
         if len(rows) <= (0 if is_learned else NEARLY_ALL * len(sample)):
             return Verdict()
-        kinds = writes.upserts(key, self.calls.get("whole_upserts"))
+        kinds = writes.upserts(key, self.calls.whole_upserts)
         has_nulls = any(sample[name].null_count for name in key) or any(kind.null_keys for kind in kinds)
         if has_nulls and faults.apply_to(self.job):
             return Verdict(harm=faults.DROPS)

@@ -23,6 +23,7 @@ from engine.lancelib.table import own_bases
 from engine.lancelib.transactions import Operation
 from engine.message import TABLE, Message, Reason, lancemaster, note
 from engine.report import counted, some
+from engine.request import CleanupRequest, Erasure
 from engine.safety import liveness
 from engine.safety.liveness import Liveness, unit
 
@@ -68,10 +69,13 @@ def version_has_values(live: Liveness, version: int, newest: set[str]) -> bool:
 class Holders:
     """Looks at the files that a cleanup has left."""
 
-    def __init__(self, job: Job, live: Liveness, removed: set[str], why: Kept, copies: dict[str, Original]) -> None:
+    def __init__(
+        self, job: Job[CleanupRequest], live: Liveness, removed: set[str], why: Kept, copies: dict[str, Original]
+    ) -> None:
         self.job = job
         self.live = live
         self.why = why
+        self.erasure = job.erasure or Erasure()
         self.copies = copies
         self.files = {path: file for path, file in live.files.items() if path not in removed}
         self.versions = sorted(version for version, path in live.manifests.items() if path not in removed)
@@ -131,7 +135,7 @@ class Holders:
         expired = [v for v in old if v < self.why.retained]
         roots = liveness.roots(self.job.table)
         pinned = {ref.on_main for ref in roots}
-        named = pinned.union(request.get("keep_versions", []), expired).intersection(old)
+        named = pinned.union(request.keep_versions, expired).intersection(old)
         holding = {v for v in named if version_has_values(self.live, v, self.newest)}
         if names := [ref.name for ref in roots if ref.kind == "tag" and ref.on_main in holding]:
             yield holder(
@@ -140,8 +144,8 @@ class Holders:
         if names := [name for name, (path, first) in self.bases() if self.inherits(removal, path, first)]:
             yield holder(f"{listed('the branch', names)} may keep removed values", "delete it")
         unpinned = holding - pinned
-        lent = holding.intersection(request.get("keep_versions", []))  # the master also keeps those of branches
-        names = [str(disk.local(uri) or uri) for uri in (self.job.erasure or {}).get("clones", [])]
+        lent = holding.intersection(request.keep_versions)  # the master also keeps those of branches
+        names = [str(disk.local(uri) or uri) for uri in self.erasure.clones]
         if lent and (names or lent & unpinned):
             clones = listed("the clone or permutation", names) if names else "a clone or permutation"
             yield holder(f"{clones} may keep removed values", "delete it, or copy its rows into a table of their own")
@@ -170,10 +174,10 @@ class Holders:
             yield holder(keeps(who, self.why.for_columns), cure)
         found: dict[str, Message] = {}
         for version in sorted(unexplained - tagged - {self.why.for_columns}):
-            if version >= (self.job.erasure or {}).get("handles_from", version + 1):
+            if self.erasure.handles_from is not None and version >= self.erasure.handles_from:
                 who = "the protection of open handles"
                 cure = "if the application refreshes them, give the rule --fresh-handles"
-            elif version >= request.get("keep_from_version", self.job.admitted):
+            elif version >= request.keep_from_version:
                 who = "a job that is unfinished, or has lost its worker,"
                 cure = "wait for it, or cancel it"
             else:

@@ -16,6 +16,7 @@ from engine.job import Job
 from engine.lancelib import disk, errors, fieldpaths, pages
 from engine.lancelib.errors import brief
 from engine.outcome import Failure, Outcome
+from engine.request import BuildRequest
 from engine.safety.discard import NEVER_OFFERED, discard
 
 # Lance chooses the ids of these parts itself, so their files are known only when a part is finished.
@@ -26,11 +27,11 @@ class Assembly:
     def __init__(self, checkpoint: Checkpoint, recipe: Recipe, sizes: dict[int, int]) -> None:
         """The sizes are the bytes of the column in each fragment."""
         self.checkpoint = checkpoint
-        self.job: Job = checkpoint.job
+        self.job: Job[BuildRequest] = checkpoint.job
         self.ds: LanceDataset = checkpoint.ds
         self.type = recipe.type
         self.sizes = sizes
-        column = fieldpaths.spelled(self.ds, self.job.request["column_name"])
+        column = fieldpaths.spelled(self.ds, self.job.request.column_name)
         self.arguments: dict[str, Any] = {
             **recipe.arguments(),
             "column": column,

@@ -20,13 +20,14 @@ from engine.lancelib.kinds import KINDS
 from engine.lancelib.sizes import of_index
 from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome, Refusal
+from engine.request import BuildRequest
 from engine.safety import exposure, readers
 
 REFUSALS = (KeyError, NotImplementedError, TypeError, ValueError)  # of arguments or a column
 COPIES = 4  # of a partition, while Lance builds it
 
 
-def requested(job: Job, ds: LanceDataset, name: str = "") -> Recipe:
+def requested(job: Job[BuildRequest], ds: LanceDataset, name: str = "") -> Recipe:
     """Return the index that the request names, or one of the given type."""
     rows, old = ds.count_rows(), definition.replaced(job, ds)
     name = name or definition.index_type(job.request, old)
@@ -37,10 +38,12 @@ def requested(job: Job, ds: LanceDataset, name: str = "") -> Recipe:
     return Recipe(name, parameters(job, name, ds, rows, old))
 
 
-def build(job: Job, ds: LanceDataset, recipe: Recipe | None = None, checkpoint: Checkpoint | None = None) -> Index:
+def build(
+    job: Job[BuildRequest], ds: LanceDataset, recipe: Recipe | None = None, checkpoint: Checkpoint | None = None
+) -> Index:
     """Write the files of an index over all rows. Nobody sees them before the commit."""
     recipe = recipe or requested(job, ds)
-    column, name, settings = job.request["column_name"], recipe.type, recipe.settings
+    column, name, settings = job.request.column_name, recipe.type, recipe.settings
     readers.check_build(job, ds, name, settings)
     fragments = exposure.fragments_to_index(job, ds, name, settings)
     try:
@@ -63,7 +66,7 @@ def build(job: Job, ds: LanceDataset, recipe: Recipe | None = None, checkpoint: 
 def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> Index:
     """Build in parts if the column is large or there is a cluster, unless Lance cannot."""
     job, ds = checkpoint.job, checkpoint.ds
-    column = job.request["column_name"]
+    column = job.request.column_name
     job.resumed = 0
     need = of_index(ds, column, recipe.type, recipe.settings)
     disk.require_for_index(job.table.uri, recipe.type, need, checkpoint.shelf.size() if job.checkpointed else 0)
@@ -103,7 +106,7 @@ def in_parts(checkpoint: Checkpoint, recipe: Recipe, sizes: dict[int, int]) -> I
     return assembly.merged()
 
 
-def in_one_piece(job: Job, ds: LanceDataset, recipe: Recipe, stage: str = "") -> Index:
+def in_one_piece(job: Job[BuildRequest], ds: LanceDataset, recipe: Recipe, stage: str = "") -> Index:
     job.supervisor.progress(stage or "building")  # Lance reports its training only afterwards
     budget.release()
     fragments = exposure.fragments_to_index(job, ds, recipe.type, recipe.settings)
@@ -113,7 +116,7 @@ def in_one_piece(job: Job, ds: LanceDataset, recipe: Recipe, stage: str = "") ->
 
     with pages.view(job.table, ds, pages.large(job.table, ds, fragments, column_of(job, ds))) as view:
         segment = view.create_index_uncommitted(
-            job.request["column_name"],
+            job.request.column_name,
             name=job.index,
             replace=True,
             fragment_ids=fragments,

@@ -22,18 +22,14 @@ from engine.indexes.shelf import MERGED, PART, PLAN, Note, Shelf, folder_of
 from engine.indexes.sources import Sources, digest
 from engine.job import Job
 from engine.outcome import Failure, Outcome
+from engine.request import BuildRequest
 
 FORMAT = 1  # a checkpoint of another format, or of another pylance, is built again
 TRAINED_ON = 0.5  # of the rows must have been there when the models were trained
-# What a worker's choice of an index depends on.
-GOAL = (
-    "choose", "properties_json", "min_recall", "max_index_bytes", "no_worse", "filter_columns", "oldest_reader",
-    "max_num_partitions", "limits", "exact_distances",
-)  # fmt: skip
 
 
 class Checkpoint:
-    def __init__(self, job: Job, ds: LanceDataset) -> None:
+    def __init__(self, job: Job[BuildRequest], ds: LanceDataset) -> None:
         self.job = job
         self.ds = ds
         self.shelf = Shelf(job.table, folder_of(job.index))
@@ -62,7 +58,7 @@ class Checkpoint:
         return digest((FORMAT, lance.__version__, column.id(), str(column.to_arrow().type)))
 
     def _goal(self) -> str:
-        return digest([self.job.request.get(key) for key in GOAL])
+        return digest(self.job.request.choice_inputs)
 
     def chosen(self, metric: str) -> Recipe | None:
         """Return what an earlier attempt chose for the same goal."""
@@ -104,7 +100,7 @@ class Checkpoint:
         return {
             "index": self.job.index,
             "replaces": any(index.name == self.job.index for index in self.ds.describe_indices()),
-            "column": self.job.request["column_name"],
+            "column": self.job.request.column_name,
             "subject": self._subject(),
             "rows": self.ds.count_rows(),
             "stamps": self.sources.stamps(self.sources.rows),

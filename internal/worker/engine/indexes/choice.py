@@ -16,7 +16,7 @@ from engine.indexes.build import COPIES
 from engine.indexes.candidates import CODES, NARROW, WHOLE, WIDE, Candidate, ladder, slow_builds
 from engine.indexes.forecast import forecast
 from engine.indexes.narrowing import Narrowing
-from engine.indexes.prices import FILTERED_PERCENT, Prices
+from engine.indexes.prices import Prices
 from engine.indexes.recipe import Recipe
 from engine.indexes.training import Trainer
 from engine.indexes.trials import HEADROOM, Bar, Sample, Trial, unless_refused
@@ -29,6 +29,7 @@ from engine.quality import prefilters
 from engine.quality.space import GOOD_GRAPHS, Space
 from engine.quality.workload import Workload
 from engine.report import counted
+from engine.request import BuildRequest
 from engine.safety import applications, readers
 
 SMALL = 10_000  # rows; so few are searched exactly in about the time that any query takes
@@ -46,11 +47,13 @@ NARROW_BUILDS = 2  # the others are kept for wider partitions
 
 
 class Chooser:
-    def __init__(self, job: Job, space: Space, workload: Workload, target: float, floor: float = 0) -> None:
+    def __init__(
+        self, job: Job[BuildRequest], space: Space, workload: Workload, target: float, floor: float = 0
+    ) -> None:
         self.job = job
         self.space = space
         self.workload = workload
-        self.bar = Bar(target, floor, binds_filters=bool(job.request.get("filter_columns")))
+        self.bar = Bar(target, floor, binds_filters=bool(job.request.goal.filter_columns))
         self.rows = space.ds.count_rows()
         self.readers = readers.Build(job, space.ds)
         self.recalls: dict[Candidate, float] = {}  # on the sample, or on the table once it was built
@@ -94,7 +97,7 @@ class Chooser:
         if self.bar.binds_filters:
             yield from self.cheapest(unpruned)
         else:
-            if self.job.is_unfiltered:
+            if self.job.request.goal.is_unfiltered:
                 yield from self.search(self.sparing(allowed), filters=False)
             yield from self.search((c for c in unpruned if self.affordable(c, allowed[0])), filters=True)
             yield from self.partitioned(allowed)
@@ -113,7 +116,7 @@ class Chooser:
 
     def cheapest(self, unpruned: list[Candidate]) -> Iterator[Candidate]:
         """Yield those that hold under filters, by their price. The last build is kept for one that cannot miss."""
-        filtered = self.job.request.get("filtered_percent", FILTERED_PERCENT) / 100
+        filtered = self.job.request.goal.filtered_percent / 100
         price = Prices(self.rows, self.space.dimension, filtered).of
         slow = [c for c in slow_builds(self.rows) if self.usable(c) and self.fits(c)]
         ranked = sorted((c for c in unpruned + slow if not self.exceeds_budget(c)), key=price)
@@ -154,7 +157,7 @@ class Chooser:
 
     def expects_filters(self) -> bool:
         """Go by the searches that were watched, or else by the table's columns."""
-        if evidence := self.job.request.get("unfiltered"):
+        if evidence := self.job.request.goal.unfiltered:
             return evidence == "refuted"
         return any(case.column for case in self.workload.filtered) or prefilters.has_groups(self.space.ds)
 
@@ -258,7 +261,7 @@ class Chooser:
     def allowed(self) -> list[Candidate]:
         """Return the candidates that the readers can use and that fit the size, without those that repeat another."""
         usable = list(filter(self.usable, ladder(self.rows)))
-        if self.job.request.get("max_index_bytes") and not any(c.type == "IVF_RQ" and self.fits(c) for c in usable):
+        if self.job.request.goal.max_index_bytes and not any(c.type == "IVF_RQ" and self.fits(c) for c in usable):
             widths = [width for width in (2, 4, 8, 16, 32, 64) if self.space.dimension % width == 0]
             small = [Candidate("IVF_PQ", WIDE, 8 / width) for width in widths]  # no better, and slow to train
             usable += filter(self.usable, [candidate for candidate in small if self.fits(candidate)][:1] or small[-1:])
@@ -266,7 +269,7 @@ class Chooser:
             raise Failure(
                 Outcome.REJECTED,
                 f"the smallest index of {self.rows:,} such vectors has about {size(min(map(self.size, usable)))}, "
-                f"and {size(self.job.request['max_index_bytes'])} are allowed",
+                f"and {size(self.job.request.goal.max_index_bytes)} are allowed",
             ).then("raise --max-size")
         spread = bool(self.job.cluster) and not parts.obstacle(self.job, self.space.ds, "IVF_FLAT", {})
 
@@ -285,7 +288,7 @@ class Chooser:
 
     def usable(self, candidate: Candidate) -> bool:
         # A graph of whole vectors is exact too, but a distance range with few hits walks all of it.
-        if self.job.request.get("exact_distances") and candidate.type != "IVF_FLAT":
+        if self.job.request.goal.exact_distances and candidate.type != "IVF_FLAT":
             return False
         if candidate.type == "IVF_RQ" and self.space.dimension % 8:
             return False
@@ -298,7 +301,7 @@ class Chooser:
         return self.readers.flawless(candidate.type, self.parameters(candidate))
 
     def takes_graph(self, graph: Candidate) -> bool:
-        if self.space.reader < GOOD_GRAPHS or self.job.request.get("skip_graphs"):
+        if self.space.reader < GOOD_GRAPHS or self.job.request.goal.skip_graphs:
             return False
         if applications.searching(self.space.ds, self.space.column).get("rescores"):  # any miss moves its scores
             return False
@@ -312,7 +315,7 @@ class Chooser:
         return {"metric": self.space.metric, **bits}
 
     def fits(self, candidate: Candidate) -> bool:
-        most = self.job.request.get("max_index_bytes")
+        most = self.job.request.goal.max_index_bytes
         return not most or self.size(candidate) <= most
 
     def size(self, candidate: Candidate) -> float:
@@ -322,7 +325,7 @@ class Chooser:
         count, with_graph = round(self.rows / candidate.partition), math.ceil(CENTROID_GRAPH / self.space.dimension)
         if count < with_graph <= STRETCH * count:
             count = with_graph
-        return max(1, min(count, self.job.request.get("max_num_partitions", 4096)))
+        return max(1, min(count, self.job.request.goal.max_num_partitions))
 
     def promising(self, candidate: Candidate) -> bool:
         """Skip partitions whose probes alone miss the target, and all but narrow ones where those lose nothing."""

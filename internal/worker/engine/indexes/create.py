@@ -19,6 +19,7 @@ from engine.lancelib.transactions import added, kind, removed, stub
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Measurement, Result
 from engine.quality import vectors
+from engine.request import BuildRequest, CreateRequest
 from engine.safety import exposure
 from engine.safety.drafts import Drafts
 
@@ -28,7 +29,7 @@ FINAL = (Outcome.REJECTED, Outcome.UNSUPPORTED, Outcome.REFUSED, Outcome.NOTHING
 SHORT, LONG = 10, 300  # seconds
 
 
-def create(job: Job) -> Result:
+def create(job: Job[BuildRequest]) -> Result:
     """Create or replace the index. Its checkpoint stays for as long as another attempt or job could use it."""
     try:
         with contextlib.closing(Drafts.of_build(job)) as drafts:
@@ -37,7 +38,7 @@ def create(job: Job) -> Result:
         if job.checkpointed and failure.outcome in FINAL:
             checkpoint.end(job)
         raise
-    if job.checkpointed or job.request.get("attempt", 1) > 1:
+    if job.checkpointed or job.request.attempt > 1:
         checkpoint.end(job, committed=True)
     return result
 
@@ -47,7 +48,7 @@ def abandon(job: Job) -> Result:
     return {"outcome": Outcome.DONE, "message": "removed the checkpoint"}
 
 
-def rounds(job: Job, drafts: Drafts) -> Result:
+def rounds(job: Job[BuildRequest], drafts: Drafts) -> Result:
     """When others win the commit, restart, but build only what has to be built."""
     attempts = Attempts(job)
     segment = None
@@ -59,7 +60,7 @@ def rounds(job: Job, drafts: Drafts) -> Result:
             if added(end[1]):
                 return committed(job, ds, "an earlier attempt has committed the index", *end)
             raise Failure(Outcome.STALE, "the job was ended before this attempt began")
-        if job.request["mutation_type"] == "CREATE" and attempts.segments(ds):
+        if isinstance(job.request, CreateRequest) and attempts.segments(ds):
             raise Failure(Outcome.STALE, f"an index {job.index!r} exists already")
         if subject(job, ds) != subject(job, ds.checkout_version(job.admitted)):
             why = f"the column or the index {job.index!r} changed after the job was submitted"
@@ -84,9 +85,9 @@ def rounds(job: Job, drafts: Drafts) -> Result:
     raise Failure(Outcome.CONFLICT, f"others changed the indexed rows during each of {ROUNDS} builds", retry=True)
 
 
-def repairs_search(job: Job) -> bool:
+def repairs_search(job: Job[BuildRequest]) -> bool:
     """Say whether the job rebuilds a damaged vector or full-text index. Any new flag then stems from the others."""
-    kind = job.request["index_type"]
+    kind = job.request.index_type
     return bool(job.damaged) and (is_vector(kind) or kind == "INVERTED")
 
 
@@ -105,7 +106,7 @@ def fits(attempts: Attempts, ds: LanceDataset, built: int) -> bool:
     return len(commits) == ds.version - built  # or one of them cannot be read
 
 
-def subject(job: Job, ds: LanceDataset) -> tuple[object, ...]:
+def subject(job: Job[BuildRequest], ds: LanceDataset) -> tuple[object, ...]:
     """Describe what the request was checked against: the column, and the index of that name with its parameters."""
     column = column_of(job, ds)
     index = [(d.index_type, d.fields, dict(d.details or {})) for d in ds.describe_indices() if d.name == job.index]

@@ -21,7 +21,7 @@ from engine.lancelib.files import open_store
 from engine.lancelib.kinds import STREAMING
 from engine.message import Reason
 from engine.outcome import Failure, Refusal
-from engine.protocol import Request
+from engine.request import BuildRequest
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -98,9 +98,9 @@ def irreproducible(index: str, why: str) -> Failure:
     )
 
 
-def replaced(job: Job, ds: LanceDataset) -> Definition | None:
+def replaced(job: Job[BuildRequest], ds: LanceDataset) -> Definition | None:
     """Describe the index that a job replaces, if it is on the same column."""
-    column = ds.lance_schema.field_case_insensitive(job.request["column_name"])
+    column = ds.lance_schema.field_case_insensitive(job.request.column_name)
     index = next((d for d in ds.describe_indices() if d.name == job.index), None)
     if not index or not column or index.fields[0] != column.id():
         return None
@@ -210,11 +210,10 @@ def unless_damaged(job: Job, index: str) -> Iterator[None]:
             raise
 
 
-def index_type(request: Request, old: Definition | None) -> str:
+def index_type(request: BuildRequest, old: Definition | None) -> str:
     """Return the type to build. If the properties do not repeat that of a vector index, the master only guessed it."""
-    name: str = request["index_type"].upper().replace("FTS", "INVERTED")
-    properties = request.get("properties_json")
-    if old and is_vector(name) and properties and "index_type" not in json.loads(properties):
+    name = request.index_type.upper().replace("FTS", "INVERTED")
+    if old and is_vector(name) and request.guesses_type:
         name = old.type
     return name
 

@@ -23,6 +23,7 @@ from engine.lancelib import fieldpaths, pages
 from engine.lancelib.clone import cloned
 from engine.lancelib.transactions import added, stub
 from engine.quality import columns
+from engine.request import BuildRequest
 
 TYPE = "IVF_SQ"
 SAMPLE = 65_536  # rows, from which the quantizer takes its range of values
@@ -44,7 +45,7 @@ def seed(ds: LanceDataset, column: str, recipe: Recipe) -> Seed:
         }
 
 
-def build(job: Job, ds: LanceDataset, model: Seed, fragments: list[int], name: str) -> Index:
+def build(job: Job[BuildRequest], ds: LanceDataset, model: Seed, fragments: list[int], name: str) -> Index:
     """Write the part over some fragments into the table, as the segment of this name."""
     with tempfile.TemporaryDirectory() as folder, cloned(job.table, ds, 0, folder) as empty:
         indexes = Path(folder, "_indices")

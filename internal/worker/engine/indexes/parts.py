@@ -16,6 +16,7 @@ from engine.job import Job
 from engine.lancelib import descriptions
 from engine.lancelib.descriptions import Parameters
 from engine.lancelib.kinds import KINDS
+from engine.request import BuildRequest
 
 PART = 256 * MB  # of the column, unless a single fragment has more
 PARTITION_ROWS = 64  # of a part, on average; with fewer, the fixed cost of each partition shows
@@ -53,7 +54,7 @@ class Part:
     needs: Resources
 
 
-def obstacle(job: Job, ds: LanceDataset, index_type: str, settings: Parameters) -> str:
+def obstacle(job: Job[BuildRequest], ds: LanceDataset, index_type: str, settings: Parameters) -> str:
     """Say why an index cannot be built in parts."""
     if index_type in WHOLE + UNTRIED:
         return f"{index_type} cannot be built in parts"
@@ -66,7 +67,7 @@ def obstacle(job: Job, ds: LanceDataset, index_type: str, settings: Parameters) 
     return vector_obstacle(job, ds, settings) if descriptions.is_vector(index_type) else ""
 
 
-def vector_obstacle(job: Job, ds: LanceDataset, settings: Parameters) -> str:
+def vector_obstacle(job: Job[BuildRequest], ds: LanceDataset, settings: Parameters) -> str:
     if ds.count_rows() < max(ROWS, settings.get("sample_rate", training.RATE) * settings.get("num_partitions", 0)):
         return "the table has too few rows"
     if not training.separable(job, ds):

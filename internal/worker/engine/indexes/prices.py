@@ -10,7 +10,6 @@ from dataclasses import dataclass
 
 from engine.indexes.candidates import Candidate
 
-FILTERED_PERCENT = 50  # of the searches, unless the rule has learned it
 PASSING = 0.02  # of the rows are assumed to pass a filter
 # An index is assumed to serve so many searches until it is written again. A graph is then built again: by each merge
 # of its segment, and by each compaction of its rows.

@@ -16,14 +16,15 @@ from engine.message import Message, Reason, note
 from engine.quality import scores, vectors
 from engine.quality.exam import Exam
 from engine.quality.space import Space
+from engine.request import BuildRequest
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
 
-def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[Message]:
+def warnings(job: Job[BuildRequest], exam: Exam, recipe: Recipe) -> Iterator[Message]:
     ds, metric = exam.ds, recipe.settings.get("metric", "l2").lower()
-    column = fieldpaths.spelled(ds, job.request["column_name"])
+    column = fieldpaths.spelled(ds, job.request.column_name)
     old = next((x for x in ds.describe_indices() if x.field_names[:1] == [column] and vectors.is_vector(x)), None)
     space = vectors.space_of(job.request, ds, old) if old else unindexed(Space(ds, column, "l2"))
     if space.metric != metric:
@@ -39,7 +40,7 @@ def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[Message]:
         yield Message(Reason.REBUILD_NEEDED, what)
     was_doubled = old and scores.doubled(descriptions.type_of(old), space)
     halved = not scores.doubling_tolerated(job.request, recipe.type)  # by the application's LanceDB
-    by_lancedb = job.request.get("metric_is_sent") and not job.request.get("exact_distances")  # as it was seen
+    by_lancedb = job.request.goal.metric_is_sent and not job.request.goal.exact_distances  # as it was seen
     if scores.doubled(recipe.type, replace(space, metric=metric)) and halved and not was_doubled and not by_lancedb:
         what = "this index returns correct cosine distances through LanceDB, but doubled ones through pylance"
         yield note(Reason.SCORES_CHANGE, what, "if you search through pylance, halve _distance")
@@ -50,8 +51,8 @@ def other_metric(job: Job, before: Space, metric: str, replaces: bool) -> Iterat
 
     A person who names the metric of a column's first index expects just that.
     """
-    named = job.request.get("metric_is_named")
-    if job.request.get("metric_is_sent") or (named and not replaces):
+    named = job.request.goal.metric_is_named
+    if job.request.goal.metric_is_sent or (named and not replaces):
         return
     what = (
         f"queries that name no metric now get {metric} distances in place of {before.metric}, so their scores "

@@ -16,6 +16,7 @@ from engine.keys import faults
 from engine.lancelib import fieldpaths, tokenizers
 from engine.message import TABLE, Message, Reason, lancemaster, note
 from engine.quality import columns
+from engine.request import BuildRequest
 from engine.safety import readers
 
 SAMPLE = 4096
@@ -34,12 +35,12 @@ HASHED = (
 )
 
 
-def choose(job: Job, ds: LanceDataset) -> tuple[str, list[Message]]:
+def choose(job: Job[BuildRequest], ds: LanceDataset) -> tuple[str, list[Message]]:
     """Return the type of index, and a hint for the user if the column holds long texts."""
-    field, name = column_of(job, ds).to_arrow(), job.request["column_name"]
+    field, name = column_of(job, ds).to_arrow(), job.request.column_name
     kind = field.type
-    if job.request["index_type"] not in ("BTREE", "BITMAP"):
-        return job.request["index_type"], []  # the column leaves no choice
+    if job.request.index_type not in ("BTREE", "BITMAP"):
+        return job.request.index_type, []  # the column leaves no choice
     values = columns.sample(ds, fieldpaths.path(ds, name), SAMPLE)["value"]
     hints = []
     if tokenizers.is_text(field) and is_prose(values[:: len(values) // 100 + 1].to_pylist()):
@@ -57,12 +58,12 @@ def choose(job: Job, ds: LanceDataset) -> tuple[str, list[Message]]:
     return ranked[0], hints
 
 
-def takes_bloom_filter(job: Job, ds: LanceDataset) -> bool:
+def takes_bloom_filter(job: Job[BuildRequest], ds: LanceDataset) -> bool:
     """Say whether the column is better off without a BTREE or a BITMAP, and a BLOOMFILTER is safe in their place."""
-    return faults.apply_to(job) and allows_bloom_filter(job, ds) and faults.avoids(job, ds, job.request["column_name"])
+    return faults.apply_to(job) and allows_bloom_filter(job, ds) and faults.avoids(job, ds, job.request.column_name)
 
 
-def allows_bloom_filter(job: Job, ds: LanceDataset) -> bool:
+def allows_bloom_filter(job: Job[BuildRequest], ds: LanceDataset) -> bool:
     kind = column_of(job, ds).to_arrow().type
     return any(is_kind(kind) for is_kind in HASHED) and readers.Build(job, ds).flawless("BLOOMFILTER", {})
 

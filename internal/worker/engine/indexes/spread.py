@@ -170,7 +170,8 @@ def identity() -> tuple[int, int, int]:
 def in_tasks(assembly: Assembly, packages: Parameters) -> None:
     """Build the parts with some packages. The files of those that the assembly has not taken go in any case."""
     job, ds = assembly.job, assembly.ds
-    table, hidden = job.table, job.request.get("hidden_variables", [])
+    table = job.table
+    hidden = list(job.request.hidden_variables)
     options = without_keyring(table.options)
     access = Access(table.uri, ds.version, options, hidden, disk.local(table.uri), identity(), is_vended(table.options))
     # An autoscaler or a preemption can take any other node away.

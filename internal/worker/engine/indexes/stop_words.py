@@ -15,7 +15,7 @@ from engine.indexes import definition
 from engine.job import Job
 from engine.lancelib import descriptions
 from engine.lancelib.descriptions import Parameters
-from engine.protocol import Request
+from engine.request import Request
 from engine.safety import compatibility
 
 if TYPE_CHECKING:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import replace
 
 import pyarrow as pa
@@ -20,6 +19,7 @@ from engine.lancelib.sizes import RQ_BITS
 from engine.message import Message, Reason
 from engine.quality import columns
 from engine.quality.space import Space
+from engine.request import BuildRequest
 
 RATE, ITERATIONS = 256, 50  # Lance's defaults; the rate is in rows for each centroid
 LOW_RATE, LEAST_RATE = 32, 16
@@ -27,21 +27,21 @@ PROBES = 2048  # rows that tell how many are null
 CODES = 256  # centroids of a quantizer
 
 
-def separable(job: Job, ds: LanceDataset) -> bool:
+def separable(job: Job[BuildRequest], ds: LanceDataset) -> bool:
     """Say whether Lance trains on the column apart from a build: on no nested one, and on few types."""
     element = getattr(column_of(job, ds).to_arrow().type, "value_type", None)
-    return "." not in job.request["column_name"] and element in (pa.float16(), pa.float32())
+    return "." not in job.request.column_name and element in (pa.float16(), pa.float32())
 
 
 class Trainer:
-    def __init__(self, job: Job, ds: LanceDataset, metric: str) -> None:
+    def __init__(self, job: Job[BuildRequest], ds: LanceDataset, metric: str) -> None:
         self.job = job
-        self.space = Space(ds, fieldpaths.spelled(ds, job.request["column_name"]), metric)
+        self.space = Space(ds, fieldpaths.spelled(ds, job.request.column_name), metric)
 
     def rate(self, centroids: int, wanted: int) -> int:
         """Lower a sample rate to fit the budget, unless the request names it."""
         fitting = budget.current().sample // (self.space.dimension * 4)
-        named = json.loads(self.job.request.get("properties_json") or "{}")
+        named = self.job.request.properties
         if min(centroids * wanted, self.space.ds.count_rows()) <= fitting or {"sample_rate", *STREAMING} & named.keys():
             return wanted
         rate = min(wanted, max(LEAST_RATE, fitting // centroids))

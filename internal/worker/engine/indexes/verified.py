@@ -28,6 +28,7 @@ from engine.quality import limits, options, preview, scores, vectors
 from engine.quality.exam import Exam
 from engine.quality.space import Space
 from engine.quality.vectors import DEFAULT_TARGET
+from engine.request import BuildRequest
 from engine.safety.drafts import Drafts
 
 DOUBLED = 2
@@ -36,10 +37,10 @@ HEADROOM = 0.03  # of recommended query options, which are tried on fewer querie
 
 
 class Verifier:
-    def __init__(self, job: Job, ds: LanceDataset) -> None:
+    def __init__(self, job: Job[BuildRequest], ds: LanceDataset) -> None:
         self.job, self.ds, self.exam = job, ds, Exam(job, ds)
-        self.chooses = job.request.get("choose", False)
-        self.target = job.request.get("min_recall") or (DEFAULT_TARGET if self.chooses else 0)
+        self.chooses = job.request.goal.choose
+        self.target = job.request.goal.min_recall or (DEFAULT_TARGET if self.chooses else 0)
         self.started = time.monotonic()
         self.long_texts = False  # under an index for whole values
         self.checkpoint = Checkpoint(job, ds)
@@ -91,18 +92,18 @@ class Verifier:
 
     def recipes(self) -> Iterator[Recipe]:
         request = self.job.request
-        if not self.chooses and request.get("guards_keys") and scalars.takes_bloom_filter(self.job, self.ds):
+        if not self.chooses and request.goal.guards_keys and scalars.takes_bloom_filter(self.job, self.ds):
             yield from self.bloom_filter()
         elif not self.chooses:
             yield self.checkpoint.resumed(requested(self.job, self.ds))
-        elif not descriptions.is_vector(request["index_type"].upper()):
+        elif not descriptions.is_vector(request.index_type.upper()):
             name, hints = scalars.choose(self.job, self.ds)
             self.job.warnings += hints
             self.long_texts = bool(hints)
             yield self.checkpoint.resumed(requested(self.job, self.ds, name))
         else:
             old = definition.replaced(self.job, self.ds)
-            named = json.loads(request.get("properties_json") or "{}")
+            named = request.properties
             metric = named.get("metric") or (old.parameters.get("metric") if old else None) or "l2"
             yield from self.choices(metric)
 
@@ -113,7 +114,7 @@ class Verifier:
         if earlier and self.still_fits(earlier):
             yield earlier
             checkpoint.missed[label(earlier)] = self.binding_recall(self.job.measurements[0])
-        space = Space(self.ds, fieldpaths.spelled(self.ds, request["column_name"]), metric, vectors.reader_of(request))
+        space = Space(self.ds, fieldpaths.spelled(self.ds, request.column_name), metric, vectors.reader_of(request))
         floor = self.old(metric).get("recall", 0) - LEAST_ERROR / 2
         chooser = Chooser(self.job, space, self.exam.workload(space), self.target, floor)
         for recipe in chooser.recipes():
@@ -130,12 +131,12 @@ class Verifier:
         granted = budget.current()
         if not granted.retries or (granted.retries == 1 and self.checkpoint.parts()):
             return True
-        column = widths.of_row(self.ds, self.job.request["column_name"]) * self.ds.count_rows()
+        column = widths.of_row(self.ds, self.job.request.column_name) * self.ds.count_rows()
         return least_memory(recipe, column) <= budget.LIBRARIES + granted.partitions
 
     def binding_recall(self, found: Measurement) -> float:
         """Return the recall that has to reach the target: also at other limits, and under named filters."""
-        filtered = found.get("filtered_recall", 1) if self.job.request.get("filter_columns") else 1
+        filtered = found.get("filtered_recall", 1) if self.job.request.goal.filter_columns else 1
         return min(found.get("recall", 1), filtered, limits.lowest(found.get("limits", [])))
 
     def measure(self, recipe: Recipe, segment: Index) -> Measurement:
@@ -171,7 +172,7 @@ class Verifier:
     def old(self, metric: str) -> Measurement:
         """Measure the index that an unasked rebuild must not fall behind. One that does not work sets no bar."""
         index = next((index for index in self.ds.describe_indices() if index.name == self.job.index), None)
-        if not self.job.request.get("no_worse") or not index or not vectors.is_vector(index):
+        if not self.job.request.goal.no_worse or not index or not vectors.is_vector(index):
             return {}
         if metric not in self._old:
             self._old[metric] = {}
@@ -183,14 +184,14 @@ class Verifier:
         return self._old[metric]
 
     def too_large(self, found: Measurement) -> bool:
-        return found["bytes"] > (self.job.request.get("max_index_bytes") or math.inf)
+        return found["bytes"] > (self.job.request.goal.max_index_bytes or math.inf)
 
     def objection(self, recipe: Recipe, found: Measurement) -> Message | None:
         """Say why an index must not be committed, and what to do about it."""
         if "wrong" in found:
             return rejected(found["wrong"], "check the table with Lance itself, or choose another --type")
         if self.too_large(found):
-            most = size(self.job.request["max_index_bytes"])
+            most = size(self.job.request.goal.max_index_bytes)
             what = f"as {recipe.type} it has {size(found['bytes'])}, and {most} are allowed"
             return rejected(what, "raise --max-size")
         return self.shortfall(recipe, found) if "recall" in found else None
@@ -222,7 +223,7 @@ class Verifier:
     def way_out(self) -> str:
         if not self.chooses:
             return f"let the worker choose, with --recall {self.target:g} and no type or parameters"
-        return "raise --max-size" if self.job.request.get("max_index_bytes") else "lower --recall"
+        return "raise --max-size" if self.job.request.goal.max_index_bytes else "lower --recall"
 
     def ways_out(self, found: Measurement) -> str:
         way = self.way_out()

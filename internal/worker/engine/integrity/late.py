@@ -49,7 +49,7 @@ class LateDeletes:
     def __init__(self, survey: Survey) -> None:
         self._survey = survey
         self._history = survey.histories[0]
-        self._only = survey.options.get("late_deletes", "")
+        self._only = survey.options.late_deletes
         self.open: list[Trail] = []  # that need a step
         self.notes: list[Message] = []
         self._settled: list[Delete] = []  # none of their rows is left

@@ -65,7 +65,7 @@ class Plan:
         self._require_evidence()
         self.late = LateDeletes(survey)
         self.strays = Strays(survey)
-        if survey.options.get("late_deletes"):  # a rule's job, which may do nothing else
+        if survey.options.late_deletes:  # a rule's job, which may do nothing else
             self.steps = self.late.steps
             self.obstacles = self.late.obstacles()
             self.replacements = {}
@@ -283,7 +283,7 @@ class Plan:
     def _mend_rows(self, head: Version) -> Version | None:
         """Plan the commit that makes a version readable. Return the version whose indexes it then has."""
         rows = Rows(self.survey, head, set(self.replacements))
-        wanted = self.survey.options.get("strategy")
+        wanted = self.survey.options.strategy
         if not rows.damage and not rows.miscopies:
             return head
         if head.history.uncounted & rows.damage.keys():

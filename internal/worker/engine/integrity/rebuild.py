@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import uuid
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 
 from lance import LanceOperation
 
@@ -26,7 +25,8 @@ from engine.lancelib.kinds import KINDS
 from engine.lancelib.transactions import stub
 from engine.message import Reason
 from engine.outcome import Failure, Outcome
-from engine.protocol import Request, Supervisor
+from engine.protocol import Supervisor
+from engine.request import BuildRequest, ReplaceRequest, Request
 from engine.safety import diskwatch, readers
 
 PERMANENT = (Outcome.REFUSED, Outcome.REJECTED, Outcome.UNSUPPORTED, Outcome.FAILED)
@@ -109,20 +109,19 @@ def describe(job: Job, index: Damaged) -> Damaged:
     return index
 
 
-def builder(job: Job, index: Damaged) -> Job:
-    request: Request = {
-        **job.request,
-        "mutation_type": "REPLACE",
-        "job_uuid": str(uuid.uuid4()),
-        "attempt": 1,
-        "admitted_dataset_version": index.head.number,
-        "admitted_transaction": "",
-        "index_name": index.name,
-        "column_name": index.column,
-        "index_type": index.type,
-        "properties_json": json.dumps(index.properties) if index.properties else "",
-    }
-    request.pop("text_format_version", None)  # it keeps its own
+def builder(job: Job, index: Damaged) -> Job[BuildRequest]:
+    """Return a job that replaces the index, under the guards of the given one. The index keeps its text format."""
+    inherited = {one.name: getattr(job.request, one.name) for one in fields(Request)}
+    request = replace(
+        ReplaceRequest(**inherited, column_name=index.column, index_type=index.type),
+        job_uuid=str(uuid.uuid4()),
+        attempt=1,
+        admitted_dataset_version=index.head.number,
+        admitted_transaction="",
+        index_name=index.name,
+        properties=index.properties,
+        guesses_type=bool(index.properties) and "index_type" not in index.properties,
+    )
     build = Job(request, Within(job.supervisor))
     build.table = index.head.history.table
     build.probed = job.probed

@@ -7,6 +7,7 @@ import fcntl
 import functools
 import time
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 from engine import commit
@@ -18,7 +19,7 @@ from engine.integrity.plan import CURRENT, Plan
 from engine.integrity.record import Record
 from engine.integrity.rows import Way
 from engine.integrity.survey import Survey, being_written
-from engine.integrity.verify import examine, options_of, report, summary, unrecorded
+from engine.integrity.verify import examine, report, summary, unrecorded
 from engine.job import ROUNDS, Job
 from engine.lancelib import durability
 from engine.lancelib.files import LocalStore, Store, sync
@@ -26,7 +27,8 @@ from engine.lancelib.manifest import LATEST
 from engine.message import TABLE, Message, Reason, lancemaster
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result, failure_result
-from engine.report import Options, Report, some
+from engine.report import Report, some
+from engine.request import IntegrityRequest, Options
 from engine.safety import store
 from engine.safety.writers import Postponed
 
@@ -34,10 +36,11 @@ STAGES = 4
 LOCK_WAIT = 60  # seconds
 
 
-def repair(job: Job) -> Result:
-    table, options = job.table.files, options_of(job)
+def repair(job: Job[IntegrityRequest]) -> Result:
+    table = job.table.files
+    options = job.request.integrity
     with locked(table), sandbox.used():
-        record = Record(table, job.request["job_uuid"])
+        record = Record(table, job.request.job_uuid)
         plan = examine(job, options, record.get("accepted"))
         found = report(plan)
         if not plan.needed and not record.content:
@@ -58,7 +61,7 @@ def repair(job: Job) -> Result:
 
 
 def move_folder(job: Job, table: LocalStore, record: Record, found: Report) -> Result:
-    target = hidden(table.folder, job.request["job_uuid"])
+    target = hidden(table.folder, job.request.job_uuid)
     with commit.replacing_files(job):
         table.folder.rename(target)
         sync(target.parent)
@@ -95,11 +98,11 @@ def locked(table: Store) -> Iterator[None]:
 def objection_to(plan: Plan, options: Options) -> Failure | None:
     if not plan.steps:
         return obstructed(plan)
-    if "accept" not in options and not plan.automatic:
+    if options.accept is None and not plan.automatic:
         steps = "; ".join(step.text for step in plan.steps if not step.automatic)
         why = f"{summary(plan)}; the repair needs consent to {steps}"
         return Failure(Outcome.DAMAGED, why).then("confirm it with", lancemaster("repair", TABLE))
-    if options.get("accept", plan.id) != plan.id and plan.risks:
+    if options.accept not in (None, plan.id) and plan.risks:
         return Failure(
             Outcome.STALE, f"nothing was changed, since the plan is now another: {'; '.join(plan.risks.values())}"
         )
@@ -114,7 +117,7 @@ def obstructed(plan: Plan) -> Failure:
 
 def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
     options = plan.survey.options
-    suspects = {*options.get("suspects", [])}
+    suspects = {*options.suspects}
     for _ in range(STAGES + ROUNDS):
         if not plan.steps:
             break
@@ -132,8 +135,8 @@ def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
         suspects |= {plan.survey.roots.name(file) for file, damage in plan.survey.damages.items() if damage.decoded}
         if not plan.survey.heads and not plan.replacements:  # there is no table any more
             return {"outcome": Outcome.DONE, "message": "; ".join(record.get("steps")), "integrity": found}
-        again = Options(read_share=0, read_bytes=0, suspects=sorted(suspects))
-        plan = Plan(Survey(job, options | again).run(known=plan.survey.damages), record.get("accepted"))
+        again = replace(options, read_share=0, read_bytes=0, suspects=sorted(suspects))
+        plan = Plan(Survey(job, again).run(known=plan.survey.damages), record.get("accepted"))
     else:
         raise Failure(Outcome.CONFLICT, f"others changed the table during each of {ROUNDS} tries", retry=True)
     update_latest(job, plan, record)
@@ -141,7 +144,7 @@ def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
     done_so = f"repaired: {some(record.get('steps'), 4, '; ')}"
     if plan.late.open:
         return failure_result(obstructed(plan).after([done_so])) | {"integrity": found}
-    if left := [file for file in unrecorded(plan) if plan.scope(file) == CURRENT or not options.get("late_deletes")]:
+    if left := [file for file in unrecorded(plan) if plan.scope(file) == CURRENT or not options.late_deletes]:
         remain = "1 damaged file remains" if len(left) == 1 else f"{len(left):,} damaged files remain"
         return failure_result(obstructed(plan).within(remain).after([done_so])) | {"integrity": found}
     return {"outcome": Outcome.DONE, "message": done_so, "integrity": found}
@@ -171,7 +174,7 @@ def next_stage(job: Job, plan: Plan, record: Record) -> None:
         with commit.replacing_files(job):
             mend_files(job, plan, record)
     elif plan.ways:
-        record.add(dropped=[[path, job.request.get("job_id", 0)] for path in plan.dropped])
+        record.add(dropped=[[path, job.request.job_id] for path in plan.dropped])
         for head, way in plan.ways:
             mend_rows(job, plan, record, head, way)
     elif plan.indexes:

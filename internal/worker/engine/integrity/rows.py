@@ -97,7 +97,7 @@ class Rows:
         # A rollback that gives up only damaged commits does the same, and leaves the rows in their indexes.
         if found[0].strategy == ROLLBACK and not found[0].needs_consent:
             return found
-        writes = self._writes() if not self.survey.options.get("strategy") else []
+        writes = self._writes() if not self.survey.options.strategy else []
         if not writes:
             return found
         back, best = self._take_back(base, writes), found[0].loss

@@ -31,7 +31,8 @@ from engine.lancelib.files import LocalStore
 from engine.lancelib.staging import is_placeholder
 from engine.message import Message, Reason, note
 from engine.outcome import Failure, Outcome
-from engine.report import Options, counted, reads_data, some
+from engine.report import counted, some
+from engine.request import Options
 from engine.safety.diskwatch import open_elsewhere
 
 if TYPE_CHECKING:
@@ -70,8 +71,8 @@ class Survey:
         self.blobs: dict[tuple[History, int], list[File]] = {}  # by fragment of the newest version
         self.notes: list[Message] = []
         self.archive = Archive()
-        self.backups = Backups(job, options.get("copy", ""), self.notes)
-        self.relatives = Relatives(self.histories, self.refs, job.request.get("keep_versions", []))
+        self.backups = Backups(job, options.copy, self.notes)
+        self.relatives = Relatives(self.histories, self.refs, job.request.keep_versions)
         self.past = Past.of(self.roots.own)
         self.manifests: dict[History, Manifests] = {}
         self.incomplete: dict[File, Version] = {}  # newest versions that any commit of Lance mends, by their manifests
@@ -320,7 +321,7 @@ class Survey:
         if any(file.kind in ("data", "deletion") for file in self.damages if self.uses[file].current):
             return  # their repair comes first
         self.job.supervisor.progress("comparing compactions")
-        most = math.inf if self.options.get("read_share") == 1 or self.options.get("suspects") else COMPARED
+        most = math.inf if self.options.read_share == 1 or self.options.suspects else COMPARED
         search = miscopies.Search(head, most, self.archive).run(self._replacing)
         if search.unchecked:
             versions = some([str(number) for number in dict.fromkeys(search.unchecked)])
@@ -352,7 +353,7 @@ class Survey:
 
     def _check_recall(self) -> None:
         head = self.heads.get(self.histories[0])
-        if head and self.options.get("read_share") == 1 and not self.damages:
+        if head and self.options.read_share == 1 and not self.damages:
             for index in self._whole_indexes(head):
                 with self.archive.skipping():
                     self.notes += harms.lost_recall(self.job, head, index)
@@ -436,8 +437,8 @@ class Survey:
 
     def _read(self) -> None:
         """Decode a window of the table's bytes, as if its fragments and index files were one file, and the suspects."""
-        suspects = set(self.options.get("suspects", []))
-        if not reads_data(self.options):
+        suspects = set(self.options.suspects)
+        if not self.options.reads_data:
             return
         units = self._units()
         self.bytes_in_all = sum(unit.size for unit in units)
@@ -458,7 +459,7 @@ class Survey:
                     if damage := check_file(self.roots, unit.files[0], start, end):
                         self.damages[unit.files[0]] = damage
                     self._count(int((end - start) * unit.size))
-                    if suspected or not self.options.get("read_bytes"):  # a query may load all of an index
+                    if suspected or not self.options.read_bytes:  # a query may load all of an index
                         indexes[unit.head].add(unit.index)
             at += unit.size
         for head in self.heads.values():

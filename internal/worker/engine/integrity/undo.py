@@ -2,25 +2,22 @@
 
 from __future__ import annotations
 
-import json
-from typing import cast
-
 from engine.damage.versions import History, Roots
 from engine.integrity import undo_index, undo_repair
 from engine.job import ROUNDS, Job
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
-from engine.report import Undone
+from engine.request import UndoRequest
 from engine.safety.writers import Postponed
 
 
-def undo(job: Job) -> Result:
-    undone = cast(Undone, json.loads(job.request["undoes_json"]))
-    number, done = undone["job_id"], ""
+def undo(job: Job[UndoRequest]) -> Result:
+    undone = job.request.undoes
+    number, done = undone.job_id, ""
     for _ in range(ROUNDS):
         try:
-            if undone["mutation"] == "REPAIR":
-                done = undo_repair.take_back(job, undone["uuid"])
+            if undone.mutation == "REPAIR":
+                done = undo_repair.take_back(job, undone.uuid)
             else:
                 done = undo_index.take_back(job, History(Roots(job.table)), undone)
         except Failure as failure:
@@ -29,7 +26,7 @@ def undo(job: Job) -> Result:
             if failure.outcome == Outcome.REFUSED:
                 raise failure.within(f"job {number} cannot be undone") from failure
             raise
-        if done or job.request.get("attempt", 1) > 1:  # an earlier attempt may have died after its commit
+        if done or job.request.attempt > 1:  # an earlier attempt may have died after its commit
             return {"outcome": Outcome.DONE, "message": f"undid job {number}{': ' if done else ''}{done}"}
         return {"outcome": Outcome.NOTHING_TO_DO, "message": f"job {number} is undone already"}
     raise Failure(Outcome.CONFLICT, f"others changed the table during each of {ROUNDS} tries", retry=True)

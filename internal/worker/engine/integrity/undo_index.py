@@ -18,7 +18,7 @@ from engine.lancelib.clone import cloned
 from engine.lancelib.transactions import derive, read, removed, stub
 from engine.message import TABLE, Command, Reason, lancemaster
 from engine.outcome import Failure, Refusal
-from engine.report import Undone
+from engine.request import Undone
 from engine.safety import compatibility
 
 # After these, rows may be back that the old index never had.
@@ -42,8 +42,8 @@ def take_back(job: Job, history: History, undone: Undone) -> str:
 
 def prepare(job: Job, history: History, undone: Undone) -> tuple[Callable[[], None], str] | None:
     """Return the function that commits and what it does, or None if that is done already."""
-    name = job.index = undone["index_name"]
-    number, transaction = undone["version"], undone["transaction"]
+    name = job.index = undone.index_name
+    number, transaction = undone.version, undone.transaction
     before, after = around(history, number, transaction)
     head = history.newest()
     if segments(head, name) == segments(before, name):
@@ -59,11 +59,11 @@ def prepare(job: Job, history: History, undone: Undone) -> tuple[Callable[[], No
     if segments(before, name):
         check_fits(name, before, [after, *later])
         check_updates(job, name, later)
-        if undone["mutation"] != "REPAIR":  # that has replaced a damaged index
+        if undone.mutation != "REPAIR":  # that has replaced a damaged index
             check_files(before, name)
         old = described(before, name)
     new = [stub(uid, name) for uid in segments(head, name)]
-    queried = [name] if old and undone["mutation"] != "REPAIR" else []
+    queried = [name] if old and undone.mutation != "REPAIR" else []
     if queried and gates.structure(head, head.fragments.values()):
         why = f"the table is damaged, so the old {name} cannot be tested"
         raise refused(why, "first run", lancemaster("repair", TABLE))

@@ -25,7 +25,8 @@ from engine.lancelib.history import OURS, SAME_ROWS
 from engine.lancelib.manifest import HINT, version_of
 from engine.lancelib.transactions import derive
 from engine.message import TABLE, lancemaster
-from engine.report import Undone, some
+from engine.report import some
+from engine.request import Undone
 from engine.safety import store, writers
 
 
@@ -50,7 +51,7 @@ def take_back(job: Job, repair: str) -> str:
             take_back_commits(job, roots, record)
         with commit.replacing_files(job):
             put_back(record)
-        record.add(undone=[job.request["job_uuid"]])
+        record.add(undone=[job.request.job_uuid])
     done = "the table has its damage again, unless those files were restored since"
     if record.get("late") or record.get("given_up"):
         mended = record.get("set_aside") or record.get("dropped") or record.get("restored")
@@ -80,7 +81,7 @@ def take_back_commits(job: Job, roots: Roots, record: Record) -> None:
     voided = [path for paths in own.values() for path in paths]
     if not all(has_rows_in_place(roots, entry) for entry in entries):
         record.add(outdated=record.get("foreign"))
-    record.add(undoing=[job.request["job_uuid"]], voided=voided)  # from here on the table may not open
+    record.add(undoing=[job.request.job_uuid], voided=voided)  # from here on the table may not open
 
 
 def has_rows_in_place(roots: Roots, entry: dict[str, Any]) -> bool:
@@ -98,7 +99,7 @@ def move_back(job: Job, table: LocalStore, repair: str) -> str:
     with commit.replacing_files(job):
         hidden(table.folder, repair).rename(table.folder)
         sync(table.folder.parent)
-    Record(table, repair).add(undone=[job.request["job_uuid"]])
+    Record(table, repair).add(undone=[job.request.job_uuid])
     return "the folder is back, and does not open as a table"
 
 

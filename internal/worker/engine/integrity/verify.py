@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-import json
 from collections import defaultdict
 from collections.abc import Collection
-from typing import cast
 
 from engine.damage import sandbox
 from engine.damage.reading import check_file
@@ -20,28 +18,25 @@ from engine.lancelib import errors
 from engine.message import Message, Reason, lancemaster, note
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Result
-from engine.report import MOST, Finding, Options, Report, counted, reads_data, some
+from engine.report import MOST, Finding, Report, counted, some
+from engine.request import IntegrityRequest, Options
 
 SCOPES = (CURRENT, HISTORY, RECORDED)
 KINDS = ("manifest", "data", "deletion", "blob", "index", "branch", "tag", "transaction")  # the worst first
 
 
-def options_of(job: Job) -> Options:
-    return cast(Options, json.loads(job.request.get("integrity_json") or "{}"))
-
-
-def verify(job: Job) -> Result:
-    options = options_of(job)
-    if options.get("key_only"):
+def verify(job: Job[IntegrityRequest]) -> Result:
+    options = job.request.integrity
+    if options.key_only:
         return only_key(job, options)
     # A sandbox takes longer to start than most checks. If Lance aborts without one, the job is retried.
-    wary = job.request.get("attempt", 1) > 1 or options.get("suspects")
+    wary = job.request.attempt > 1 or options.suspects
     with sandbox.used() if wary else contextlib.nullcontext():
         plan = examine(job, options)
     if not plan.needed:
         check_opens(job)
     found = report(plan)
-    if options.get("count_keys") and not wary and not plan.needed:  # keys are read outside the sandbox
+    if options.count_keys and not wary and not plan.needed:  # keys are read outside the sandbox
         count_keys(found, job, options)
     return {"outcome": Outcome.DONE, "message": summary(plan), "integrity": found}
 
@@ -187,7 +182,7 @@ def broken_tags(plan: Plan) -> list[Message]:
 
 def limits(survey: Survey) -> Message:
     unnoticed = "Lance has no checksums, so changed bytes that still decode, as in a vector or a blob, cannot be found"
-    if not survey.bytes_read and not reads_data(survey.options):
+    if not survey.bytes_read and not survey.options.reads_data:
         more = "--read-data also decodes the rows and queries the indexes"
         return note(Reason.CHECK_LIMITS, "only the structure was checked", more)
     if survey.bytes_read < survey.bytes_in_all:

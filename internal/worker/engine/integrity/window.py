@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import random
 
-from engine.report import MOST, Options
+from engine.report import MOST
+from engine.request import Options
 
 
 class Window:
@@ -12,11 +13,11 @@ class Window:
 
     def __init__(self, options: Options, total: int) -> None:
         self._total, self.next = total, 0
-        share = 1 if len(options.get("suspects", [])) >= MOST else options.get("read_share", 0)  # more may be unlisted
+        share = 1 if len(options.suspects) >= MOST else options.read_share  # more may be unlisted
         self.length = int(share * total)
         self._start = random.randrange(total) if 0 < self.length < total else 0
-        if (budget := options.get("read_bytes")) and share < 1:
-            self._start = start if (start := options.get("read_from", 0)) < total else 0
+        if (budget := options.read_bytes) and share < 1:
+            self._start = start if (start := options.read_from) < total else 0
             self.length = min(budget, total - self._start)
             self.next = (self._start + self.length) % max(total, 1)
 

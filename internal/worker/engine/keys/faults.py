@@ -6,7 +6,6 @@ the worker's Lance shows that. A column that is NOT NULL is no exception: the ro
 
 from __future__ import annotations
 
-import json
 from typing import TYPE_CHECKING
 
 from lance import LanceDataset, LanceFragment
@@ -17,6 +16,7 @@ from engine.lancelib import fieldpaths
 from engine.lancelib.descriptions import type_of
 from engine.message import TABLE, Message, Reason, lancemaster
 from engine.outcome import Refusal
+from engine.request import BuildRequest, CreateRequest
 from engine.safety import compatibility, readers
 from engine.safety.features import Features
 
@@ -39,12 +39,13 @@ def completes(ds: LanceDataset, column: str, key: list[str]) -> bool:
 
 
 def apply_to(job: Job) -> bool:
-    return job.request.get("guards_keys", False) or compatibility.reader(job.request) < FIXED_IN
+    return job.request.goal.guards_keys or compatibility.reader(job.request) < FIXED_IN
 
 
 def is_key(job: Job, ds: LanceDataset, column: str) -> bool:
     """Say whether upserts are known to match by a column, and would use an index on it."""
-    learned = find.given(ds, json.loads(job.request.get("calls_json", "{}")).get("key", []))
+    calls = job.request.goal.calls
+    learned = find.given(ds, calls.key if calls else [])
     if any(key and completes(ds, column, key["columns"]) for key in (learned, find.primary(ds))):
         return True
     if not possible.fits(ds, column) or not Features(ds, column).may_be_key():
@@ -61,7 +62,7 @@ def avoids(job: Job, ds: LanceDataset, column: str) -> bool:
     if not apply_to(job):
         return False
     column = fieldpaths.spelled(ds, column)
-    if job.request.get("guards_keys") and possible.completes_key(ds, column, indexed_keys(ds)):
+    if job.request.goal.guards_keys and possible.completes_key(ds, column, indexed_keys(ds)):
         return True
     return is_key(job, ds, column)
 
@@ -73,7 +74,7 @@ def of_column(job: Job, ds: LanceDataset, column: str, among: list[LanceFragment
     column = fieldpaths.spelled(ds, column)
     if (primary := find.primary(ds)) and completes(ds, column, primary["columns"]):
         return DOUBLES
-    if job.request.get("guards_keys"):
+    if job.request.goal.guards_keys:
         return DROPS if avoids(job, ds, column) else ""
     features = Features(ds, column)
     features.among = among
@@ -83,12 +84,12 @@ def of_column(job: Job, ds: LanceDataset, column: str, among: list[LanceFragment
     return DROPS if key and completes(ds, column, key.get("columns", [])) else ""
 
 
-def check_build(job: Job, ds: LanceDataset, index_type: str) -> None:
+def check_build(job: Job[BuildRequest], ds: LanceDataset, index_type: str) -> None:
     """Refuse a rule's new index. The application's own call has the same faults, so a person may accept them."""
-    fault = index_type in FIND_KEYS and of_column(job, ds, job.request["column_name"])
+    fault = index_type in FIND_KEYS and of_column(job, ds, job.request.column_name)
     if not fault:
         return
-    if job.request["mutation_type"] == "CREATE" and not job.request.get("by_name") and not job.damaged:
+    if isinstance(job.request, CreateRequest) and not job.request.by_name and not job.damaged:
         raise Refusal(Reason.READER_TOO_OLD, f"{job.index} is not safe: {fault}", readers.UPGRADE)
     job.warnings.append(Message(Reason.INDEX_UNSAFE, fault, readers.UPGRADE))
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from lance import LanceDataset
@@ -11,17 +11,18 @@ from engine.job import Job
 from engine.keys import duplicates, inference, upserts
 from engine.lancelib import fieldpaths
 from engine.message import Reason, note
-from engine.report import Key, Options, Report
+from engine.report import Key, Report
+from engine.request import Options
 
 
 def add_key(report: Report, job: Job, ds: LanceDataset, options: Options) -> None:
     """Add the key to a report, with its duplicates if they are asked for and the key is certain."""
     job.supervisor.progress("finding the key")
-    key = given(ds, options.get("key", [])) or primary(ds) or inference.infer(ds, upserts.recent(job.table, ds))
+    key = given(ds, options.key) or primary(ds) or inference.infer(ds, upserts.recent(job.table, ds))
     if not key:
         return
     report["key"] = key
-    if not options.get("count_keys") or "columns" not in key or key.get("guessed"):
+    if not options.count_keys or "columns" not in key or key.get("guessed"):
         return
     if found := duplicates.count(job, ds, key["columns"]):
         key["duplicates"] = found.keys
@@ -31,7 +32,7 @@ def add_key(report: Report, job: Job, ds: LanceDataset, options: Options) -> Non
         report["notices"].insert(0, note(Reason.NOT_CHECKED, why))
 
 
-def given(ds: LanceDataset, columns: list[str]) -> Key | None:
+def given(ds: LanceDataset, columns: Sequence[str]) -> Key | None:
     """A rule may also cover tables without these columns."""
     if not columns or not all(ds.lance_schema.field_case_insensitive(column) for column in columns):
         return None

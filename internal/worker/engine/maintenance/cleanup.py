@@ -7,7 +7,6 @@ Versions go first, and their files only after the roots were read again; see ret
 from __future__ import annotations
 
 import itertools
-import math
 import os
 import re
 import time
@@ -39,13 +38,14 @@ from engine.message import TABLE, Message, Reason, Severity, lancemaster, note
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Result
 from engine.report import counted, some
+from engine.request import CleanupRequest
 from engine.safety import autocleanup, formats, links, liveness, orphans, uncommitted, writers
 from engine.safety.liveness import Liveness, unit
 
 FOLDERS = ("_versions", "_transactions", "data", "_deletions", "_indices", "_blobs")
 
 
-def cleanup(job: Job) -> Result:
+def cleanup(job: Job[CleanupRequest]) -> Result:
     job.supervisor.progress("cleaning up")
     job.count(bytes_freed=0)
     run = Run(job)
@@ -67,11 +67,11 @@ def cleanup(job: Job) -> Result:
 class Run:
     """One pass over a table. A second one follows only on a full disk."""
 
-    def __init__(self, job: Job, earlier: Run | None = None) -> None:
+    def __init__(self, job: Job[CleanupRequest], earlier: Run | None = None) -> None:
         self.job = job
-        self.retention = timedelta(milliseconds=job.request["older_than_ms"])
+        self.retention = timedelta(milliseconds=job.request.older_than_ms)
         self.ds = job.table.open()
-        if job.others.get("default_retention"):
+        if job.request.others.default_retention:
             own = autocleanup.settings(self.ds).get("older_than", "")
             self.retention = max(self.retention, autocleanup.duration(own))
         files = job.table.files.inventory(self.ds)
@@ -83,7 +83,7 @@ class Run:
         going = earlier.without_room if earlier else unneeded(job, self.ds, self.expired)
         self.postponed: Message | None = None  # why the witnesses stay, or the versions of a running statement
         self.live = Liveness(job, files, going - self.being_read(going, references), references)
-        self.live.keep(job.request.get("keep_versions", []))
+        self.live.keep(job.request.keep_versions)
         self.recoverable = recoverable.keep(self.live)
         self.evidence = Evidence(job, self.live, references, self._finder)
         self.evidence.keep()
@@ -105,7 +105,8 @@ class Run:
 
     def being_read(self, going: set[int], references: References) -> set[int]:
         """Return the versions on which a running statement may have begun. Its commit fails without that one."""
-        if self.job.request.get("orphan_age_ms", math.inf) < 1000 * uncommitted.SILENCE:
+        orphan_age = self.job.request.orphan_age_ms
+        if orphan_age is not None and orphan_age < 1000 * uncommitted.SILENCE:
             return set()  # a person has said that nothing writes
         committed = references.dates().committed
         replaced = {version: committed[later] for version, later in itertools.pairwise(sorted(committed))}
@@ -227,8 +228,8 @@ class Run:
         self.remove([live.files[retired.path_of(path)] for path, version in twins.items() if version in listed])
         checkpoints = shelf.folders(live.files)
         unnamed = [file for file in live.dead()[1] if unit(file.path) not in checkpoints]
-        if self.ledger and job.erasure is not None and "orphan_age_ms" in job.request:
-            unnamed = erased.without_short_writes(job, live, self.ledger, unnamed)
+        if self.ledger and job.erasure is not None and job.request.orphan_age_ms is not None:
+            unnamed = erased.without_short_writes(job.request.orphan_age_ms, live, self.ledger, unnamed)
         old = orphans.expired(job, live, unnamed, retention)
         if old:
             live.catch_up()  # the check of the newest version may have taken long
@@ -288,7 +289,7 @@ class Run:
         left = len(self.expired - self.live.retired)
         if self.evidence.notices:
             return []
-        if not left or self.job.request.get("files_only"):
+        if not left or self.job.request.files_only:
             return [] if self.summary() else [note(Reason.NOT_WORTHWHILE, "nothing is old enough")]
         spared = f"spared {counted(left, 'old version')} for open handles, tags, branches, clones or jobs"
         notices = [note(Reason.NOT_WORTHWHILE, spared)]
@@ -298,11 +299,11 @@ class Run:
         return notices
 
 
-def unneeded(job: Job, ds: LanceDataset, expired: set[int]) -> set[int]:
+def unneeded(job: Job[CleanupRequest], ds: LanceDataset, expired: set[int]) -> set[int]:
     """Leave out the versions of tags and branches, and those that the master names for handles, jobs and clones."""
-    keep_from = min(job.request.get("keep_from_version", job.admitted), ds.version)
-    going = {version for version in expired if version < keep_from}.difference(job.request.get("keep_versions", []))
-    if not going or job.request.get("files_only"):
+    keep_from = min(job.request.keep_from_version, ds.version)
+    going = {version for version in expired if version < keep_from}.difference(job.request.keep_versions)
+    if not going or job.request.files_only:
         return set()
     maybe_tagged = max(Past.of(job.table.files).lost_tags(job.table.files).values(), default=0)
     return {version for version in going if version > maybe_tagged} - liveness.pinned_versions(job.table)

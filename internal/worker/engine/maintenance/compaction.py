@@ -45,6 +45,7 @@ from engine.protocol import Result
 from engine.readback import rewrites
 from engine.readback.rewrites import WrongRowsError
 from engine.report import counted
+from engine.request import MergeRequest
 from engine.safety import links, partial_upserts, readers, writers
 from engine.safety.writers import Postponed
 
@@ -55,37 +56,38 @@ NOTICED = 10  # seconds of waiting, from which the result explains it
 CHECKPOINT = 900  # seconds of work after which it is committed, since a job that is stopped loses the rest
 
 
-Choice = Callable[[Job, LanceDataset, list[tiers.Fragment]], list[tiers.Group]]
+Choice = Callable[[Job[MergeRequest], LanceDataset, list[tiers.Fragment]], list[tiers.Group]]
 Finish = Callable[[RewriteResult], RewriteResult]  # may change the new files before their commit
 
 
-def what_pays(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment]) -> list[tiers.Group]:
+def what_pays(job: Job[MergeRequest], ds: LanceDataset, fragments: list[tiers.Fragment]) -> list[tiers.Group]:
     """Choose by the size tiers, and add the fragments that hide rows. For a person, add those with many dead bytes."""
-    floor = job.request.get("merge_floor_bytes", tiers.FLOOR)
-    if room := job.request.get("merge_room_bytes"):
+    merging = job.request.merging
+    floor = merging.merge_floor_bytes if merging.budgeted else tiers.FLOOR
+    if room := merging.merge_room_bytes:
         group = tiers.bulk(fragments)
         fits = group and tiers.written([group]) <= room and (floor or not group[0].segments)
         return [group] if fits else []
-    if job.request.get("merge_only"):
+    if merging.merge_only:
         tiered = tiers.below_floor(fragments, floor)
     else:
-        tiered = tiers.compaction(fragments, floor, all_worn=job.request.get("all_worn", False))
+        tiered = tiers.compaction(fragments, floor, all_worn=merging.all_worn)
     groups = [part for group in tiered for part in tiers.bounded(group)]
     hiding = MovedRows(job, ds).hidden_in({f.id for f in fragments if not f.placed} - tiers.ids(groups))
     groups += [[f] for f in fragments if f.id in hiding]
     if not removes_waste(job):
         return groups
     others = {f.id for f in fragments if not f.placed} - tiers.ids(groups)
-    share = waste.LEAST_SHARE if job.request.get("reclaim") else tiers.DELETED_SHARE
+    share = waste.LEAST_SHARE if job.request.reclaim else tiers.DELETED_SHARE
     return groups + waste.groups(fragments, waste.Scale(job.table, ds).worth_rewriting(others, share))
 
 
-def removes_waste(job: Job) -> bool:
+def removes_waste(job: Job[MergeRequest]) -> bool:
     """A rule's other compactions have to keep to the space budget, from which their floor follows."""
-    return job.erasure is not None or "merge_floor_bytes" not in job.request
+    return job.erasure is not None or not job.request.merging.budgeted
 
 
-def compact(job: Job, choice: Choice = what_pays, finish: Finish | None = None) -> Result:
+def compact(job: Job[MergeRequest], choice: Choice = what_pays, finish: Finish | None = None) -> Result:
     """Compact the table. Fragments of which others change more than their deletions are left out."""
     ds = job.table.open()
     try:
@@ -100,9 +102,9 @@ def compact(job: Job, choice: Choice = what_pays, finish: Finish | None = None) 
         raise
 
 
-def compact_from(job: Job, ds: LanceDataset, choice: Choice, finish: Finish | None) -> Result:
+def compact_from(job: Job[MergeRequest], ds: LanceDataset, choice: Choice, finish: Finish | None) -> Result:
     commit.check(job, ds, replace(commit.any_compaction(job, ds), commits=0))
-    if job.request.get("reclaim"):  # without the cleanup that follows, the table would only grow
+    if job.request.reclaim:  # without the cleanup that follows, the table would only grow
         links.check_all(job, ds)
     unsafe = readers.unreadable(job.request, ds)
     if unsafe and reuse.entry(job.table, ds):  # to finish a deferred remap rewrites every index
@@ -121,7 +123,7 @@ def compact_from(job: Job, ds: LanceDataset, choice: Choice, finish: Finish | No
     tally = Tally.of(job, ds)
     purge = Purge(job)
     fixed = ds if purge.applies(ds) and not tally.caution else None  # an index has the rows that were deleted later
-    if not job.request.get("merge_only") and (purged := purge.merge(ds, wanted)):
+    if not job.request.merging.merge_only and (purged := purge.merge(ds, wanted)):
         caught_up += purged
         ds, _ = with_rows_of(job.table, job.table.open(), fixed)
         fragments = describe(ds, blobs, bases)
@@ -158,7 +160,7 @@ def would_rewrite(unsafe: dict[str, Message]) -> Failure:
 
 
 def choose(
-    job: Job, ds: LanceDataset, fragments: list[tiers.Fragment], held: set[int], choice: Choice
+    job: Job[MergeRequest], ds: LanceDataset, fragments: list[tiers.Fragment], held: set[int], choice: Choice
 ) -> list[set[int]]:
     """Return the groups of fragment ids to rewrite, if the held ones must stay as they are."""
     movable = [replace(f, placed=f.placed or f.id in held) for f in by_partition(job, ds, fragments)]
@@ -199,7 +201,9 @@ def stay(fragments: int) -> str:
 class Run:
     """The groups of fragment ids that a job has yet to rewrite, and what became of the others."""
 
-    def __init__(self, job: Job, blobs: Blobs, groups: list[set[int]], finish: Finish | None, tally: Tally) -> None:
+    def __init__(
+        self, job: Job[MergeRequest], blobs: Blobs, groups: list[set[int]], finish: Finish | None, tally: Tally
+    ) -> None:
         self.job, self.groups = job, groups
         self.finish = finish
         self.blobs = blobs
@@ -245,7 +249,7 @@ class Run:
             notices.append(note(Reason.NOT_WORTHWHILE, f"{stay(self.bloating)}, since a rewrite would take more space"))
         if self.postponed:
             notices.append(replace(self.postponed, severity=Severity.NOTE))
-        if self.tally.removed and waiting and not self.job.request.get("merge_only"):
+        if self.tally.removed and waiting and not self.job.request.merging.merge_only:
             later = f"the next compaction rewrites {waiting:,} with many deleted rows"
             notices.append(note(Reason.OTHER_WORK_FIRST, later))
         return notices
@@ -404,7 +408,7 @@ class Run:
                 raise
             self.leave_out(ids)
             return
-        if job.request.get("reclaim") and job.erasure is None and self.grows(landing, result):
+        if job.request.reclaim and job.erasure is None and self.grows(landing, result):
             self.bloating += len(ids)
             self.take(ids)
             landing.discard([result])

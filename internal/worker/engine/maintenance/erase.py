@@ -26,13 +26,14 @@ from engine.message import Message, Reason, Severity, note
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result, done_result
 from engine.report import counted
+from engine.request import MergeRequest
 from engine.safety import drafts, readers, writers
 
 IDLE = note(Reason.NOT_WORTHWHILE, "the newest version has no removed values")
 TINY = 256 << 10  # bytes of a fragment that cost less to rewrite than a commit does
 
 
-def compact(job: Job) -> Result:
+def compact(job: Job[MergeRequest]) -> Result:
     """Do a compaction of either kind, and delete the files of those that were killed."""
     drafts.sweep(job)
     result = Erasure(job).run() if job.erasure is not None else compaction.compact(job)
@@ -43,7 +44,7 @@ def compact(job: Job) -> Result:
 class Erasure:
     """One such compaction."""
 
-    def __init__(self, job: Job) -> None:
+    def __init__(self, job: Job[MergeRequest]) -> None:
         self.job = job
         ds = job.table.open()
         self.ledger = ledger_of(job, ds)

@@ -17,6 +17,7 @@ from engine.lancelib.files import Entry
 from engine.maintenance import waste
 from engine.message import Message, Severity
 from engine.outcome import Failure
+from engine.request import CleanupRequest
 from engine.safety import owner
 from engine.safety.liveness import Liveness
 from engine.safety.permit import Permit
@@ -43,9 +44,9 @@ def keep_history(job: Job, live: Liveness) -> Ledger | None:
     return save(job, found, found.last_free)
 
 
-def without_short_writes(job: Job, live: Liveness, found: Ledger, unnamed: list[Entry]) -> list[Entry]:
+def without_short_writes(orphan_age_ms: int, live: Liveness, found: Ledger, unnamed: list[Entry]) -> list[Entry]:
     """Leave out the young files of writes that have ended. On a busy table they would pass for one endless write."""
-    quiet = time.time() - job.request["orphan_age_ms"] / 1000
+    quiet = time.time() - orphan_age_ms / 1000
     old = [file for file in unnamed if file.arrived <= quiet]
     if not old:
         return unnamed
@@ -82,10 +83,10 @@ def remove_kept(
         Permit(job).require()
     kept.close_repairs(job.table, copies)
     remove(copies)
-    return set() if (job.erasure or {}).get("busy") else kept.remove_checkpoints(job, live, last)
+    return set() if job.erasure and job.erasure.busy else kept.remove_checkpoints(job, live, last)
 
 
-def settle(job: Job, live: Liveness, found: Ledger, removed: set[str], why: Kept) -> list[Message]:
+def settle(job: Job[CleanupRequest], live: Liveness, found: Ledger, removed: set[str], why: Kept) -> list[Message]:
     """Strike the removals that are erased, and name what holds the others. The master gets the time of the oldest."""
     found.advance(job.table, live.ds.version)  # a restore during the cleanup would have kept old files alive
     holders = Holders(job, live, removed, why, found.copies)

@@ -57,7 +57,8 @@ class Evidence:
             return []
         committed = self._references.dates().committed
         replaced = {fragment: committed.get(version, math.inf) for fragment, version in compactions.items()}
-        young = time.time() - min(AWAITED, self._job.request.get("orphan_age_ms", 1000 * AWAITED) / 1000)
+        orphan_age = self._job.request.orphan_age_ms
+        young = time.time() - (AWAITED if orphan_age is None else min(AWAITED, orphan_age / 1000))
         found = []
         for file in self._live.files.values():
             name = DELETION_FILE.fullmatch(file.path)

@@ -311,7 +311,7 @@ class Landing:
 
 def discard_drafts(job: Job) -> Result:
     """Delete what a killed process has written, unless it has offered that to the table."""
-    for name in job.request["drafts"]:
+    for name in job.request.drafts:
         drafts.take(job, name)
     return {"outcome": Outcome.DONE, "message": "deleted the drafts"}
 

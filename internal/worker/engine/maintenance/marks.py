@@ -20,9 +20,9 @@ JOURNALS = 16  # a script that keeps no journal has a new one for each run
 
 def leave(job: Job) -> None:
     """Replace the mark of the job's journal. The job has succeeded, and no failure here may say otherwise."""
-    if "mark_json" not in job.request:
+    mark = job.request.mark
+    if mark is None:
         return
-    mark = json.loads(job.request["mark_json"])
     with contextlib.suppress(OSError, RuntimeError, ValueError, Failure):
         owner.check_creates(job.table.uri)
         others = [other for other in stored(job) if other.get("journal") != mark["journal"]]

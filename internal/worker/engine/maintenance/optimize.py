@@ -19,6 +19,7 @@ from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result, Skipped, done_result, line_of
 from engine.report import counted
+from engine.request import MergeRequest
 from engine.safety import exposure, formats, partial_upserts, readers
 
 SYSTEM = "__lance"  # begins the names of Lance's own indexes
@@ -32,7 +33,7 @@ class ExposedError(Exception):
         self.why = why
 
 
-def optimize(job: Job) -> Result:
+def optimize(job: Job[MergeRequest]) -> Result:
     """Optimize the index, or each index of the table. One that fails does not keep the others from it."""
     ds = job.table.open()
     there = {d.name for d in ds.describe_indices() if not d.name.startswith(SYSTEM)}
@@ -77,13 +78,13 @@ def optimize(job: Job) -> Result:
     return with_skipped(result, skipped)
 
 
-def unchanged(job: Job, skipped: list[Message]) -> Result:
+def unchanged(job: Job[MergeRequest], skipped: list[Message]) -> Result:
     """End a job that has changed nothing. A failure has one reason and no index, so a rule may get a list instead."""
     if not skipped:
         return {"outcome": Outcome.NOTHING_TO_DO, "message": "no index has unindexed rows"}
     first, *more = sorted(skipped, key=lambda why: why.code in FAILING_NO_RUN)
-    of_all = not job.index and "merge_floor_bytes" in job.request and first.code != Reason.EXPOSES_BUG
-    if (more or of_all) and first.code in FAILING_NO_RUN and not job.request.get("by_name"):
+    of_all = not job.index and job.request.merging.budgeted and first.code != Reason.EXPOSES_BUG
+    if (more or of_all) and first.code in FAILING_NO_RUN and not job.request.by_name:
         return with_skipped(done_result(["indexed no rows"], skipped) | {"outcome": Outcome.NOTHING_TO_DO}, skipped)
     raise Failure(Outcome.REFUSED, first).within(f"skipped {first.subject}").after([*map(line_of, more)])
 

@@ -119,7 +119,7 @@ def drop_entries(index: Index) -> None:
     if index.new_rows and exposure.forbids(exposure.of_optimize(index.job, index.ds, index.description)):
         if not index.ds.has_stable_row_ids:
             return
-        if descriptions.is_vector(descriptions.type_of(index.description)) and not index.job.request.get("by_name"):
+        if descriptions.is_vector(descriptions.type_of(index.description)) and not index.job.request.by_name:
             return
         with contextlib.suppress(rebuilds.ObstacleError, rebuilds.OvertakenError):
             rebuilds.run(index.job, index.name)

@@ -22,6 +22,7 @@ from engine.lancelib.clone import cloned
 from engine.lancelib.kinds import KINDS
 from engine.outcome import Failure, Outcome
 from engine.quality.vectors import is_vector
+from engine.request import BuildRequest
 from engine.safety import exposure, readers
 
 
@@ -47,14 +48,14 @@ def describe(job: Job, ds: LanceDataset, name: str) -> rebuild.Damaged:
     return rebuild.Damaged(head, name, kind, index.field_names[0])
 
 
-def builder(job: Job, ds: LanceDataset, name: str) -> Job:
+def builder(job: Job, ds: LanceDataset, name: str) -> Job[BuildRequest]:
     """Return the job that rebuilds an index."""
     found = rebuild.assess(job, describe(job, ds, name).head, name)
     if found.obstacle:
         raise ObstacleError(found.obstacle)
     build = rebuild.builder(job, found)
     build.table = job.table
-    build.request["no_worse"] = True
+    build.request = replace(build.request, goal=replace(job.request.goal, no_worse=True))
     return build
 
 
@@ -72,7 +73,7 @@ def run(job: Job, name: str, recall: float = 0, *, grows: bool = False) -> int:
         build.coverage = {number for segment in index.segments for number in segment.fragment_ids}
     if recall:
         build.damaged = set(job.damaged)
-        build.request |= {"min_recall": recall, "no_worse": False}
+        build.request = replace(build.request, goal=replace(job.request.goal, min_recall=recall, no_worse=False))
     try:
         version = create(build)["version"]
     except Failure as failure:

@@ -22,6 +22,7 @@ from engine.maintenance import recoverable
 from engine.maintenance.needs import Needs
 from engine.outcome import Failure, Outcome
 from engine.protocol import Retired
+from engine.request import CleanupRequest
 from engine.safety.liveness import Liveness
 
 GRACE = 1.0  # seconds for a tag or a branch that has read its manifest, and is on its way to an object store
@@ -29,7 +30,7 @@ COMMITTING = 600  # seconds after which a transaction without a version is that 
 
 
 class Retirement:
-    def __init__(self, job: Job, live: Liveness, keep_evidence: Callable[[], None]) -> None:
+    def __init__(self, job: Job[CleanupRequest], live: Liveness, keep_evidence: Callable[[], None]) -> None:
         self.job = job
         self._keep_evidence = keep_evidence
         self.live = live
@@ -108,7 +109,7 @@ class Retirement:
 
     def _lent(self, may_wait: bool) -> list[int] | None:
         """Ask the leader which versions clones need. None: its search comes later, and then serves many tables."""
-        if not self.job.request.get("rechecks_clones") or not self.live.retired:
+        if not self.job.request.rechecks_clones or not self.live.retired:
             return []
         digest = hashlib.sha256(str(sorted(self.live.retired)).encode()).hexdigest()
         question = Retired(

@@ -26,6 +26,7 @@ from engine.outcome import Failure, Outcome, Refusal
 from engine.quality.vectors import DEFAULT_TARGET
 from engine.readback import text
 from engine.readback.indexes import WrongAnswersError
+from engine.request import merging_of
 from engine.safety import readers
 from engine.safety.features import Features
 
@@ -101,7 +102,8 @@ class Index:
 
     def worth_merging(self) -> int:
         """Return how many of the newest segments to merge, as far as the job's memory and the space budget allow."""
-        floor = self.job.request.get("merge_floor_bytes", tiers.FLOOR)
+        merging = merging_of(self.job.request)
+        floor = merging.merge_floor_bytes if merging.budgeted else tiers.FLOOR
         new_bytes = sum(file.file_size_bytes or 0 for f in self.unindexed for file in f.data_files())
         if not self.description.type_url.endswith("VectorIndexDetails"):
             return tiers.segments_to_merge(self.segments, self.new_rows, floor, new_bytes)
@@ -109,8 +111,8 @@ class Index:
         graph = "HNSW" in self.description.index_type
         cost = tiers.GRAPH_COST if graph else 1
         counts = [tiers.segments_to_merge(self.segments, self.new_rows, floor // cost, new_bytes // cost)]
-        room = self.job.request.get("merge_room_bytes", math.inf)
-        idle = self.job.request.get("merge_only", False) and not self.new_rows  # only then does such a job get room
+        room = math.inf if merging.merge_room_bytes is None else merging.merge_room_bytes
+        idle = merging.merge_only and not self.new_rows  # only then does such a job get room
         narrow = ((self.description.details or {}).get("target_partition_size") or math.inf) < tiers.NARROW_ROWS
         pays = not graph and tiers.pays_as_one(self.segments, self.new_rows, room, idle, narrow)
         if pays and (partitions() > ALWAYS_PROBED if narrow else partitions() <= ALWAYS_PROBED):
@@ -130,9 +132,9 @@ class Index:
         """Say whether the index may have several segments."""
         if not readers.handle_segments(self.job.request, stored_type(self.ds, self.description)):
             return False
-        if reader := self.job.request.get("oldest_reader"):
+        if reader := self.job.request.oldest_reader:
             major = int(reader.split(".")[0])
-        else:  # an older master names no reader, so the file format has to show that the application is recent
+        else:  # no reader is known, so the file format has to show that the application is recent
             old = self.ds.data_storage_version in ("0.1", "2.0", "2.1")
             major = VECTOR_SEGMENTS_SINCE if old else SCALAR_SEGMENTS_SINCE
         if self.description.type_url.endswith("VectorIndexDetails"):
@@ -228,7 +230,7 @@ class Index:
         short = error.shortfall
         unindexed = {fragment.fragment_id for fragment in self.unindexed}
         try:
-            if self.job.recalls.get("never_rebuild"):
+            if self.job.request.recalls.never_rebuild:
                 raise rebuilds.ObstacleError("the rule forbids it")
             left = set() if short else unindexed - rebuilds.coverage(self.job, self.ds, self.name)
             if not left or left < unindexed:

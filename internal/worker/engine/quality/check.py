@@ -35,7 +35,7 @@ def check(job: Job) -> Result:
         before, exam.done, exam.total = exam.seconds, len(job.measurements), len(measured)
         found = exam.measure(ds, index)
         if vectors.finds_right_rows(found):
-            target = job.request.get("min_recall") or vectors.DEFAULT_TARGET
+            target = job.request.goal.min_recall or vectors.DEFAULT_TARGET
             found["set"] = parameters(ds, index)
             if options_pay(job, found, target):
                 found["options"] = exam.options(ds, index, NEARLY_ALL, OPTIONS)
@@ -54,7 +54,7 @@ def options_pay(job: Job, found: Measurement, target: float) -> bool:
     """No option improves exact answers. A rule's check looks for them only where they are the advice."""
     if found["recall"] == 1 and not found.get("distance_error"):
         return False
-    return not job.request.get("routine") or found["recall"] + found["recall_error"] < target
+    return not job.request.goal.routine or found["recall"] + found["recall_error"] < target
 
 
 def chosen(job: Job, ds: LanceDataset) -> list[IndexDescription]:

@@ -53,7 +53,7 @@ class Exam:
         if key not in self._workloads:
             with self.timed():
                 table = replace(space, ds=self.ds, segments=None)
-                self._workloads[key] = draw(table, self.job.request, self._read, few)
+                self._workloads[key] = draw(table, self.job.request.goal, self._read, few)
             self.job.supervisor.progress("verifying", self.done, self.total, "indexes")
         return self._workloads[key]
 
@@ -92,7 +92,7 @@ class Exam:
     def _caveats(self, space: Space, found: Measurement) -> Iterator[Message]:
         """Say where the application's queries may fare otherwise than those of the measurement."""
         tested = {result.get("column", "").lower() for result in found.get("filters", [])}
-        for name in self.job.request.get("filter_columns", []) if "filters" in found else []:
+        for name in self.job.request.goal.filter_columns if "filters" in found else []:
             if fieldpaths.spelled(space.ds, name).lower() not in tested:
                 yield Message(Reason.NOT_CHECKED, f"no filter on {name} could be tested, so only other filters were")
         if not budget.current().caches(found.get("cold_bytes", 0)):
@@ -142,8 +142,8 @@ class Exam:
         advice = options.advice(tried, 0)
         what = f"{faults[0]}; {advice}" + "".join(f". Also, {fault}" for fault in faults[1:])
         cure = "with --filter COLUMN, the worker chooses an index that needs no query options"
-        warning = Message(Reason.INDEX_UNSUITED, what, "" if self.job.request.get("filter_columns") else cure)
-        if self.job.is_unfiltered:  # so this is what was asked for
+        warning = Message(Reason.INDEX_UNSUITED, what, "" if self.job.request.goal.filter_columns else cure)
+        if self.job.request.goal.is_unfiltered:  # so this is what was asked for
             cold = size(found["cold_bytes"])
             gain = f"the index is tuned for searches without a filter. With an empty cache, a search reads {cold}"
             warning = note(Reason.INDEX_UNSUITED, f"{gain}. Filtered searches do worse: {what}")

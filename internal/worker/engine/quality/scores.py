@@ -9,12 +9,13 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from engine.lancelib.descriptions import type_of
-from engine.protocol import Measurement, Request
+from engine.protocol import Measurement
 from engine.quality import columns, truth
 from engine.quality.query import ROUNDING, Query
 from engine.quality.selection import Selection
 from engine.quality.space import FIXED_PROBES, Space
 from engine.quality.truth import Graded
+from engine.request import Request
 from engine.safety import compatibility
 
 if TYPE_CHECKING:

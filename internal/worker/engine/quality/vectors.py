@@ -19,12 +19,13 @@ from engine.lancelib.descriptions import type_of
 from engine.lancelib.errors import brief
 from engine.message import Message, Reason
 from engine.outcome import share
-from engine.protocol import FilteredRecall, Measurement, Request
+from engine.protocol import FilteredRecall, Measurement
 from engine.quality import columns, limits, moves, sampling, scores, timing, truth
 from engine.quality.query import K, Query
 from engine.quality.space import CURRENT, FIXED_PROBES, Space
 from engine.quality.truth import Graded, Recall
 from engine.quality.workload import LONG, Case, Workload
+from engine.request import Request
 from engine.safety import readers
 
 if TYPE_CHECKING:
@@ -72,7 +73,7 @@ def partitions(ds: LanceDataset, index: IndexDescription) -> int:
 
 
 def reader_of(request: Request) -> int:
-    return int((request.get("oldest_reader") or str(CURRENT)).split(".")[0])
+    return int((request.oldest_reader or str(CURRENT)).split(".")[0])
 
 
 def space_of(request: Request, ds: LanceDataset, index: IndexDescription) -> Space:
@@ -126,7 +127,7 @@ def measure(request: Request, space: Space, index: IndexDescription, workload: W
         why = f"its recall is not known: {readers.used_with(request)}, whose searches find fewer rows than a worker's"
         return {"queries": 0, "notices": [Message(Reason.NOT_CHECKED, why)]}
     timed = [Query(query.vector) for query in workload.plain[:TIMED]]
-    hurried = request.get("routine") or not budget.current().caches(found["cold_bytes"])
+    hurried = request.goal.routine or not budget.current().caches(found["cold_bytes"])
     scans = [partial(space.scanner, query) for query in timed[: FEW_TIMED if hurried else None]]
     return timing.add_times(found, partial(timing.warm, scans), partial(scan_time, space, timed[0], bool(hurried)))
 
@@ -138,18 +139,18 @@ def examine(request: Request, space: Space, index: IndexDescription, workload: W
     plan = space.scanner(first, columns=["_distance"]).explain_plan()
     if not re.search(rf"name={re.escape(index.name)},|\bWarp:", plan):  # the search of multivectors names no index
         return found | {"wrong": "the plan of a vector search does not use the index"}
-    target = request.get("min_recall") or DEFAULT_TARGET
-    stop = sampling.NEVER if request.get("queries") else sampling.for_plain(target, is_exact(space, index))
+    target = request.goal.min_recall or DEFAULT_TARGET
+    stop = sampling.NEVER if request.goal.queries else sampling.for_plain(target, is_exact(space, index))
     lists = sampling.graded(space, workload.plain_lists, stop)
     graded = truth.hardest(lists)
     recall = truth.recall(graded)
     found |= {"queries": len(graded), "recall": round(recall.value, 4), "recall_error": round(recall.error, 4)}
-    if moves.needed(space) and not request.get("queries"):
+    if moves.needed(space) and not request.goal.queries:
         found["moved_queries"] = True
     if wrong := flaw(space, graded, recall.value):
         return found | {"wrong": wrong}
     found |= scores.error(lists, scores.correction(request, space, index))
-    stop = sampling.for_filter(space, target, recall, binding=bool(request.get("filter_columns")))
+    stop = sampling.for_filter(space, target, recall, binding=bool(request.goal.filter_columns))
     answers = [sampling.graded(space, [case.queries], stop, reads(index))[0] for case in workload.filtered]
     found |= filtered(workload.filtered, answers, recall, target)
     (long,) = sampling.graded(space, [workload.long], replace(stop, least=truth.LEAST_ASKED), reads(index))

@@ -6,12 +6,12 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from engine.protocol import Request
 from engine.quality import copies, prefilters, sampling, shortlist, truth
 from engine.quality.prefilters import Prefilter
 from engine.quality.query import Hits, K, Query
 from engine.quality.shortlist import Progress, Shortlist
 from engine.quality.space import Space
+from engine.request import Goal
 
 LONG = 100  # the limit of a query for many rows
 # Neighbours that are kept beyond the limit: for the trials of plain queries, for other trials, and against rounding.
@@ -51,16 +51,16 @@ class Workload:
         return [self.plain, self.with_near_copies]
 
 
-def draw(space: Space, request: Request, progress: Progress = lambda _: None, few: bool = False) -> Workload:
+def draw(space: Space, goal: Goal, progress: Progress = lambda _: None, few: bool = False) -> Workload:
     """Read the column once, or twice if it is full of duplicates. Few queries are enough for an exact index."""
-    own = request.get("queries")
+    own = goal.queries
     drawn = truth.given(space, own) if own else truth.stored(space)
     if few and not own:
         drawn = drawn[: sampling.LEAST_IF_EXACT]
     if not drawn:
         return Workload()
-    limits = [limit for limit in request.get("limits", []) if limit != K]
-    named = request.get("filter_columns", [])
+    limits = [limit for limit in goal.limits if limit != K]
+    named = goal.filter_columns
     pool = drawn if few or own else [*drawn, *further(space, drawn, min(limits, default=K))]
     filters = prefilters.choose(space, named)
     depth = copies.MOST + max([K, *limits] if named else [K]) + FEW_SPARE
@@ -72,9 +72,9 @@ def draw(space: Space, request: Request, progress: Progress = lambda _: None, fe
         rows = {query.own for query in drawn}
         more = [query for query in truth.stored(space, MORE) if query.own not in rows]
         lists |= zip(more, shortlist.find(space, [replace(query, k=DEPTH) for query in more]), strict=True)
-    spare, few_spare = (SPARE, FEW_SPARE) if request.get("choose") else (LEAST_SPARE, LEAST_SPARE)
+    spare, few_spare = (SPARE, FEW_SPARE) if goal.choose else (LEAST_SPARE, LEAST_SPARE)
     plain = unfiltered(space, lists, K, spare)
-    at_limits = {limit: neighbours.at(limit, request) for limit in limits}
+    at_limits = {limit: neighbours.at(limit, goal) for limit in limits}
     return replace(
         plain,
         long=long_queries(space, lists),
@@ -118,12 +118,12 @@ class Neighbours:
         self.found = dict(zip(asked, shortlist.find(space, asked, progress), strict=True))
         self.lists = {query: self.found[probe] for query, probe in probes.items()}
 
-    def at(self, limit: int, request: Request) -> Workload:
+    def at(self, limit: int, goal: Goal) -> Workload:
         """Return the queries with a limit. Only filters that bind are worth more of them."""
         queries = list(self.lists)[: wanted(limit)]
-        spare = max(FEW_SPARE, limit) if request.get("choose") else LEAST_SPARE
+        spare = max(FEW_SPARE, limit) if goal.choose else LEAST_SPARE
         plain = unfiltered(self.space, {query: self.lists[query] for query in queries}, limit, spare)
-        return replace(plain, filtered=self.cases(queries, limit, spare)) if request.get("filter_columns") else plain
+        return replace(plain, filtered=self.cases(queries, limit, spare)) if goal.filter_columns else plain
 
     def cases(self, queries: Sequence[Query], limit: int, spare: int) -> list[Case]:
         cases = []

@@ -21,6 +21,7 @@ from engine.quality.query import K, Query, Vector
 from engine.quality.space import FIXED_PROBES, Space
 from engine.quality.truth import Recall
 from engine.readback.sample import IndexChange
+from engine.request import KnownRecall
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -51,11 +52,11 @@ class Shortfall:
 
 def shortfall(change: IndexChange) -> Shortfall | None:
     """A compaction is not to blame for what the index has lost earlier."""
-    facts = change.job.recalls.get("indexes", {}).get(change.name, {})
-    target = facts.get("target", 0)
+    facts = change.job.request.recalls.indexes.get(change.name, KnownRecall())
+    target = facts.target
     built = min(segment.dataset_version_at_last_update for segment in change.old.segments)
     grows = change.gained and not change.moves_rows
-    past = [one["recall"] for one in facts.get("measured", []) if grows and one["version"] > built] or [0]
+    past = [one.recall for one in facts.measured if grows and one.version > built] or [0]
     trained = past[0]
     before, after = space_in(change.job, change.before, change.old), space_in(change.job, change.after, change.new)
     had_rows = any(fragment.count_rows() for fragment in columns.covered(change.before, change.old))

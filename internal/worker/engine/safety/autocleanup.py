@@ -22,6 +22,7 @@ from engine.lancelib.references import MANIFEST
 from engine.lancelib.refs import Ref
 from engine.message import Reason
 from engine.outcome import Refusal
+from engine.request import RepairRequest
 from engine.safety import links, liveness, orphans
 from engine.safety.liveness import Liveness
 
@@ -126,15 +127,15 @@ def check(job: Job, ds: LanceDataset, commits: int, operation: LanceOperation.Ba
     """Refuse the next commits if one of them could remove versions that the table's rule keeps."""
     found = settings_after(ds, operation)
     ahead = due(found, ds.version, commits)
-    if not ahead or "keep_since_ms" not in job.request:
+    if not ahead or job.request.keep_since_ms is None:
         return
     age = least_age(found)
-    since = job.request["keep_since_ms"] / 1000
+    since = job.request.keep_since_ms / 1000
     expired = (datetime.now().astimezone() - age).timestamp()
     idle = history.written(ds, history.last_version(ds, but=history.OURS)) < expired
     # A repair may run beside an untagged clone, and no write would have removed that version from a damaged table.
-    repairs = job.request["mutation_type"] == "REPAIR" or job.damaged  # its rebuilds are jobs of their own
-    keeps_all = repairs and job.request["keep_since_ms"] == KEEP_ALL
+    repairs = isinstance(job.request, RepairRequest) or job.damaged  # its rebuilds are jobs of their own
+    keeps_all = repairs and job.request.keep_since_ms == KEEP_ALL
     until = expired if idle or keeps_all else expired - min(age, OVERDUE).total_seconds()
     versions = ds.versions()
     kept = liveness.pinned_versions(job.table)

@@ -13,7 +13,7 @@ import lance
 
 from engine import pin
 from engine.lancelib.manifest import Flags
-from engine.protocol import Request
+from engine.request import ReplaceRequest, Request
 
 Version = tuple[int, ...]  # major and minor
 RECALL = "recall"  # the symptom of a release that finds fewer neighbours than the worker's Lance, in the same index
@@ -33,9 +33,9 @@ class Finding:
 
     def tolerated(self, request: Request) -> bool:
         """Say whether the application's own call has the faults too, and a person asks or the table has them now."""
-        had = request["mutation_type"] == "REPLACE" and not OF_ANY_INDEX.isdisjoint(self.features)
-        unverifiable = RECALL in self.symptoms and (request.get("choose") or request.get("min_recall"))
-        accepted = had or (request.get("by_name") and not unverifiable)
+        had = isinstance(request, ReplaceRequest) and not OF_ANY_INDEX.isdisjoint(self.features)
+        unverifiable = RECALL in self.symptoms and (request.goal.choose or request.goal.min_recall)
+        accepted = had or (request.by_name and not unverifiable)
         return bool(accepted and self.shared_from) and reader(request) >= version(self.shared_from)
 
     def doubles_distances(self) -> bool:
@@ -69,7 +69,7 @@ def may_write() -> bool:
 
 
 def reader(request: Request) -> Version:
-    return version(request.get("oldest_reader") or pin.PYLANCE)
+    return version(request.oldest_reader or pin.PYLANCE)
 
 
 def findings(request: Request, job: str, index_type: str) -> Iterator[Finding]:

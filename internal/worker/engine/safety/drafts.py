@@ -60,7 +60,7 @@ class Drafts:
         self._job, self._table = job, job.table
         self._name = f"{FOLDER}/drafts-{uuid.uuid4().hex}"
         self.claim = f"{self._name}.claim"
-        self._listing = Listing(job.table.uri, job.request.get("job_uuid", ""), job.admitted)
+        self._listing = Listing(job.table.uri, job.request.job_uuid, job.admitted)
         self._first_offer = NEVER_OFFERED  # the version that it has read
         self._listed = listed
         self._claimed = False
@@ -242,7 +242,7 @@ def seems_alive(job: Job, name: str) -> bool:
                 return isinstance(error, BlockingIOError)
         return False
     listing = read(job.table, name)
-    if not listing or job.erasure is not None or listing.job == job.request.get("job_uuid"):
+    if not listing or job.erasure is not None or listing.job == job.request.job_uuid:
         return False
     return listing.written > time.time() - ABANDONED
 

@@ -18,6 +18,7 @@ from engine.lancelib.descriptions import Parameters
 from engine.lancelib.kinds import KINDS
 from engine.message import Message, Reason, Severity, note
 from engine.outcome import Failure, Outcome
+from engine.request import BuildRequest, OptimizeRequest
 from engine.safety import applications, compatibility, own_optimize, partial_upserts, readers
 from engine.safety.compatibility import Version
 
@@ -60,14 +61,14 @@ def bugs_of(reader: Version, ds: LanceDataset, index_type: str) -> list[Bug]:
 
 def of_optimize(job: Job, ds: LanceDataset, index: IndexDescription) -> Message | None:
     """Return a warning if the index must not be optimized, or a note if it is despite a bug."""
-    is_submitted = job.request.get("by_name", False) and job.request["mutation_type"] == "OPTIMIZE"
+    is_submitted = job.request.by_name and isinstance(job.request, OptimizeRequest)
     return verdict(job, ds, index, is_submitted or is_requested(job, index.field_names[0]))
 
 
 def check_rebuild(job: Job, ds: LanceDataset) -> None:
     """A rule rebuilds only an index that somebody has asked for, or that is wrong. A person may do so in any case."""
     old = next((index for index in ds.describe_indices() if index.name == job.index), None)
-    if job.damaged or job.request.get("by_name") or not old:
+    if job.damaged or job.request.by_name or not old:
         return
     why = verdict(job, ds, old, is_wanted=True)
     if why and forbids(why):
@@ -115,7 +116,7 @@ def upgrade(bugs: list[Bug]) -> str:
 
 def is_requested(job: Job, column: str) -> bool:
     """Say whether the table's rule asks for an index on a column. As in Lance, quotes and case do not matter."""
-    requested = [name.replace("`", "").lower() for name in job.request.get("requested_columns", [])]
+    requested = [name.replace("`", "").lower() for name in job.request.requested_columns]
     return column.replace("`", "").lower() in requested
 
 
@@ -138,18 +139,18 @@ def kept_coverage(job: Job, ds: LanceDataset, name: str, index_type: str) -> set
     return covered.intersection(f.fragment_id for f in ds.get_fragments())
 
 
-def fragments_to_index(job: Job, ds: LanceDataset, index_type: str, settings: Parameters) -> list[int]:
+def fragments_to_index(job: Job[BuildRequest], ds: LanceDataset, index_type: str, settings: Parameters) -> list[int]:
     """Return the fragments for a build: all, or those of the old index, or the largest if those are too few."""
     fragments = ds.get_fragments()
     ids = [f.fragment_id for f in fragments]
     if job.damaged and index_type == "FM":  # through it, a negated filter finds each NULL
-        is_null = f"{fieldpaths.path(ds, job.request['column_name'])} IS NULL"
+        is_null = f"{fieldpaths.path(ds, job.request.column_name)} IS NULL"
         return [f.fragment_id for f in fragments if not f.count_rows(is_null)] or ids
     kept = kept_coverage(job, ds, job.index, index_type) if job.damaged and len(ids) > 1 else None
     if kept is None or len(kept) == len(ids):
         return ids
     least = max(KINDS[index_type].rows, settings.get("num_partitions", 0), 1)
-    has_value = f"{fieldpaths.path(ds, job.request['column_name'])} IS NOT NULL"
+    has_value = f"{fieldpaths.path(ds, job.request.column_name)} IS NOT NULL"
     for choice in ([f for f in fragments if f.fragment_id in kept], [max(fragments, key=lambda f: f.count_rows())]):
         if sum(f.count_rows(has_value) for f in choice) >= least:
             return [f.fragment_id for f in choice]

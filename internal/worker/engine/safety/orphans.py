@@ -29,8 +29,8 @@ def expired(job: Job, live: Liveness, unnamed: list[Entry], retention: timedelta
         units[unit(file.path)].append(file)
     now = time.time()
     limit = now - max(AGE, retention).total_seconds()
-    if "orphan_age_ms" in job.request:
-        quiet = now - job.request["orphan_age_ms"] / 1000
+    if job.request.orphan_age_ms is not None:
+        quiet = now - job.request.orphan_age_ms / 1000
         # A long write has old files and new ones. A commit that has lost leaves a transaction behind, and is over.
         if all(file.arrived <= quiet or file.path.startswith("_transactions/") for file in unnamed):
             limit = max(limit, quiet)
@@ -43,7 +43,7 @@ def may_lack_a_version(job: Job, live: Liveness) -> bool:
     newest = max(live.manifests)
     roots = liveness.roots(job.table)
     tagged, forks = ({ref.on_main for ref in roots if ref.kind == kind} - {0} for kind in ("tag", "branch"))
-    needed = tagged | (set(job.request.get("keep_versions", [])) - forks)
+    needed = tagged | (set(job.request.keep_versions) - forks)
     return manifest.hinted(job.table.files) > newest or not needed.issubset(live.manifests)
 
 

@@ -13,7 +13,7 @@ from engine.lancelib.descriptions import Parameters, is_filter, stored_type
 from engine.lancelib.table import Table
 from engine.message import TABLE, Message, Reason, lancemaster, note
 from engine.outcome import Failure, Outcome, Refusal
-from engine.protocol import Request
+from engine.request import BuildRequest, CleanupRequest, CompactRequest, OptimizeRequest, Request
 from engine.safety import compatibility
 from engine.safety.compatibility import RECALL, Finding
 from engine.safety.features import OF_ROWS, Features, described
@@ -21,7 +21,7 @@ from engine.safety.features import OF_ROWS, Features, described
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
-JOBS = {"OPTIMIZE": "optimize", "COMPACT": "compact", "CLEANUP": "cleanup"}  # by mutation
+JOBS = {OptimizeRequest: "optimize", CompactRequest: "compact", CleanupRequest: "cleanup"}
 COMPACT_UNINDEXED = "compact_unindexed"  # a compaction that leaves out the fragments of an index
 WORK = {"build": "building", "optimize": "optimizing", "compact": "compacting", "cleanup": "cleaning up"}
 
@@ -31,12 +31,12 @@ UPGRADE = "upgrade the application"
 class Build:
     """Says which indexes a job may build on its column."""
 
-    def __init__(self, job: Job, ds: LanceDataset) -> None:
+    def __init__(self, job: Job[BuildRequest], ds: LanceDataset) -> None:
         self.request = job.request
-        self.features = Features(ds, job.request["column_name"])
-        self.chooses = job.request.get("choose", False)
+        self.features = Features(ds, job.request.column_name)
+        self.chooses = job.request.goal.choose
         self.features.any_order = self.chooses  # with a choice, it takes no risk
-        if job.request.get("exact_distances"):  # they were seen, whatever is known of the application
+        if job.request.goal.exact_distances:  # they were seen, whatever is known of the application
             self.features.distance_ranges = True
 
     def objection(self, index_type: str, parameters: Parameters) -> Message | None:
@@ -75,7 +75,7 @@ class Build:
         return found
 
 
-def check_build(job: Job, ds: LanceDataset, index_type: str, parameters: Parameters) -> None:
+def check_build(job: Job[BuildRequest], ds: LanceDataset, index_type: str, parameters: Parameters) -> None:
     build = Build(job, ds)
     if job.damaged and is_filter(index_type):
         # The application had this index, with the faults of its own Lance. An optimize would write the same files.
@@ -89,7 +89,7 @@ def check_build(job: Job, ds: LanceDataset, index_type: str, parameters: Paramet
 
 def check_maintenance(job: Job, ds: LanceDataset) -> None:
     """Refuse a job that harms the table as a whole. Optimize and compaction look at each index themselves."""
-    name = JOBS.get(job.request["mutation_type"])
+    name = JOBS.get(type(job.request))
     reasons = [objection(job.request, name, "", Features(ds), {})] if name else []
     if name == "cleanup":
         reasons += unreadable(job.request, ds).values()
@@ -117,7 +117,7 @@ def foreign_indexes(table: Table) -> list[str]:
 
 def unreadable(request: Request, ds: LanceDataset) -> dict[str, Message]:
     """Return the indexes with which the job would harm the application, each with the reason."""
-    job = JOBS[request["mutation_type"]]
+    job = JOBS[type(request)]
     reasons = {}
     for index in ds.describe_indices():
         if why := objection(request, job, stored_type(ds, index), Features.of(ds, index), {}):
@@ -143,7 +143,7 @@ def spared_fragments(request: Request, ds: LanceDataset) -> set[int]:
 
 def warnings(request: Request, ds: LanceDataset, names: Collection[str]) -> list[Message]:
     """Return the tolerated faults of an optimize or a compaction that rewrites these indexes."""
-    job = JOBS[request["mutation_type"]]
+    job = JOBS[type(request)]
     indexes = [d for d in ds.describe_indices() if d.name in names]
     found = [why for d in indexes for why in tolerated(request, job, stored_type(ds, d), Features.of(ds, d), {})]
     return list(dict.fromkeys(found))
@@ -189,7 +189,7 @@ def objection(
 ) -> Message | None:
     """Say why a job must not be done, if a finding or the master is against it."""
     used = used_with(request)
-    if needed := request.get("unreadable_index_types", {}).get(index_type):
+    if needed := request.unreadable_index_types.get(index_type):
         why = f"{used}, and the {index_type} index that this writes needs {needed} or newer"
         return Message(Reason.READER_TOO_OLD, why, UPGRADE)
     for finding in applying(request, job, index_type, features, parameters):

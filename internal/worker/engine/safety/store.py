@@ -28,7 +28,7 @@ ABANDONED = 3600  # seconds after which a scratch table is that of a killed job
 
 def check(job: Job) -> None:
     """Probe the store before the first write, unless the supervisor knows that it has passed."""
-    if needs_probe(job.table.address) and not (job.request.get("probed") or job.probed):
+    if needs_probe(job.table.address) and not (job.request.probed or job.probed):
         probe(job.table.uri, job.table.options)
         job.probed = True
 

@@ -19,7 +19,7 @@ from engine.lancelib import disk, durability, manifest, references, sources
 from engine.lancelib.files import Entry, LocalStore, birth_time, has_same_bytes
 from engine.lancelib.private import data_path
 from engine.outcome import Failure
-from engine.protocol import Interruption
+from engine.request import Interruption
 from engine.safety.activity import DELETION_NAME, ROW_CHANGES, Activity, Kind
 from engine.safety.diskwatch import open_elsewhere
 from engine.safety.uploads import Uploads
@@ -90,10 +90,8 @@ class Uncommitted:
 
     def _is_left(self, file: Entry) -> bool:
         """Say whether a file is from the time of an interrupted job of ours that wrote such files."""
-        spans = [
-            one for one in self._interrupted if file.path.startswith("_indices/") or (one["data"] and is_data(file))
-        ]
-        return any(one["from_ms"] / 1000 - 1 <= file.modified <= one["until_ms"] / 1000 + 1 for one in spans)
+        spans = [one for one in self._interrupted if file.path.startswith("_indices/") or (one.data and is_data(file))]
+        return any(one.from_ms / 1000 - 1 <= file.modified <= one.until_ms / 1000 + 1 for one in spans)
 
     def _data(self, files: list[Entry], now: float, beside_batches: bool) -> list[Entry]:
         activity = self.activity

@@ -16,6 +16,7 @@ from engine.job import Job
 from engine.lancelib.files import Entry
 from engine.message import TABLE, Message, Reason, lancemaster
 from engine.outcome import Failure, Outcome
+from engine.request import Interruption
 from engine.safety import holds, rhythm, uncommitted
 from engine.safety.activity import Activity, Kind
 from engine.safety.statements import Statements, Writer
@@ -130,7 +131,7 @@ class Writers:
             return Obstacle(preparing(copied))
         writer = self._statements.writer(now)
         is_batch = writer is not None and writer.is_batch
-        if not self.job.others.get("unattended") or (writer and self._is_announced(writer)):
+        if not self.job.request.others.unattended or (writer and self._is_announced(writer)):
             writer = None
         files = self._uncommitted.find(now, PATIENCE, beside_batches=is_batch)
         if begins_commit:  # the young ones too must be seen to land, since a statement's would be ignored silently
@@ -138,7 +139,7 @@ class Writers:
         if file := next((file for file in files if not self._is_about_to_land(file, now)), None):
             self._reading = (self._activity.begun(file) - uncommitted.SILENCE, preparing(file.path))
             recurs = writer is not None and writer.rhythm.pauses and now - file.modified < writer.rhythm.gap
-            patient = recurs or (is_temporary(file) and self.job.others.get("unattended", False))
+            patient = recurs or (is_temporary(file) and self.job.request.others.unattended)
             return Obstacle(preparing(file.path), 0, file.path, patient=patient, recurs=recurs)
         opens, closes = writer.rhythm.window(now) if writer else (now, math.inf)
         if writer and opens > now + POLL:
@@ -153,7 +154,7 @@ class Writers:
 
     def _is_announced(self, writer: Writer) -> bool:
         """Say whether the writer's last commit was made under a hold. Then it will take one again."""
-        began, ended = self.job.others.get("held_ms", (0, 0))
+        began, ended = self.job.request.others.held_ms
         spans = [(began / 1000, ended / 1000), holds.last(self._activity.table, self._activity.files)]
         return any(start - 1 <= writer.rhythm.last <= end + 1 for start, end in spans)
 
@@ -215,7 +216,7 @@ def unnamed_indexes(job: Job) -> Iterator[None]:
     try:
         yield
     except BaseException:
-        job.interrupted.append({"from_ms": int(1000 * began), "until_ms": int(1000 * time.time()), "data": False})
+        job.interrupted.append(Interruption(int(1000 * began), int(1000 * time.time()), data=False))
         raise
 
 

@@ -12,6 +12,7 @@ import pytest
 from engine.budget import Budget
 from engine.quality import batches, truth, workload
 from engine.quality.space import Space
+from engine.request import Goal
 from engine.tests.test_recall import checked, embeddings, measured, table
 
 
@@ -38,7 +39,7 @@ def indexed(path, kind, **options):
 @pytest.mark.long
 def test_a_batch_gets_the_answers_of_single_queries(tmp_path, kind, reader, stable, shared):
     space = Space(indexed(tmp_path / "t", kind, enable_stable_row_ids=stable), "vector", "l2", reader)
-    drawn = workload.draw(space, {})
+    drawn = workload.draw(space, Goal())
     cases = [[*drawn.plain, *drawn.with_near_copies], drawn.long, *(case.queries for case in drawn.filtered)]
     for queries in (list(dict.fromkeys(case)) for case in cases):
         found = batches.answers(space, queries, None)

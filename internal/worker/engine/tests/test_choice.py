@@ -18,6 +18,7 @@ from engine.protocol import Supervisor
 from engine.quality.query import Query
 from engine.quality.space import CURRENT, Space
 from engine.quality.workload import Workload
+from engine.request import decode
 from engine.tests.test_engine import request
 
 # The recall of each code on vectors without clusters.
@@ -36,7 +37,7 @@ def chooser(uri, tried):
         recall = {"IVF_RQ": HARD.get(candidate.bits), "IVF_FLAT": 1}.get(candidate.type, 0.887)
         return Trial(SimpleNamespace(value=recall, error=0.01), probed=1)
 
-    job = Job(request(uri, "CREATE", "vector", "IVF_PQ", choose=True), Supervisor())
+    job = Job(decode(request(uri, "CREATE", "vector", "IVF_PQ", choose=True)), Supervisor())
     space = Space(lance.dataset(uri), "vector", "l2", CURRENT)
     made = choice.Chooser(job, space, Workload(plain=[Query([0.0] * 8)]), target=0.95)
     made.rows = 100_000

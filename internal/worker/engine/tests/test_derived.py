@@ -16,6 +16,7 @@ from engine.lancelib.conflicts import Conflicts
 from engine.lancelib.table import Table
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
+from engine.request import decode
 from engine.tests import commits, damages
 from engine.tests.test_engine import request
 from engine.tests.test_landing import Others, delete
@@ -125,7 +126,7 @@ def test_a_change_of_settings_is_rehearsed_again(tmp_path):
 def test_a_barrier_copies_no_unknown_field(tmp_path):
     uri = str(tmp_path)
     with_unknown_field(uri)
-    assert commit.barrier(Job(request(uri, "CLEANUP", "", ""), Supervisor()), Conflicts())
+    assert commit.barrier(Job(decode(request(uri, "CLEANUP", "", "", older_than_ms=0)), Supervisor()), Conflicts())
     assert UNKNOWN_FIELD not in manifest.stored(Table(uri, None), lance.dataset(uri).version)[1].message
     assert lance.dataset(uri).count_rows() == 30
 

@@ -18,6 +18,7 @@ from engine.lancelib import durability, files
 from engine.lancelib.files import LocalStore, Store
 from engine.outcome import Failure, Outcome
 from engine.protocol import Supervisor
+from engine.request import decode
 from engine.safety import discard, drafts
 from engine.tests import commits
 from engine.tests.test_engine import request
@@ -135,7 +136,7 @@ def test_a_commit_that_lands_after_its_job_has_its_files(uri, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(LocalStore, "create", timed_out)
         assert keep(uri, "COMPACT")["message"].startswith("it is not known whether")
-    drafts.sweep(Job(request(uri, "COMPACT"), Supervisor()))
+    drafts.sweep(Job(decode(request(uri, "COMPACT")), Supervisor()))
     create(*late[-1])
     assert len(lance.dataset(uri).get_fragments()) == 1
     check_indexes(uri)
@@ -202,7 +203,7 @@ def test_a_list_of_drafts_deletes_no_file_of_a_version(uri):
     lists = []
     supervisor = Supervisor()
     supervisor.drafts = lists.extend
-    job = Job(request(uri, "COMPACT", admitted_dataset_version=1), supervisor)
+    job = Job(decode(request(uri, "COMPACT", admitted_dataset_version=1)), supervisor)
     ds = lance.dataset(uri)
     old = [f"data/{f.data_files()[0].path}" for f in ds.get_fragments()]
     drafts.Drafts(job).add([*old, *(f"_indices/{d.segments[0].uuid}" for d in ds.describe_indices()), "../t"])

@@ -17,6 +17,7 @@ from engine.lancelib import pages, rehearsal
 from engine.lancelib.files import birth_time
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
+from engine.request import decode
 from engine.safety import drafts
 from engine.tests import commits
 from engine.tests.test_engine import request
@@ -166,7 +167,7 @@ def test_a_file_that_lance_has_renamed_since_goes_too(uri):
     partial.write_bytes(b"rows")
     if not birth_time(partial):
         pytest.skip("the file system does not tell when a file was made")
-    job = Job(request(uri, "COMPACT"), Supervisor())
+    job = Job(decode(request(uri, "COMPACT")), Supervisor())
     drafts.Drafts(job).add(["data/.tmpAbc123"])
     partial.rename(finished)
     Path(uri, "data", "others.lance").write_bytes(b"rows")

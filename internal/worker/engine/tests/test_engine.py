@@ -17,6 +17,7 @@ from engine.job import Job
 from engine.lancelib.kinds import KINDS
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
+from engine.request import SelfTest, decode
 from engine.tests.conftest import ROWS, intercept_commits, rows
 
 
@@ -98,7 +99,7 @@ def test_every_type_is_built_and_used(uri, column, kind, properties, query, plan
     assert (
         ds.read_transaction(ended["version"]).uuid
         == ended["transaction"]
-        == attempts.Attempts(Job(asked, Supervisor())).ids[0]
+        == attempts.Attempts(Job(decode(asked), Supervisor())).ids[0]
     )
     scanner = ds.scanner(**query)
     assert re.search(plan, scanner.explain_plan())
@@ -177,7 +178,7 @@ def test_only_one_attempt_lands(uri):
     late = run(first, lambda: ended.append(run(second)))
     # The one that lost finds the commit of the other.
     assert [late["outcome"], ended[0]["outcome"]] == [Outcome.DONE, Outcome.DONE]
-    assert late["transaction"] == ended[0]["transaction"] == attempts.Attempts(Job(second, Supervisor())).ids[1]
+    assert late["transaction"] == ended[0]["transaction"] == attempts.Attempts(Job(decode(second), Supervisor())).ids[1]
     assert coverage(uri) == [ROWS]
 
 
@@ -363,4 +364,4 @@ def test_files_that_a_cleanup_took_are_missed(uri, monkeypatch):
 
 @pytest.mark.long
 def test_the_selftest():
-    assert selftest.run({})["types"] == list(KINDS)
+    assert selftest.run(SelfTest())["types"] == list(KINDS)

@@ -17,6 +17,7 @@ from engine.indexes import scalars
 from engine.job import Job
 from engine.protocol import Supervisor
 from engine.quality import columns, filters
+from engine.request import decode
 from engine.tests.conftest import warnings_of
 from engine.tests.test_engine import request, run
 
@@ -219,7 +220,7 @@ def test_words_that_find_nothing_are_reported(tmp_path, tokenizer, warns):
 def test_a_scalar_column_gets_its_type_by_its_values(tmp_path, values, kind, hint):
     ds = lance.write_dataset(pa.table({"Meta": pa.StructArray.from_arrays([pa.array(values)], ["Value"])}), tmp_path)
     guess = kind if kind == "LABEL_LIST" else "BTREE"
-    chosen, hints = scalars.choose(Job(request(str(tmp_path), "CREATE", "meta.value", guess), Supervisor()), ds)
+    chosen, hints = scalars.choose(Job(decode(request(str(tmp_path), "CREATE", "meta.value", guess)), Supervisor()), ds)
     assert (chosen, bool(hints)) == (kind, hint)
 
 

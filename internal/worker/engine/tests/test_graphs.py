@@ -20,6 +20,7 @@ from engine.quality.query import Query
 from engine.quality.space import CURRENT, Space
 from engine.quality.truth import Recall
 from engine.quality.workload import Workload
+from engine.request import decode
 from engine.tests.test_engine import request, run
 from engine.tests.test_recall import chosen, column, embeddings, measured, table
 
@@ -42,7 +43,9 @@ def scripted(tmp_path, monkeypatch):
         monkeypatch.setenv(budget.VARIABLE, f"{memory * budget.MB} 2 0")
         monkeypatch.setattr(choice, "Sample", lambda *_: Sample())
         uri = table(tmp_path, embeddings(10, dimension=256))
-        job = Job(request(uri, "CREATE", "vector", "IVF_PQ", choose=True, filter_columns=["id"], **more), Supervisor())
+        job = Job(
+            decode(request(uri, "CREATE", "vector", "IVF_PQ", choose=True, filter_columns=["id"], **more)), Supervisor()
+        )
         space = Space(lance.dataset(uri), "vector", "l2", reader)
         chooser = choice.Chooser(job, space, Workload(plain=[Query([])]), target=0.95)
         chooser.rows = rows

@@ -47,7 +47,7 @@ def test_a_job_waits_for_the_end_of_a_hold(uri, kind, job):
 
 @pytest.mark.parametrize("kind", ["REPAIR", "UNDO"])
 def test_so_do_repairs_of_a_table_that_does_not_open(uri, kind):
-    asked = request(uri, kind, index_name="")
+    asked = request(uri, kind, index_name="", undoes_json='{"mutation": "REPAIR"}')
     next(Path(uri, "_versions").glob("*.manifest")).write_bytes(b"")
     hold(uri)
     assert postponed(run(asked))

@@ -11,6 +11,7 @@ from engine.indexes import choice
 from engine.outcome import Outcome
 from engine.quality import shortlist, truth, workload
 from engine.quality.space import Space
+from engine.request import Goal
 from engine.tests.test_recall import checked, chosen, column, measured, named
 
 ROWS = 3000
@@ -96,7 +97,7 @@ def test_limits_take_no_further_pass_and_the_usual_one_no_further_query(tmp_path
     find = shortlist.find
     monkeypatch.setattr(shortlist, "find", lambda *given: passes.append(len(given[1])) or find(*given))
 
-    drawn = [workload.draw(space, {"limits": limits}) for limits in ([], [10], [1, 100])]
+    drawn = [workload.draw(space, Goal(limits=limits)) for limits in ([], [10], [1, 100])]
 
     assert [list(queries.at_limits) for queries in drawn] == [[], [], [1, 100]]
     assert passes == [passes[0], passes[0], passes[0] + 3 * truth.QUERIES]

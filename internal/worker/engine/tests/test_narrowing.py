@@ -15,6 +15,7 @@ from engine.quality.query import Query
 from engine.quality.space import Space
 from engine.quality.truth import Recall
 from engine.quality.workload import Case, Workload
+from engine.request import decode
 from engine.tests.test_copies import held_out_recall
 from engine.tests.test_engine import request
 from engine.tests.test_recall import chosen, column, embeddings, measured, table
@@ -47,7 +48,7 @@ def first_choice(tmp_path, monkeypatch):
         uri = table(tmp_path, embeddings(2000, dimension=256))
         if tenants:
             lance.dataset(uri).add_columns({"tenant": f"id % {tenants}"})
-        job = Job(request(uri, "CREATE", "vector", "IVF_PQ", choose=True, **more), Supervisor())
+        job = Job(decode(request(uri, "CREATE", "vector", "IVF_PQ", choose=True, **more)), Supervisor())
         workload = Workload(plain=[Query([])], filtered=[Case("a value", "kind", [])] * categories)
         chooser = choice.Chooser(job, Space(lance.dataset(uri), "vector", "l2"), workload, target=0.95)
         chooser.rows = rows

@@ -14,10 +14,12 @@ from engine.lancelib import pages
 from engine.maintenance import tiers
 from engine.message import Reason
 from engine.outcome import Outcome
+from engine.request import SelfTest
 from engine.safety import applications, compatibility
 from engine.safety.features import Features
 from engine.tests.conftest import ROWS, rows, warnings_of
 from engine.tests.test_engine import request, run
+from engine.tests.test_request import used_by
 
 ROW_ADDRESSES = "writer feature flag 2^18"
 
@@ -311,9 +313,10 @@ def test_the_segments_of_a_table_with_the_first_naming_scheme_are_read(tmp_path)
 def test_another_pylance_only_checks(uri, monkeypatch, distance):
     done(uri, "CREATE", None)
     monkeypatch.setattr(lance, "__version__", f"{pin.major(pin.PYLANCE) + distance}.0.0")
-    assert (selftest.run({})["does"], selftest.run({})["types"]) == (["CHECK"], [])
+    assert (selftest.run(SelfTest())["does"], selftest.run(SelfTest())["types"]) == (["CHECK"], [])
     for mutation in operations.OPERATIONS.keys() - {"CHECK"}:
-        assert f"changes tables only with {pin.PYLANCE}" in job(uri, mutation, None)["message"]
+        ended = job(uri, mutation, None, undoes_json='{"mutation": "DROP"}')
+        assert f"changes tables only with {pin.PYLANCE}" in ended["message"]
     assert f"changes tables only with {pin.PYLANCE}" in job(uri, "CREATE", None, settle=True)["message"]
     assert (done(uri, "CHECK", None)["outcome"], len(lance.dataset(uri).versions())) == (Outcome.DONE, 2)
 
@@ -322,4 +325,4 @@ def test_another_pylance_only_checks(uri, monkeypatch, distance):
     ("reader", "retries"), [("0.8.0", False), ("0.33.0", False), ("0.38.2", False), ("0.39.0", True), ("", True)]
 )
 def test_only_measured_releases_are_trusted_to_retry(reader, retries):
-    assert compatibility.retries_after_compaction({"oldest_reader": reader}) == retries
+    assert compatibility.retries_after_compaction(used_by(reader)) == retries

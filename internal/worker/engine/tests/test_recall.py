@@ -19,6 +19,7 @@ from engine.lancelib import clone
 from engine.outcome import Outcome
 from engine.quality import shortlist, truth, workload
 from engine.quality.space import Space
+from engine.request import Goal
 from engine.tests.conftest import warnings_of
 from engine.tests.test_engine import request, run
 
@@ -223,7 +224,7 @@ def other_rows(uri, tmp_path, build, job, ds, recipe, _checkpoint):
     """Build over the same rows in another order, as after a rewrite that the index has not followed."""
     rows = ds.to_table()
     other = lance.write_dataset(rows.take(np.roll(range(len(rows)), 1)), tmp_path / "other", max_rows_per_file=1000)
-    column = job.request["column_name"]
+    column = job.request.column_name
     segment = other.create_index_uncommitted(column, name=job.index, fragment_ids=[0, 1, 2], **recipe.arguments())
     shutil.copytree(f"{other.uri}/_indices/{segment.uuid}", f"{uri}/_indices/{segment.uuid}")
     return replace(segment, dataset_version=ds.version)
@@ -269,7 +270,7 @@ def test_the_shortlist_changes_no_distance(tmp_path, monkeypatch, metric):
     space = Space(lance.dataset(uri), "vector", metric)
     assert shortlist.possible(space)
     monkeypatch.setattr(truth, "QUERIES", 16)
-    drawn = workload.draw(space, {})
+    drawn = workload.draw(space, Goal())
     assert (len(drawn.plain) >= 16, len(drawn.filtered)) == (True, 4)
     for query in [*drawn.plain, *drawn.with_near_copies, *drawn.long, *(q for c in drawn.filtered for q in c.queries)]:
         exact = [distance for _, distance in space.search(query, space.exactly).hits]

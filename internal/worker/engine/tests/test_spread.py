@@ -27,6 +27,7 @@ from engine.indexes import definition, parts, spread  # noqa: E402
 from engine.job import Job  # noqa: E402
 from engine.outcome import Outcome  # noqa: E402
 from engine.protocol import Supervisor  # noqa: E402
+from engine.request import decode  # noqa: E402
 from engine.tests.conftest import warnings_of  # noqa: E402
 from engine.tests.test_engine import coverage, request  # noqa: E402
 
@@ -251,7 +252,9 @@ def test_joined_vectors_find_their_neighbours(table, large, kind, metric):
         return sum(map(len, hits)) / (10 * len(rows))
 
     assert found(large) >= max(0.85, found(twin) - 0.1)
-    spread_out, whole = (definition.replaced(Job(asked, Supervisor()), lance.dataset(uri)) for uri in (large, twin))
+    spread_out, whole = (
+        definition.replaced(Job(decode(asked), Supervisor()), lance.dataset(uri)) for uri in (large, twin)
+    )
     assert spread_out == whole
 
 

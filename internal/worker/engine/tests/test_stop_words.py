@@ -11,6 +11,7 @@ import pytest
 from engine.indexes import stop_words
 from engine.outcome import Outcome
 from engine.tests.test_maintenance import keep
+from engine.tests.test_request import used_by
 
 OLD = "8.0.0"
 
@@ -52,4 +53,4 @@ def test_no_rebuild_where_the_lists_agree(tmp_path, reader, parameters):
     ],
 )
 def test_only_the_english_list_is_replaced(parameters, gets_list):
-    assert (stop_words.for_reader({"oldest_reader": OLD}, parameters) != parameters) == gets_list
+    assert (stop_words.for_reader(used_by(OLD), parameters) != parameters) == gets_list

@@ -18,6 +18,7 @@ from engine.lancelib import descriptions
 from engine.lancelib.kinds import ARGUMENTS, KINDS
 from engine.outcome import Outcome
 from engine.quality import filters
+from engine.request import SelfTest
 from engine.tests.test_definition import described
 from engine.tests.test_engine import request, run
 
@@ -31,7 +32,7 @@ OF_THE_JOB |= {"progress_callback", "kwargs"}
 def test_the_engine_takes_what_the_list_says():
     for name, own in LIST["types"].items():
         assert set(KINDS[name].properties) == {*own, *(LIST["every vector index"] if "IVF" in name else [])}
-    assert set(KINDS) == set(LIST["types"]) == set(selftest.run({})["types"])
+    assert set(KINDS) == set(LIST["types"]) == set(selftest.run(SelfTest())["types"])
 
 
 def test_the_list_has_every_type_of_pylance():

@@ -18,6 +18,7 @@ from engine.lancelib.table import Table
 from engine.maintenance import witnesses
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
+from engine.request import decode
 from engine.safety import writers
 from engine.tests.conftest import ROWS, rows
 from engine.tests.damages import manifests
@@ -212,7 +213,7 @@ def test_a_kill_between_two_barriers_loses_no_conflict(uri):
     lance.dataset(uri).delete("id = 250")
     outdate(uri)
     first = conflicts.Conflicts(blocked={0, 2})
-    commit.barrier(Job(request(uri, "CLEANUP", "", ""), Supervisor()), first)
+    commit.barrier(Job(decode(request(uri, "CLEANUP", "", "", older_than_ms=0)), Supervisor()), first)
     for path in manifests(uri)[2:]:
         path.rename(path.with_name(f"retired.{path.stem}"))
     keep(uri, "CLEANUP")
