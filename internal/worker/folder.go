@@ -24,7 +24,7 @@ func newFolder(in string) (*folder, error) {
 	if in == "" {
 		in = os.TempDir()
 	}
-	path, held, err := lockedFolder(in)
+	path, handle, err := lockedFolder(in)
 	if err != nil {
 		return nil, err
 	}
@@ -39,26 +39,26 @@ func newFolder(in string) (*folder, error) {
 			_ = free.Close()
 		}
 	}
-	return &folder{path: path, remove: sync.OnceValue(func() error { return errors.Join(os.RemoveAll(path), held.Close()) })}, err
+	return &folder{path: path, remove: sync.OnceValue(func() error { return errors.Join(os.RemoveAll(path), handle.Close()) })}, err
 }
 
 // lockedFolder makes a folder and locks it. Another worker that starts may remove it before it is locked, as a
 // leftover. Then it makes another one.
-func lockedFolder(in string) (path string, held *os.File, err error) {
+func lockedFolder(in string) (path string, handle *os.File, err error) {
 	const tries = 10
 	for range tries {
 		if path, err = os.MkdirTemp(in, folderPrefix); err != nil {
 			return "", nil, err
 		}
-		if held, err = lock(path); err != nil {
+		if handle, err = lock(path); err != nil {
 			continue
 		}
-		locked, err1 := held.Stat()
+		locked, err1 := handle.Stat()
 		there, err2 := os.Stat(path)
 		if err = errors.Join(err1, err2); err == nil && os.SameFile(locked, there) {
-			return path, held, nil
+			return path, handle, nil
 		}
-		_ = held.Close()
+		_ = handle.Close()
 	}
 	return "", nil, fmt.Errorf("cannot lock a folder in %s: %w", in, err)
 }

@@ -58,13 +58,13 @@ class Archive:
             return inspect(store, file)
         return None
 
-    def holds(self, version: Version, fragment: FragmentMetadata) -> bool:
+    def is_needed_by(self, version: Version, fragment: FragmentMetadata) -> bool:
         """Say whether a fragment is known to need an archived file."""
         return bool(self.unread) and not self.unread.isdisjoint(version.files_of(fragment))
 
     def decode(self, version: Version, fragments: list[FragmentMetadata], decode: Decode) -> dict[File, Damage]:
         """Decode the fragments that can be read. Only this shows an archived blob."""
-        online = [fragment for fragment in fragments if not self.holds(version, fragment)]
+        online = [fragment for fragment in fragments if not self.is_needed_by(version, fragment)]
         with self.skipping():
             return decode(online)
         found: dict[File, Damage] = {}

@@ -31,7 +31,7 @@ def check_compaction(job: Job, ds: LanceDataset, fragments: set[int], archive: A
         return set()
     live = [version.fragments[number] for number in sorted(fragments & version.fragments.keys())]
     refuse(version, structure(version, live, archive.inspect), "")
-    return {fragment.id for fragment in live if archive.holds(version, fragment)}
+    return {fragment.id for fragment in live if archive.is_needed_by(version, fragment)}
 
 
 def check_cleanup(job: Job, ds: LanceDataset, going: set[int]) -> dict[int, Message]:

@@ -12,14 +12,14 @@ from lance.fragment import FragmentMetadata
 
 from engine.damage.structure import File
 from engine.damage.versions import Version
-from engine.lancelib.fields import BLOB, holds_blobs, is_packed, leaves
+from engine.lancelib.fields import BLOB, has_blobs, is_packed, leaves
 
 LAYERS = re.compile(r"layers: \[([^]]*)]")  # in pylance's description of a page
 WITHOUT_NULLS = "RepdefAllValidItem"
 
 
 def is_possible(ds: LanceDataset) -> bool:
-    return any(holds_blobs(field) or packed_list(field) for field in ds.lance_schema.fields())
+    return any(has_blobs(field) or packed_list(field) for field in ds.lance_schema.fields())
 
 
 def fragments(version: Version, among: Iterable[FragmentMetadata], fields: list[Any]) -> tuple[set[int], str]:
@@ -31,7 +31,7 @@ def fragments(version: Version, among: Iterable[FragmentMetadata], fields: list[
 
 def packed_list(field: Any) -> str:  # the stub of LanceField is incomplete
     """Name a list that is called packed. Writers pack only structs, but Lance 15 reads any such field as one column."""
-    has_parts = len(leaves(field)) > 1 and not holds_blobs(field)
+    has_parts = len(leaves(field)) > 1 and not has_blobs(field)
     if is_packed(field.metadata) and has_parts and not pa.types.is_struct(field.to_arrow().type):
         return str(field.name())
     return next(filter(None, map(packed_list, field.children())), "")

@@ -32,8 +32,8 @@ Progress = Callable[[int], None]  # hears of bytes that were read
 
 def columns_in(version: Version, fields: Iterable[int]) -> list[Any]:
     """Return the top-level fields of which a data file holds a part."""
-    held = set(fields)
-    return [field for field in version.ds.lance_schema.fields() if ids(field) & held]
+    stored = set(fields)
+    return [field for field in version.ds.lance_schema.fields() if ids(field) & stored]
 
 
 def names(fields: list[Any]) -> dict[str, str]:

@@ -1,6 +1,6 @@
 """Knows where a table's files have deleted and overwritten values. maintenance/erase.py and a cleanup take them out.
 
-holders.py   names what still has such values after a cleanup
+remnants.py  names what still has such values after a cleanup
 census.py    the files that have no reason to be free of them
 external.py  the blobs to which rows only refer, and which are not the table's to erase
 kept.py      removes them from what we ourselves keep in the table

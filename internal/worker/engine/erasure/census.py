@@ -1,6 +1,6 @@
 """Lists a table's folder, and finds the files that have no reason to be free of removed values.
 
-A file has one if its kind holds no values, or if it belongs to a version of the table or of a branch. holders.py
+A file has one if its kind holds no values, or if it belongs to a version of the table or of a branch. remnants.py
 judges those versions. That a cleanup keeps a file is no reason.
 """
 

@@ -78,7 +78,7 @@ class Hidden:
         stored = self._reader(file).metadata()
         current = sum(len(self._packed[number].children()) for number in file.fields if number in self._packed)
         found = sum(map(packed_children, stored.schema)) > current
-        columns = [field.name for field in stored.schema if not holds_blobs(field)]
+        columns = [field.name for field in stored.schema if not has_blobs(field)]
         for column in self._columns(file, columns, stored.num_rows) if columns else ():
             entries = {entry for part in arrays.dictionaries(column) for entry in part.dictionary.to_pylist()}
             dead = entries - self._live - {None}
@@ -162,15 +162,15 @@ def children_of(field: pa.Field) -> list[pa.Field]:
 
 
 def packed_children(field: pa.Field) -> int:
-    if holds_blobs(field):
+    if has_blobs(field):
         return 0
     if fields.is_packed({key.decode(): value.decode() for key, value in (field.metadata or {}).items()}):
         return int(field.type.num_fields)
     return sum(map(packed_children, children_of(field)))
 
 
-def holds_blobs(field: pa.Field) -> bool:
+def has_blobs(field: pa.Field) -> bool:
     """Say so of a field in a data file."""
     metadata = field.metadata or {}
     extension = getattr(field.type, "extension_name", metadata.get(b"ARROW:extension:name", b"").decode())
-    return b"lance-encoding:blob" in metadata or extension == fields.BLOB or any(map(holds_blobs, children_of(field)))
+    return b"lance-encoding:blob" in metadata or extension == fields.BLOB or any(map(has_blobs, children_of(field)))

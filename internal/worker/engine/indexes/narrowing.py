@@ -59,11 +59,11 @@ class Narrowing:
     def sizes(self, compressed: bool) -> Iterator[int]:
         """Yield those below the widest whose probes find enough, the narrowest first."""
         size = max(LEAST_ROWS, self.best_size(compressed))
-        if size * STEP > self.widest or not self.holds(self.probes(self.widest)):
+        if size * STEP > self.widest or not self.meets_target(self.probes(self.widest)):
             return
         while size * math.sqrt(STEP) <= self.widest:
             trial = self.probes(size)
-            if trial and self.holds(trial):
+            if trial and self.meets_target(trial):
                 yield size
                 if 1 - trial.unfiltered <= FLAWLESS:
                     return
@@ -75,7 +75,7 @@ class Narrowing:
         row_share = USUAL_BITS / 32 if compressed else 1  # of a centroid's bytes
         return int(math.sqrt(SEGMENTS * self.rows / (probes * row_share)))
 
-    def holds(self, trial: Trial | None) -> bool:
+    def meets_target(self, trial: Trial | None) -> bool:
         return trial is not None and 1 - trial.unfiltered <= self.allowed_misses
 
     def cold_bytes(self, candidate: Candidate) -> float:

@@ -29,7 +29,7 @@ class Sources:
         fields = ids(column)
         for fragment in ds.get_fragments():
             f = fragment.metadata
-            files = [(file.path, sorted(held)) for file in f.files if (held := fields.intersection(file.fields))]
+            files = [(file.path, sorted(shared)) for file in f.files if (shared := fields.intersection(file.fields))]
             self.rows[f.id] = fragment.count_rows()
             self._files[f.id] = digest((files, f.physical_rows, f.overlays))
             self._deletions[f.id] = digest(f.deletion_file.path(f.id)) if f.deletion_file else ""

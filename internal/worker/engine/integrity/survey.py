@@ -26,7 +26,7 @@ from engine.integrity.window import Window
 from engine.job import Job
 from engine.lancelib import disk, late, manifest
 from engine.lancelib.descriptions import type_of
-from engine.lancelib.fields import holds_blobs
+from engine.lancelib.fields import has_blobs
 from engine.lancelib.files import LocalStore
 from engine.lancelib.staging import is_placeholder
 from engine.message import Message, Reason, note
@@ -372,7 +372,7 @@ class Survey:
 
     def _check_blobs(self, head: Version) -> None:
         reader = self._readers[head.history] = Reader(head, self._count)
-        if not any(map(holds_blobs, head.ds.lance_schema.fields())):
+        if not any(map(has_blobs, head.ds.lance_schema.fields())):
             return
         for done, fragment in enumerate(self._readable(head)):
             self.job.supervisor.progress("checking blobs", done, len(head.fragments), "fragments")
@@ -414,7 +414,7 @@ class Survey:
     def _readable(self, head: Version) -> list[FragmentMetadata]:
         if head in self.incomplete.values():
             return []
-        online = [f for f in head.fragments.values() if not self.archive.holds(head, f)]
+        online = [f for f in head.fragments.values() if not self.archive.is_needed_by(head, f)]
         return [f for f in online if not self.damaged(self.files_of(head, f))]
 
     def _probe(self, head: Version, indexes: set[str]) -> None:

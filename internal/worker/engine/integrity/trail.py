@@ -21,7 +21,7 @@ from engine.integrity import carried
 from engine.lancelib import deletions, late, manifest, protobuf, transactions
 from engine.lancelib.conflicts import NEW_FRAGMENTS
 from engine.lancelib.deletions import Deletions
-from engine.lancelib.fields import holds_blobs
+from engine.lancelib.fields import has_blobs
 from engine.lancelib.late import Delete
 from engine.lancelib.sources import fragments_in, same
 from engine.lancelib.staging import is_placeholder
@@ -298,7 +298,7 @@ def addresses(fragment: int, offsets: Offsets) -> Offsets:
 def equal(one: Step, these: Offsets, other: Step, those: Offsets) -> NDArray[np.bool_]:
     """Say for pairs of live rows whether they have the same values, in the columns of both versions, without blobs."""
     found = np.zeros(len(these), bool)
-    blobs = {f.name() for step in (one, other) for f in step.version.ds.lance_schema.fields() if holds_blobs(f)}
+    blobs = {f.name() for step in (one, other) for f in step.version.ds.lance_schema.fields() if has_blobs(f)}
     types = {f.name: f.type for f in other.version.ds.schema}
     columns = [f.name for f in one.version.ds.schema if f.name not in blobs and types.get(f.name) == f.type]
     for start in range(0, len(these) if columns else 0, BATCH):

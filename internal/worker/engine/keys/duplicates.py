@@ -66,14 +66,14 @@ class Tally:
         self._rows += len(more)
 
     def result(self) -> Duplicates:
-        held = self._keep_two()
-        repeated = int(np.count_nonzero(held[1:] == held[:-1]))
-        return Duplicates(repeated, self._rows - (len(held) - repeated))
+        hashes = self._keep_two()
+        repeated = int(np.count_nonzero(hashes[1:] == hashes[:-1]))
+        return Duplicates(repeated, self._rows - (len(hashes) - repeated))
 
     def _keep_two(self) -> Hashes:
-        held = self._buffer[: self._size]
-        held.sort()
-        later = held[2:][held[2:] != held[:-2]]
+        hashes = self._buffer[: self._size]
+        hashes.sort()
+        later = hashes[2:][hashes[2:] != hashes[:-2]]
         self._size = min(self._size, 2) + len(later)
         self._buffer[2 : self._size] = later
         return self._buffer[: self._size]

@@ -29,16 +29,16 @@ def is_packed(metadata: dict[str, str]) -> bool:
 
 def is_blob(field: Any) -> bool:
     """Say whether a field has blobs, in either encoding."""
-    return holds_blobs(field) or "lance-encoding:blob" in field.metadata or any(map(is_blob, field.children()))
+    return has_blobs(field) or "lance-encoding:blob" in field.metadata or any(map(is_blob, field.children()))
 
 
-def holds_blobs(field: Any) -> bool:  # the stub of LanceField lacks metadata
-    return field.metadata.get("ARROW:extension:name") == BLOB or any(map(holds_blobs, field.children()))
+def has_blobs(field: Any) -> bool:  # the stub of LanceField lacks metadata
+    return field.metadata.get("ARROW:extension:name") == BLOB or any(map(has_blobs, field.children()))
 
 
 def blob_descriptors(ds: LanceDataset, fragments: list[LanceFragment]) -> Iterator[pa.Table]:
     """Yield where the blobs of some fragments' live rows are."""
-    columns: list[Any] = [field for field in ds.lance_schema.fields() if holds_blobs(field)]
+    columns: list[Any] = [field for field in ds.lance_schema.fields() if has_blobs(field)]
     if not columns or not fragments:
         return
     names = [quoted_name(field.name()) for field in columns]

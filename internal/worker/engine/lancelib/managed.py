@@ -83,7 +83,7 @@ class BlobReferences:
         ds = LanceDataset(
             table.uri, **access.arguments(table.options), serialized_manifest=stored.message, session=new_session()
         )
-        columns = frozenset().union(*map(fields.ids, filter(fields.holds_blobs, ds.lance_schema.fields())))
+        columns = frozenset().union(*map(fields.ids, filter(fields.has_blobs, ds.lance_schema.fields())))
         for fragment in stored.fragments() if columns else ():
             if (columns, fragment) not in self._fragments:
                 self._read_fragment(ds, columns, fragment)

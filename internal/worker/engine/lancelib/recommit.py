@@ -164,9 +164,9 @@ def format_name(major: int, minor: int) -> str:
 
 def fragments_of(tx: lance.Transaction) -> list[FragmentMetadata]:
     found: list[FragmentMetadata] = []
-    for holder in (tx.operation, *getattr(tx.operation, "groups", [])):
+    for part in (tx.operation, *getattr(tx.operation, "groups", [])):
         for name in ("fragments", "new_fragments", "updated_fragments"):
-            found += getattr(holder, name, [])
+            found += getattr(part, name, [])
     return found
 
 

@@ -17,8 +17,8 @@ from lance import LanceDataset
 
 from engine import commit
 from engine.damage import gates
-from engine.erasure.holders import Kept
 from engine.erasure.ledger import Ledger
+from engine.erasure.remnants import Kept
 from engine.indexes import shelf
 from engine.integrity.record import Past
 from engine.job import Job

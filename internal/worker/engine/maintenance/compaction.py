@@ -128,12 +128,12 @@ def compact_from(job: Job[MergeRequest], ds: LanceDataset, choice: Choice, finis
         ds, _ = with_rows_of(job.table, job.table.open(), fixed)
         fragments = describe(ds, blobs, bases)
     stale = purge.stale(ds)
-    held = spared.union(*stale.values())
-    if caught_up or held != spared:
-        groups = choose(job, ds, fragments, held, choice)
-    while blocked := tally.obstacles.unreadable(job, ds, set().union(*groups)) - held:
-        held |= blocked
-        groups = choose(job, ds, fragments, held, choice)
+    excluded = spared.union(*stale.values())
+    if caught_up or excluded != spared:
+        groups = choose(job, ds, fragments, excluded, choice)
+    while blocked := tally.obstacles.unreadable(job, ds, set().union(*groups)) - excluded:
+        excluded |= blocked
+        groups = choose(job, ds, fragments, excluded, choice)
     chosen = set().union(*groups)
     run = Run(job, blobs, groups, finish, tally)
     run.leave_out(changed_since(ds, job.admitted, carrying=not tally.caution) & chosen)
@@ -141,7 +141,7 @@ def compact_from(job: Job[MergeRequest], ds: LanceDataset, choice: Choice, finis
     newest = run.rewrite(ds, purge, fixed)
     if lost := run.lost():
         raise lost.after(caught_up)
-    notices = run.notices(waiting=sum(tiers.sparse(f) and f.id not in chosen | held for f in fragments))
+    notices = run.notices(waiting=sum(tiers.sparse(f) and f.id not in chosen | excluded for f in fragments))
     if tally.removed:
         notices += readers.warnings(job.request, ds, {d.name for d in ds.describe_indices()} - unsafe.keys())
     notices += why_some_stay(ds, fragments, sorted(name for name, ids in stale.items() if ids & wanted), sorted(unsafe))
@@ -160,10 +160,10 @@ def would_rewrite(unsafe: dict[str, Message]) -> Failure:
 
 
 def choose(
-    job: Job[MergeRequest], ds: LanceDataset, fragments: list[tiers.Fragment], held: set[int], choice: Choice
+    job: Job[MergeRequest], ds: LanceDataset, fragments: list[tiers.Fragment], excluded: set[int], choice: Choice
 ) -> list[set[int]]:
-    """Return the groups of fragment ids to rewrite, if the held ones must stay as they are."""
-    movable = [replace(f, placed=f.placed or f.id in held) for f in by_partition(job, ds, fragments)]
+    """Return the groups of fragment ids to rewrite, if the excluded ones must stay as they are."""
+    movable = [replace(f, placed=f.placed or f.id in excluded) for f in by_partition(job, ds, fragments)]
     return [{f.id for f in group} for group in choice(job, ds, movable)]
 
 

@@ -10,8 +10,8 @@ from datetime import timedelta
 from lance import LanceDataset
 
 from engine.erasure import census, kept, ledger, retries
-from engine.erasure.holders import Holders, Kept
 from engine.erasure.ledger import Ledger
+from engine.erasure.remnants import Kept, Remnants
 from engine.job import Job
 from engine.lancelib.files import Entry
 from engine.maintenance import waste
@@ -87,18 +87,18 @@ def remove_kept(
 
 
 def settle(job: Job[CleanupRequest], live: Liveness, found: Ledger, removed: set[str], why: Kept) -> list[Message]:
-    """Strike the removals that are erased, and name what holds the others. The master gets the time of the oldest."""
+    """Strike the removals that are erased, and name what keeps the others. The master gets the time of the oldest."""
     found.advance(job.table, live.ds.version)  # a restore during the cleanup would have kept old files alive
-    holders = Holders(job, live, removed, why, found.copies)
+    remnants = Remnants(job, live, removed, why, found.copies)
     notices: list[Message] = []
     judged = found.last_free
     waiting = found.rewritten_by(live.ds.version)
-    while waiting and (named := holders.of(waiting[-1])):  # what holds a removal also holds the later ones
+    while waiting and (named := remnants.of(waiting[-1])):  # what blocks a removal also blocks the later ones
         notices = notices or named
         waiting.pop()
     found.removals = [removal for removal in found.removals if removal not in waiting]
     found = save(job, found, judged)
-    beyond_reach = [*why.undeleted, *holders.in_branches()]
+    beyond_reach = [*why.undeleted, *remnants.in_branches()]
     notices += [notice for _, notice in beyond_reach]
     notices.sort(key=lambda notice: notice.severity != Severity.WARNING)
     job.count(erasure_checked_version=found.version)
@@ -106,7 +106,7 @@ def settle(job: Job[CleanupRequest], live: Liveness, found: Ledger, removed: set
         job.count(unerased_since_ms=milliseconds(min(times)))
     if found.unwritten:
         job.count(unwritten_since_ms=milliseconds(found.unwritten.at))
-    return notices + holders.left_alone()
+    return notices + remnants.left_alone()
 
 
 def milliseconds(at: float) -> int:

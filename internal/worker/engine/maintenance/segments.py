@@ -118,8 +118,8 @@ class Index:
         if pays and (partitions() > ALWAYS_PROBED if narrow else partitions() <= ALWAYS_PROBED):
             counts.insert(0, len(self.segments))
         for count in counts:
-            held = COPIES * sum(s.size for s in self.segments[len(self.segments) - count :])
-            if held <= budget.current().room or held <= budget.current().room * partitions():
+            memory = COPIES * sum(s.size for s in self.segments[len(self.segments) - count :])
+            if memory <= budget.current().room or memory <= budget.current().room * partitions():
                 return count
         return tiers.segments_to_merge(self.segments, self.new_rows, 0)
 

@@ -11,7 +11,7 @@ import time
 from dataclasses import dataclass
 
 from engine import commit
-from engine.erasure import holders
+from engine.erasure import remnants
 from engine.job import Job
 from engine.lancelib import conflicts, manifest, transactions
 from engine.lancelib.conflicts import REPLACING, Conflicts
@@ -57,8 +57,8 @@ class Witnesses:
         self.job = job
         self.live = live
         self._oldest_staying = min(live.manifests.keys() - live.going)
-        names_holders = job.erasure is not None and compatibility.reader(job.request) < SEES_GAPS
-        self.commits = self._read_commits() if live.going or names_holders else []
+        names_remnants = job.erasure is not None and compatibility.reader(job.request) < SEES_GAPS
+        self.commits = self._read_commits() if live.going or names_remnants else []
         self.columns_replaced = self._columns_replaced()  # when, or 0 if that was long ago
         self.for_columns = next((c.version for c in self.commits if c.fails_appends and self.columns_replaced), 0)
         live.keep({self.for_columns} - live.retired)
@@ -78,10 +78,10 @@ class Witnesses:
 
     def _may_stay(self, version: int) -> bool:
         """An erasure leaves no predicate, and no file that stays only for another version."""
-        if version in self.live.retired or not self.live.holds_nothing(version):
+        if version in self.live.retired or not self.live.keeps_nothing(version):
             return False
         erases = self.job.erasure is not None
-        return not (erases and holders.version_has_values(self.live, version, holders.newest_units(self.live)))
+        return not (erases and remnants.version_has_values(self.live, version, remnants.newest_units(self.live)))
 
     def _keep_overwrite(self) -> None:
         """Only an overwrite or a restore fails an index that a stale handle builds on a version which stays."""

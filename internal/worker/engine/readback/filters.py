@@ -30,10 +30,10 @@ def wrong(change: IndexChange) -> str:
         return ""
     column, sampled = operands
     values: list[pa.Array] = []
-    holders: set[int] = set()
+    matching: set[int] = set()
     with contextlib.suppress(UnevaluableError):
-        values, holders = probes(change, sampled)
-    compared = ids_of(columns.part(change.gained, ROWS)) | ids_of(columns.part(change.others, ROWS)) | holders
+        values, matching = probes(change, sampled)
+    compared = ids_of(columns.part(change.gained, ROWS)) | ids_of(columns.part(change.others, ROWS)) | matching
     if not change.moves_rows:
         compared |= with_null(change.after, column, [f for f in change.gained if f.fragment_id not in compared])
     part = Part(change.after, change.new, [f for f in change.covered if f.fragment_id in compared])

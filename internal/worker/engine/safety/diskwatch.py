@@ -21,7 +21,7 @@ from engine.safety.discard import discard
 
 POLL, SLOW_POLL = 0.01, 0.05  # seconds
 LONG_JOB = 10  # seconds, after which it is polled slowly: the polls took a tenth of its CPU
-HELD = 100  # files; those of a long job's earlier steps are committed anyway
+MOST_OPEN = 100  # files; those of a long job's earlier steps are committed anyway
 
 Inode = tuple[int, int]
 
@@ -91,7 +91,7 @@ class Watch:
                     os.close(copy)
         self.limit(max((os.fstat(self.written[file]).st_size for file in growing if file in self.written), default=0))
         for file, fd in list(self.written.items()):
-            if len(self.written) > HELD or not os.fstat(fd).st_nlink:
+            if len(self.written) > MOST_OPEN or not os.fstat(fd).st_nlink:
                 os.close(self.written.pop(file))
 
     def limit(self, largest: int) -> None:

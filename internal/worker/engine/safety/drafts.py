@@ -64,7 +64,7 @@ class Drafts:
         self._first_offer = NEVER_OFFERED  # the version that it has read
         self._listed = listed
         self._claimed = False
-        self._held = contextlib.ExitStack()
+        self._open_files = contextlib.ExitStack()
         self._lock = threading.Lock()
 
     @classmethod
@@ -141,7 +141,7 @@ class Drafts:
 
     def close(self) -> None:
         """Leave the list for the next compaction, if that may be able to delete more."""
-        with self._held, contextlib.suppress(*ERRORS):
+        with self._open_files, contextlib.suppress(*ERRORS):
             self.discard(existing(self._table, self._listing.paths))
             if self._claimed:
                 self._job.supervisor.drafts([])
@@ -160,7 +160,7 @@ class Drafts:
         self._job.own.add(f"{self._name}.json")
         self._table.files.write(self.claim, b"")
         if root := disk.local(self._table.uri):
-            file = self._held.enter_context((root / self.claim).open("rb"))
+            file = self._open_files.enter_context((root / self.claim).open("rb"))
             with contextlib.suppress(OSError):  # some network file systems have no locks
                 fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
 

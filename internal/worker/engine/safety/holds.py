@@ -1,4 +1,4 @@
-"""The worker's side of `lancemaster hold`: lease files in the table, which internal/lance/holdfile writes for a holder.
+"""The worker's side of `lancemaster hold`: hold files in the table, which internal/lance/holdfile writes for a holder.
 
 Each side writes its own file first, and then lists the other's. So either the commit sees the hold, or the holder sees
 the commit and waits for its end. A file's age is measured against one that was just written, by the store's clock.
@@ -42,7 +42,7 @@ def any_file(table: Table) -> bool:
 
 
 def listed(table: Table) -> dict[str, Entry]:
-    """Return the lease files with their times.
+    """Return the files of holds and commit locks with their times.
 
     In an object store, only a table that opens tells those. No job can be at work on one that does not, so there the
     files are removed, and those that come back are alive.
@@ -75,7 +75,7 @@ def stored(table: Table, path: str) -> Mapping[str, object]:
     return {}
 
 
-class Lease:
+class CommitLock:
     """Tells holders that a commit is under way."""
 
     def __init__(self, table: Table) -> None:

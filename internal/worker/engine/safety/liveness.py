@@ -164,7 +164,7 @@ class Liveness:
     def keep_files(self, paths: Iterable[str]) -> None:
         self._alive.update(map(unit, paths))
 
-    def holds_nothing(self, version: int) -> bool:
+    def keeps_nothing(self, version: int) -> bool:
         """Say whether all rows and indexes of a version are in files that stay anyway."""
         own = stored_units(self.table, self.manifests[version]) - self._alive
         if self._managed_blobs:  # other rows than the newest version's may have other blobs

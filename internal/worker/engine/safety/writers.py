@@ -63,7 +63,7 @@ class Writers:
         self._reading: tuple[float, Message] | None = None
         self._awaited: set[str] = set()  # deletion files
         self.paused = 0.0  # seconds for which the job has waited for pauses
-        self.lease = holds.Lease(job.main)
+        self.commit_lock = holds.CommitLock(job.main)
         self.clear_until = -math.inf  # by the monotonic clock
         self._foreseen_until = -math.inf
 
@@ -73,19 +73,19 @@ class Writers:
             self.wait(committing=False)
 
     def wait(self, *, committing: bool) -> bool:
-        """Return once nothing is in the way, and say whether that took long. For a commit, the lease then stands."""
+        """Return once nothing is in the way, and say whether that took long. For a commit, its lock then stands."""
         began = time.monotonic()
         limit = began + max(LONG_WAIT * PATIENCE, began - self.job.began if PATIENCE else 0)
         last: Obstacle | None = None
         since = began  # when the present file was first seen
         while True:
             if committing:
-                self.lease.take()
+                self.commit_lock.take()
             looked = time.monotonic()
             obstacle = self._look(begins_commit=committing and not last)
             if not obstacle:
                 return last is not None and looked - began >= PATIENCE
-            self.lease.release()
+            self.commit_lock.release()
             now = time.monotonic()
             if now + obstacle.ends >= limit:
                 raise Postponed(obstacle.why)
@@ -109,7 +109,7 @@ class Writers:
         """Postpone a job on a table that is held."""
         if holds.any_file(self.job.main):
             files = holds.listed(self.job.main)
-            if holder := holds.holder(self.job.main, files, time.time() + self.lease.skew(files)):
+            if holder := holds.holder(self.job.main, files, time.time() + self.commit_lock.skew(files)):
                 raise Postponed(held_by(holder))
 
     def reading_since(self) -> tuple[float, Message] | None:
@@ -123,8 +123,8 @@ class Writers:
         self.clear_until = self._foreseen_until = -math.inf
         self._reading = None
         activity.update()
-        now = time.time() + self.lease.skew(activity.files)
-        self.lease.sweep(activity.files)
+        now = time.time() + self.commit_lock.skew(activity.files)
+        self.commit_lock.sweep(activity.files)
         if holder := holds.holder(activity.table, activity.files, now):
             return Obstacle(held_by(holder))
         if copied := self._uncommitted.being_copied(now):
@@ -182,7 +182,7 @@ class Clearance:
         self.in_doubt = False  # the commit may still land
 
     def is_fresh(self) -> bool:
-        return self._writers.lease.stands() and (self._only_holds or time.monotonic() < self._writers.clear_until)
+        return self._writers.commit_lock.stands() and (self._only_holds or time.monotonic() < self._writers.clear_until)
 
     def require(self) -> bool:
         """Return once the commit may land, and say whether that took so long that it outdates all other checks."""
@@ -191,7 +191,7 @@ class Clearance:
             return False
         if not self._only_holds:
             return writers.wait(committing=True)
-        writers.lease.take()
+        writers.commit_lock.take()
         writers.check_holds()
         return False
 
@@ -199,14 +199,14 @@ class Clearance:
 @contextlib.contextmanager
 def clearance(job: Job, *, only_holds: bool = False) -> Iterator[Clearance]:
     """A cleanup moves no row, and a damaged table fails its writers anyway, so those wait only for holds."""
-    lease = of(job).lease
-    is_nested = lease.stands()
+    commit_lock = of(job).commit_lock
+    is_nested = commit_lock.stands()
     granted = Clearance(job, only_holds=only_holds)
     try:
         yield granted
     finally:
         if not is_nested:
-            lease.release(in_doubt=granted.in_doubt)
+            commit_lock.release(in_doubt=granted.in_doubt)
 
 
 @contextlib.contextmanager

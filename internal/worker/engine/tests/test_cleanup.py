@@ -65,8 +65,8 @@ def test_a_detached_version_keeps_its_files(uri, monkeypatch, late):
     compact(uri)
     if late:
         path = Path(uri, f"_versions/d{version}.manifest")
-        held = path.rename(Path(uri).with_name("held"))
-        monkeypatch.setattr(gates, "check_cleanup", lambda *_: held.rename(path) and {})
+        moved = path.rename(Path(uri).with_name("held"))
+        monkeypatch.setattr(gates, "check_cleanup", lambda *_: moved.rename(path) and {})
     with opinion.disputed(Path(uri)) as disputed:
         assert keep(uri, "CLEANUP", reclaim=True, orphan_age_ms=0)["outcome"] == Outcome.DONE
     assert (disputed, versions(uri)) == ([], [3])

@@ -14,7 +14,7 @@ from engine.tests.test_recall import checked, chosen, embeddings, measured, name
 DIMENSION = 64
 
 
-def held_out_recall(ds, rows, queries, where=lambda _: (None, slice(None)), **options):
+def recall_of_unseen(ds, rows, queries, where=lambda _: (None, slice(None)), **options):
     """Measure without the engine's code. `where` gives a query's filter, and the rows that pass it."""
     recalls = []
     for number, query in enumerate(queries):
@@ -52,7 +52,7 @@ def test_copies_do_not_flatter_a_coarse_index(tmp_path, texts, times, noise):
     rows = copied(texts, times, noise)
     uri = table(tmp_path / "t", rows)
     found = measured(named(uri, "IVF_RQ", properties={"num_bits": 1, "num_partitions": 1}))
-    real = held_out_recall(lance.dataset(uri), rows, embeddings(200, 1, DIMENSION))
+    real = recall_of_unseen(lance.dataset(uri), rows, embeddings(200, 1, DIMENSION))
     assert found["recall"] <= real + 2 * found["recall_error"] < 0.95
     assert measured(checked(uri))["recall"] == found["recall"]
 
@@ -64,7 +64,7 @@ def test_the_choice_serves_new_queries(tmp_path, monkeypatch, texts, times, nois
     rows = copied(texts, times, noise)
     uri = table(tmp_path / "t", rows)
     measured(chosen(uri))
-    assert held_out_recall(lance.dataset(uri), rows, embeddings(400, 1, DIMENSION)) >= 0.92
+    assert recall_of_unseen(lance.dataset(uri), rows, embeddings(400, 1, DIMENSION)) >= 0.92
 
 
 def gaussian(count, seed):
@@ -89,7 +89,7 @@ def test_a_graph_is_reported_as_new_queries_find_it(tmp_path, monkeypatch, draw,
     ds = lance.dataset(table(tmp_path / "t", rows))
     ds.create_index("vector", "IVF_HNSW_FLAT", name="idx", num_partitions=1, m=20, ef_construction=50)
     found = measured(checked(ds.uri, oldest_reader="11.0.0"))
-    real = held_out_recall(ds, rows, draw(1000, 1), ef=15)
+    real = recall_of_unseen(ds, rows, draw(1000, 1), ef=15)
     assert real - 0.06 <= found["recall"] <= real + excess
 
 
@@ -101,7 +101,7 @@ def test_a_graph_of_tight_groups_is_tested_with_queries_from_outside_them(tmp_pa
     ds.create_index("vector", "IVF_HNSW_FLAT", name="idx", num_partitions=1, m=20, ef_construction=50)
     found = measured(checked(ds.uri, oldest_reader="11.0.0"))
     stored = np.array(ds.to_table()["vector"].to_pylist())
-    assert held_out_recall(ds, stored, gaussian(400, 3), ef=15) - 0.06 <= found["recall"] < 0.92
+    assert recall_of_unseen(ds, stored, gaussian(400, 3), ef=15) - 0.06 <= found["recall"] < 0.92
 
 
 @pytest.mark.long
@@ -111,7 +111,7 @@ def test_moved_queries_keep_to_the_range_that_a_graph_quantizes(tmp_path, values
     ds = lance.dataset(table(tmp_path / "t", rows))
     ds.create_index("vector", "IVF_HNSW_SQ", name="idx", num_partitions=1, m=20, ef_construction=50)
     found = measured(checked(ds.uri))
-    assert (found["recall"], found.get("wrong")) == (pytest.approx(held_out_recall(ds, rows, queries), abs=0.04), None)
+    assert (found["recall"], found.get("wrong")) == (pytest.approx(recall_of_unseen(ds, rows, queries), abs=0.04), None)
 
 
 def test_a_column_of_one_vector_gets_an_exact_index(tmp_path, monkeypatch):
@@ -155,10 +155,10 @@ def test_queries_may_be_near_copies_themselves(tmp_path, noise):
     rows, queries = drawn(1600, 0), drawn(100, 1)
     uri = table(tmp_path / "t", rows)
     found = measured(named(uri, "IVF_SQ", properties={"num_partitions": 1}))
-    real = held_out_recall(lance.dataset(uri), rows, queries)
+    real = recall_of_unseen(lance.dataset(uri), rows, queries)
     assert found["filtered_recall"] <= found["recall"] <= real + 2 * found["recall_error"] < 0.9
     options = found["options"][0]
-    refined = held_out_recall(lance.dataset(uri), rows, queries, refine_factor=options["refine_factor"])
+    refined = recall_of_unseen(lance.dataset(uri), rows, queries, refine_factor=options["refine_factor"])
     assert options["recall"] == pytest.approx(refined, abs=0.08)
 
 

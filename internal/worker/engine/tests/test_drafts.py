@@ -21,7 +21,7 @@ from engine.request import decode
 from engine.safety import drafts
 from engine.tests import commits
 from engine.tests.test_engine import request
-from engine.tests.test_erasure import DAY, clean, holders, rewrite
+from engine.tests.test_erasure import DAY, clean, remnants, rewrite
 from engine.tests.test_landing import Others, check_indexes, rows, written
 from engine.tests.test_maintenance import keep
 
@@ -71,7 +71,7 @@ def impatient(monkeypatch) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("stage", ["updating indexes", "committing", "verifying", "commit of an index"])
-def test_a_killed_erasure_does_not_hold_the_next(uri, stage, monkeypatch):
+def test_a_killed_erasure_does_not_block_the_next(uri, stage, monkeypatch):
     killed, send = Killed(uri, stage), Attempts.commit
     if stage == "commit of an index":
         monkeypatch.setattr(Attempts, "commit", lambda *arguments: killed.kill() or send(*arguments))
@@ -82,7 +82,7 @@ def test_a_killed_erasure_does_not_hold_the_next(uri, stage, monkeypatch):
     assert unnamed(copy)
     assert rewrite(copy)["outcome"] == Outcome.DONE
     assert (unnamed(copy), rows(copy)) == (set(), rows(uri))
-    assert holders(clean(copy, orphan_age_ms=DAY)) == []
+    assert remnants(clean(copy, orphan_age_ms=DAY)) == []
     check_indexes(copy)
 
 

@@ -43,7 +43,7 @@ def clean(uri: str, said: dict | None = None, **more) -> dict:
     return keep(uri, "CLEANUP", erasure_json=json.dumps(said or {}), **more)
 
 
-def holders(ended: dict) -> list[str]:
+def remnants(ended: dict) -> list[str]:
     found = [notice.detail for notice in ended["notices"] if notice.code == "NOT_ERASED"]
     assert not found or "unerased_since_ms" in ended["figures"]
     return found
@@ -65,7 +65,7 @@ def erase(uri: str, **more) -> str:
     """Erase a table that has no holder, and return what the compaction has done."""
     rows_before = lance.dataset(uri).to_table().sort_by("id").to_pylist()
     ended = rewrite(uri, **more)
-    assert (ended["outcome"], holders(clean(uri))) == (Outcome.DONE, []), ended
+    assert (ended["outcome"], remnants(clean(uri))) == (Outcome.DONE, []), ended
     assert lance.dataset(uri).to_table().sort_by("id").to_pylist() == rows_before
     return ended["message"]
 
@@ -93,7 +93,7 @@ def test_only_what_has_a_removed_value_is_rewritten(indexed):
     assert (
         rewrite(indexed)["message"] == "rewrote 1 fragment into 1; rebuilt id_idx; rebuilt text_idx; rebuilt vector_idx"
     )
-    assert (holders(clean(indexed)), having(indexed)) == ([], [])
+    assert (remnants(clean(indexed)), having(indexed)) == ([], [])
     assert [f.metadata for f in lance.dataset(indexed).get_fragments()[:2]] == untouched
 
 
@@ -114,14 +114,14 @@ def test_a_column_that_is_written_anew_spares_the_other_indexes(indexed):
     changed = every.append_column("text", pa.array(["new"] * len(every)))
     lance.dataset(indexed).merge_insert("id").when_matched_update_all().execute(changed)
     assert rewrite(indexed)["message"].endswith("; rebuilt text_idx")
-    assert (holders(clean(indexed)), having(indexed)) == ([], [])
+    assert (remnants(clean(indexed)), having(indexed)) == ([], [])
 
 
 def test_a_predicate_goes_that_has_matched_no_row(indexed):
     before = segments(indexed)
     lance.dataset(indexed).delete("text = 'nobody@example.org'")
     assert rewrite(indexed)["message"] == "committed a version without the last predicate"
-    assert (holders(clean(indexed)), having(indexed, "nobody@"), segments(indexed)) == ([], [], before)
+    assert (remnants(clean(indexed)), having(indexed, "nobody@"), segments(indexed)) == ([], [], before)
 
 
 @pytest.mark.long
@@ -138,7 +138,7 @@ def test_an_index_is_rebuilt_unless_the_history_proves_it_clean(indexed, doubt):
     else:
         file.write_text(json.dumps(json.loads(file.read_text()) | {"version": versions(indexed)[-1]}))
     assert rewrite(indexed)["message"] == "rebuilt id_idx; rebuilt text_idx; rebuilt vector_idx"
-    assert (holders(clean(indexed)), having(indexed)) == ([], [])
+    assert (remnants(clean(indexed)), having(indexed)) == ([], [])
 
 
 def test_an_index_that_was_built_before_an_erasure_and_committed_after_it(uri):
@@ -152,7 +152,7 @@ def test_an_index_that_was_built_before_an_erasure_and_committed_after_it(uri):
     lance.LanceDataset.commit(uri, lance.LanceOperation.CreateIndex([late], []), read_version=versions(uri)[-1])
     assert "unwritten_since_ms" in clean(uri)["figures"]
     assert rewrite(uri)["message"] == "rebuilt late"
-    assert (holders(clean(uri)), having(uri)) == ([], [])
+    assert (remnants(clean(uri)), having(uri)) == ([], [])
 
 
 def during_the_rebuilds(uri: str, work) -> dict:
@@ -171,7 +171,7 @@ def test_what_is_removed_meanwhile_is_for_the_next_erasure(indexed):
     began = time.time()
     assert during_the_rebuilds(indexed, lambda: lance.dataset(indexed).delete("id = 500"))["outcome"] == Outcome.DONE
     ended = clean(indexed)
-    assert (holders(ended), having(indexed)) == ([], [])
+    assert (remnants(ended), having(indexed)) == ([], [])
     assert ended["figures"]["unerased_since_ms"] == ended["figures"]["unwritten_since_ms"] >= 1000 * began
 
 
@@ -182,7 +182,7 @@ def test_a_restore_meanwhile_voids_the_work(indexed):
     assert during_the_rebuilds(indexed, old.restore)["outcome"] == Outcome.CONFLICT
     assert "unwritten_since_ms" in clean(indexed)["figures"]
     rewrite(indexed)
-    assert (holders(clean(indexed)), having(indexed)) == ([], [])
+    assert (remnants(clean(indexed)), having(indexed)) == ([], [])
 
 
 def test_a_restore_during_the_cleanup_is_seen(uri, monkeypatch):
@@ -202,7 +202,7 @@ def test_each_removal_keeps_its_own_time(uri):
     lance.dataset(uri).delete("id = 500")
     rewrite(uri)
     ended = clean(uri, older_than_ms=DAY)
-    assert holders(ended) == ["the retention keeps versions with removed values"]
+    assert remnants(ended) == ["the retention keeps versions with removed values"]
     assert (ended["figures"]["unerased_since_ms"], ended["figures"].get("unwritten_since_ms")) == (first, None)
     assert clean(uri, keep_from_version=freed)["figures"]["unerased_since_ms"] > first
     assert having(uri) == []
@@ -229,13 +229,13 @@ def test_a_cleanup_of_the_application_does_not_set_the_clock_back(uri):
 def test_what_the_master_spares_is_named(uri, said, spared, named):
     forget(uri)
     rewrite(uri)
-    (found,) = holders(clean(uri, said, **spared))
+    (found,) = remnants(clean(uri, said, **spared))
     assert found.startswith(named)
-    assert (holders(clean(uri)), having(uri)) == ([], [])
+    assert (remnants(clean(uri)), having(uri)) == ([], [])
 
 
 @pytest.mark.parametrize("pin", ["tag", "branch"])
-def test_a_clone_is_named_beside_another_holder_of_its_version(uri, pin):
+def test_a_clone_is_named_beside_another_remnant_of_its_version(uri, pin):
     ds = lance.dataset(uri)
     if pin == "tag":
         ds.tags.create("old", ds.version)
@@ -247,24 +247,24 @@ def test_a_clone_is_named_beside_another_holder_of_its_version(uri, pin):
         f"the {pin} old may keep removed values",
         "the clone or permutation s3://lake/copy may keep removed values",
     ]
-    assert holders(clean(uri, keep_versions=[ds.version])) == named[:1]
-    assert holders(clean(uri, {"clones": ["s3://lake/copy"]}, keep_versions=[ds.version])) == named
+    assert remnants(clean(uri, keep_versions=[ds.version])) == named[:1]
+    assert remnants(clean(uri, {"clones": ["s3://lake/copy"]}, keep_versions=[ds.version])) == named
 
 
 def test_an_older_client_keeps_the_version_that_changed_the_columns(uri):
     lance.write_dataset(rows(200).drop_columns(["meta"]), uri, mode="overwrite")
     forget(uri)
     rewrite(uri)
-    (found,) = holders(clean(uri, oldest_reader="14.0.0"))
+    (found,) = remnants(clean(uri, oldest_reader="14.0.0"))
     assert found.startswith("the protection of clients before Lance 15 after a change of columns keeps version 2")
 
 
 def test_a_removal_in_a_branch_is_named(uri):
     branch = lance.dataset(uri).create_branch("trial")
     branch.insert(rows(5, 1000))
-    assert holders(clean(uri)) == []
+    assert remnants(clean(uri)) == []
     branch.delete("id = 1000")
-    assert holders(clean(uri)) == ["the branch trial may keep values that were removed in it"]
+    assert remnants(clean(uri)) == ["the branch trial may keep values that were removed in it"]
 
 
 def test_files_without_a_version_are_named(uri):
@@ -273,10 +273,10 @@ def test_files_without_a_version_are_named(uri):
     Path(uri, "_mem_wal/shard/wal/1.arrow").write_text(SECRET)
     forget(uri)
     rewrite(uri)
-    foreign, uncommitted = holders(clean(uri))
+    foreign, uncommitted = remnants(clean(uri))
     assert uncommitted.startswith("1 uncommitted file, such as data/")
     assert foreign == "no cleanup deletes the path _mem_wal/shard, which may have removed values"
-    assert holders(clean(uri, orphan_age_ms=0)) == [foreign]
+    assert remnants(clean(uri, orphan_age_ms=0)) == [foreign]
 
 
 def test_what_we_keep_ourselves_goes(uri):
@@ -292,8 +292,8 @@ def test_what_we_keep_ourselves_goes(uri):
     checkpoint.write(shelf.PART, part.uuid, {})
     forget(uri)
     rewrite(uri)
-    assert len(holders(clean(uri, {"busy": True}, older_than_ms=DAY))) == 3
-    assert (holders(clean(uri)), having(uri)) == ([], [])
+    assert len(remnants(clean(uri, {"busy": True}, older_than_ms=DAY))) == 3
+    assert (remnants(clean(uri)), having(uri)) == ([], [])
     assert Record(table.files, "repair").get("lost") == ["data/old.lance"]
 
 
@@ -304,11 +304,11 @@ def test_managed_blobs_that_share_a_file_are_named(tmp_path):
     lance.write_dataset(pa.table([[0, 1], blobs], schema=schema), uri).delete("id = 0")
     rewrite(uri)
     (file,) = having(uri)
-    assert holders(clean(uri)) == [f"the file {file} has managed blobs of removed rows beside those of others"]
+    assert remnants(clean(uri)) == [f"the file {file} has managed blobs of removed rows beside those of others"]
     again = pa.table([[1], lance.blob_array([b"." * 100_000])], schema=schema)
     lance.dataset(uri).merge_insert("id").when_matched_update_all().execute(again)
     rewrite(uri)
-    assert (holders(clean(uri)), having(uri)) == ([], [])
+    assert (remnants(clean(uri)), having(uri)) == ([], [])
 
 
 WORDS = pa.array([f"word{i} " for i in range(300)])
@@ -405,20 +405,20 @@ def test_what_a_stale_handle_writes_after_the_rewrite_is_named_whatever_its_time
     rewrite(uri)
     with pytest.raises(OSError, match="conflict"):
         stale.optimize.compact_files()
-    assert "uncommitted file" in holders(clean(uri))[0]
+    assert "uncommitted file" in remnants(clean(uri))[0]
     copy = shutil.copytree(uri, str(tmp_path / "copy"), copy_function=shutil.copy)
-    assert "uncommitted file" in holders(clean(copy))[0]
-    assert (holders(clean(copy, orphan_age_ms=0)), having(copy)) == ([], [])
+    assert "uncommitted file" in remnants(clean(copy))[0]
+    assert (remnants(clean(copy, orphan_age_ms=0)), having(copy)) == ([], [])
 
 
-def test_a_write_that_fails_after_the_old_versions_are_gone_holds_nothing(uri):
+def test_a_write_that_fails_after_the_old_versions_are_gone_blocks_nothing(uri):
     (first,) = write_fragments(rows(200), lance.dataset(uri))
     forget(uri)
     rewrite(uri)
-    assert holders(clean(uri))
+    assert remnants(clean(uri))
     write_fragments(rows(5), lance.dataset(uri))
     Path(uri, "data", first.files[0].path).unlink()
-    assert holders(clean(uri)) == []
+    assert remnants(clean(uri)) == []
 
 
 @pytest.mark.long

@@ -14,14 +14,14 @@ from lance.fragment import write_fragments
 
 from engine import operations
 from engine.erasure import ledger
-from engine.erasure.holders import Holders
+from engine.erasure.remnants import Remnants
 from engine.lancelib.table import Table
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
 from engine.tests import test_erasure, test_orphans
 from engine.tests.conftest import rows
 from engine.tests.test_engine import append, request
-from engine.tests.test_erasure import DAY, HIDING, SECRET, clean, forget, having, holders, rewrite, segments
+from engine.tests.test_erasure import DAY, HIDING, SECRET, clean, forget, having, remnants, rewrite, segments
 from engine.tests.test_maintenance import keep, versions
 
 indexed, no_waiting, settled = test_erasure.indexed, test_erasure.no_waiting, test_orphans.settled
@@ -55,7 +55,7 @@ def test_a_delete_that_is_carried_over_is_for_the_next_erasure(indexed, stage):
     ended = compact_while(indexed, stage, lambda: lance.dataset(indexed).delete("id = 124"), **ERASE)
     assert ended["message"].count("rebuilt") == 3
     cleaned = clean(indexed)
-    assert (holders(cleaned), having(indexed)) == ([], [])
+    assert (remnants(cleaned), having(indexed)) == ([], [])
     assert cleaned["figures"]["unerased_since_ms"] > ended["figures"]["unwritten_since_ms"]
     rewrite(indexed)
     assert ("unerased_since_ms" in clean(indexed)["figures"], having(indexed, "word124")) == (False, [])
@@ -72,7 +72,7 @@ def test_an_older_compaction_brings_back_the_rows_of_a_fragment_that_was_erased(
     assert [clean(uri)["figures"]["unwritten_since_ms"]] == covered
     assert ledger.Ledger.saved(Table(uri, None)).floor > versions(uri)[-1]
     rewrite(uri)
-    assert (holders(clean(uri)), having(uri)) == ([], [])
+    assert (remnants(clean(uri)), having(uri)) == ([], [])
 
 
 def test_no_index_is_rebuilt_for_a_rewrite_that_has_not_landed(indexed):
@@ -95,24 +95,24 @@ def test_a_fragment_with_hidden_values_that_is_deleted_meanwhile(tmp_path):
     lance.write_dataset(pa.table({"id": range(300), "value": HIDING["text"]}), uri, max_rows_per_file=100)
     lance.dataset(uri).delete("id = 299")
     ended = compact_while(uri, "looking for removed values", lambda: lance.dataset(uri).delete("id < 200"), **ERASE)
-    assert (ended["outcome"], holders(clean(uri)), having(uri)) == (Outcome.DONE, [], [])
+    assert (ended["outcome"], remnants(clean(uri)), having(uri)) == (Outcome.DONE, [], [])
 
 
-def test_the_first_attempt_of_a_retried_write_holds_only_later_removals(uri):
+def test_the_first_attempt_of_a_retried_write_blocks_only_later_removals(uri):
     forget(uri)
     retried_update(uri, lambda: rewrite(uri))
     lance.dataset(uri).delete("id = 124")  # so the committed copy goes with the next cleanup
-    assert (holders(clean(uri)), having(uri)) == ([], [])
+    assert (remnants(clean(uri)), having(uri)) == ([], [])
     rewrite(uri)
-    assert "1 uncommitted file" in holders(clean(uri))[0]
+    assert "1 uncommitted file" in remnants(clean(uri))[0]
     assert having(uri, "word124")
 
 
-def test_an_earlier_retry_holds_nothing_while_the_table_has_its_rows(uri):
+def test_an_earlier_retry_blocks_nothing_while_the_table_has_its_rows(uri):
     retried_update(uri, lambda: keep(uri, "COMPACT"))
     forget(uri)
     rewrite(uri)
-    assert (holders(clean(uri)), having(uri)) == ([], [])
+    assert (remnants(clean(uri)), having(uri)) == ([], [])
 
 
 def test_a_file_of_the_same_size_is_no_copy(uri):
@@ -124,16 +124,16 @@ def test_a_file_of_the_same_size_is_no_copy(uri):
     committed = Path(uri, "data", lance.dataset(uri).get_fragments()[-1].data_files()[0].path)
     other.write_bytes(committed.read_bytes().replace(b"word124", SECRET.encode()))
     os.utime(other, (began, began))
-    assert "data/other.lance" in holders(clean(uri))[0]
+    assert "data/other.lance" in remnants(clean(uri))[0]
 
 
-@pytest.mark.parametrize(("earlier", "holds"), [(0, False), (1, True)])
-def test_a_lost_transaction_counts_by_the_version_that_it_has_read(uri, earlier, holds):
+@pytest.mark.parametrize(("earlier", "blocks"), [(0, False), (1, True)])
+def test_a_lost_transaction_counts_by_the_version_that_it_has_read(uri, earlier, blocks):
     forget(uri)
     began = versions(uri)[-1]
     shutil.copy(max(Path(uri, "_transactions").iterdir()), f"{uri}/_transactions/{began - earlier}-lost.txn")
     rewrite(uri)
-    assert bool(holders(clean(uri))) == holds
+    assert bool(remnants(clean(uri))) == blocks
 
 
 @pytest.mark.parametrize("long_write", [False, True])
@@ -143,14 +143,14 @@ def test_retries_do_not_keep_old_orphans(uri, long_write):
     retried_update(uri, lambda: rewrite(uri))
     if long_write:
         write_fragments(rows(10), uri)
-    assert (bool(holders(clean(uri, orphan_age_ms=DAY))), old.exists()) == (long_write, long_write)
+    assert (bool(remnants(clean(uri, orphan_age_ms=DAY))), old.exists()) == (long_write, long_write)
 
 
 def test_a_cleanup_keeps_the_work_of_an_erasure_beside_it(uri, monkeypatch):
     forget(uri)
     append(uri)
     with monkeypatch.context() as patch:
-        patch.setattr(Holders, "_read_branches", lambda _: rewrite(uri) and {})
+        patch.setattr(Remnants, "_read_branches", lambda _: rewrite(uri) and {})
         figures = clean(uri)["figures"]
     assert ("unerased_since_ms" in figures, "unwritten_since_ms" in figures) == (True, False)
     assert ("unerased_since_ms" in clean(uri)["figures"], having(uri)) == (False, [])
@@ -181,5 +181,5 @@ def test_an_update_during_the_erasure_takes_no_removed_value_along(tmp_path):
         lance.dataset(uri).merge_insert("id").when_matched_update_all().execute(new)
 
     assert compact_while(uri, "committing", write, **ERASE)["outcome"] == Outcome.DONE
-    assert (holders(clean(uri)), having(uri)) == ([], [])
+    assert (remnants(clean(uri)), having(uri)) == ([], [])
     assert lance.dataset(uri).to_table().sort_by("id")["name"].to_pylist() == ["new", "d", "b"]

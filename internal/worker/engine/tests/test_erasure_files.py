@@ -16,7 +16,7 @@ from engine.lancelib.table import Table
 from engine.maintenance import erased
 from engine.safety import uncommitted, writers
 from engine.tests.conftest import rows
-from engine.tests.test_erasure import SECRET, clean, forget, having, holders, rewrite, segments
+from engine.tests.test_erasure import SECRET, clean, forget, having, remnants, rewrite, segments
 from engine.tests.test_managed import LAYOUTS, blob_rows, blob_table, copied, stored_blobs
 
 
@@ -40,7 +40,7 @@ def test_a_managed_blob_goes_from_a_copy(tmp_path, layout):
     ds.delete("id = 1")
     rewrite(ds.uri)
     uri = copied(ds.uri)
-    assert (holders(clean(uri)), stored_blobs(uri)) == ([], [0, 2])
+    assert (remnants(clean(uri)), stored_blobs(uri)) == ([], [0, 2])
 
 
 def test_the_managed_blob_of_a_write_that_was_repeated(tmp_path):
@@ -50,9 +50,9 @@ def test_the_managed_blob_of_a_write_that_was_repeated(tmp_path):
     ds.insert(blob_rows(3))
     ds.delete("id = 3")
     rewrite(ds.uri)
-    (found,) = holders(clean(ds.uri))
+    (found,) = remnants(clean(ds.uri))
     assert found.startswith("1 uncommitted file, such as _blobs/")
-    assert (holders(clean(ds.uri, orphan_age_ms=0)), stored_blobs(ds.uri)) == ([], [0, 1, 2])
+    assert (remnants(clean(ds.uri, orphan_age_ms=0)), stored_blobs(ds.uri)) == ([], [0, 1, 2])
 
 
 def test_a_shared_blob_file_that_only_a_later_tag_keeps(tmp_path):
@@ -62,7 +62,7 @@ def test_a_shared_blob_file_that_only_a_later_tag_keeps(tmp_path):
     ds = lance.dataset(uri)
     ds.tags.create("later", ds.version)
     ds.delete("id = 1")
-    (found,) = holders(clean(uri))
+    (found,) = remnants(clean(uri))
     assert "has managed blobs of removed rows" in found
 
 
@@ -72,7 +72,7 @@ def test_a_blob_that_stays_for_unreadable_rows(tmp_path):
     rewrite(ds.uri)
     lance.dataset(ds.uri).create_branch("trial").insert(blob_rows(3))
     next(Path(ds.uri).glob("tree/trial/data/*.lance")).write_bytes(b"")
-    assert any("stays while tree/trial/_versions/" in found for found in holders(clean(ds.uri)))
+    assert any("stays while tree/trial/_versions/" in found for found in remnants(clean(ds.uri)))
 
 
 @pytest.mark.parametrize("is_root", [False, True])
@@ -83,12 +83,12 @@ def test_managed_blobs_in_another_base(tmp_path, is_root):
     lance.write_dataset(blob_rows(1), ds.uri, mode="append", target_bases=["other"]).delete("id = 1")
     rewrite(ds.uri)
     for suffix in ("lance", "blob"):
-        (found,) = holders(clean(ds.uri))
+        (found,) = remnants(clean(ds.uri))
         (file,) = set(tmp_path.glob(f"base/**/*.{suffix}")) - needed
         assert found.startswith(f"the base {base.path} has files that the newest version does not name")
         assert (file.name in found, any(live.name in found for live in needed)) == (True, False)
         file.unlink()
-    assert holders(clean(ds.uri)) == []
+    assert remnants(clean(ds.uri)) == []
 
 
 def with_videos(folder: Path, table: Path, **options: object) -> list[Path]:
@@ -103,11 +103,11 @@ def with_videos(folder: Path, table: Path, **options: object) -> list[Path]:
 
 
 @pytest.mark.parametrize("spelled", [str, Path.as_uri])
-def test_external_blobs_in_a_base_do_not_hold_up_an_erasure(tmp_path, spelled):
+def test_external_blobs_in_a_base_do_not_block_an_erasure(tmp_path, spelled):
     base = lance.DatasetBasePath(spelled(tmp_path / "videos"), "videos")
     videos = with_videos(tmp_path / "videos", tmp_path / "table", initial_bases=[base])
     ended = clean(str(tmp_path / "table"))
-    assert (holders(ended), "unerased_since_ms" in ended["figures"]) == ([], False)
+    assert (remnants(ended), "unerased_since_ms" in ended["figures"]) == ([], False)
     assert "are not the table's files" in ended["message"]
     assert all(map(Path.exists, videos))
 
@@ -121,16 +121,16 @@ def test_beside_external_blobs_only_the_old_data_file_is_named(tmp_path):
     old = ds.get_fragments()[-1].data_files()[0].path
     ds.delete("id = 9")
     rewrite(ds.uri)
-    assert holders(clean(ds.uri)) == [f"the base {base.path} has files that the newest version does not name: {old}"]
+    assert remnants(clean(ds.uri)) == [f"the base {base.path} has files that the newest version does not name: {old}"]
 
 
 def test_in_the_folder_of_the_table_only_the_external_blob_of_a_removed_row_is_named(tmp_path):
     removed, *_ = with_videos(tmp_path / "videos", tmp_path, allow_external_blob_outside_bases=True)
-    assert holders(clean(str(tmp_path))) == [
+    assert remnants(clean(str(tmp_path))) == [
         "no cleanup deletes the path videos/removed.mp4, which may have removed values"
     ]
     removed.unlink()
-    assert holders(clean(str(tmp_path))) == []
+    assert remnants(clean(str(tmp_path))) == []
 
 
 @pytest.mark.long
@@ -157,11 +157,11 @@ def test_an_unknown_file_is_named(uri, path):
     lance.dataset(uri).create_branch("trial")
     path = path.format(segment=segments(uri)["id_idx"][0])
     file = put(uri, path)
-    assert holders(clean(uri)) == [f"no cleanup deletes the path {path}, which may have removed values"]
+    assert remnants(clean(uri)) == [f"no cleanup deletes the path {path}, which may have removed values"]
     file = file.rename(Path(uri, "renamed"))
-    assert holders(clean(uri))
+    assert remnants(clean(uri))
     file.unlink()
-    assert (holders(clean(uri)), having(uri)) == ([], [])
+    assert (remnants(clean(uri)), having(uri)) == ([], [])
 
 
 def test_files_of_a_kind_without_values_are_not_named(uri):
@@ -191,9 +191,9 @@ def test_a_version_outside_the_history_is_named(uri, kind):
         Path(uri, path).write_bytes(stored.content)
     rewrite(uri)
     for _ in range(2):
-        assert holders(clean(uri)) == [f"the detached or staged version {path} may keep removed values"]
+        assert remnants(clean(uri)) == [f"the detached or staged version {path} may keep removed values"]
     Path(uri, path).unlink()
-    assert (holders(clean(uri, orphan_age_ms=0)), having(uri)) == ([], [])
+    assert (remnants(clean(uri, orphan_age_ms=0)), having(uri)) == ([], [])
 
 
 def test_a_file_whose_rows_a_repair_has_dropped_is_named(uri):
@@ -202,7 +202,7 @@ def test_a_file_whose_rows_a_repair_has_dropped_is_named(uri):
     Record(Table(uri, None).files, "repair").add(dropped=[[path, 1]])
     forget(uri)
     rewrite(uri)
-    assert holders(clean(uri)) == [f"the file {path} has rows that a repair has dropped"]
+    assert remnants(clean(uri)) == [f"the file {path} has rows that a repair has dropped"]
 
 
 def test_what_a_stale_handle_writes_during_the_cleanup_is_named(uri, monkeypatch):
@@ -216,5 +216,5 @@ def test_what_a_stale_handle_writes_during_the_cleanup_is_named(uri, monkeypatch
         return keep_history(*args)
 
     monkeypatch.setattr(erased, "keep_history", after_a_write)
-    (found,) = holders(clean(uri))
+    (found,) = remnants(clean(uri))
     assert found.startswith("1 uncommitted file")

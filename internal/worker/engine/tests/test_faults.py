@@ -78,7 +78,7 @@ def test_a_damaged_file_is_named(uri, mutation, folder, how):
 @pytest.mark.parametrize("how", HARM)
 @pytest.mark.parametrize(("column", "kind"), [("id", "BTREE"), ("text", "INVERTED"), ("vector", "IVF_FLAT")])
 @pytest.mark.long
-def test_a_damaged_index_does_not_hold_up_the_others_and_can_be_rebuilt(uri, column, kind, how):
+def test_a_damaged_index_does_not_block_the_others_and_can_be_rebuilt(uri, column, kind, how):
     assert run(request(uri, column=column, kind=kind, index_name="bad"))["outcome"] == Outcome.DONE
     assert run(request(uri, column="meta.source", kind="BITMAP"))["outcome"] == Outcome.DONE
     folder = segment(uri, "bad")

@@ -74,7 +74,7 @@ CHOICES = {
 
 
 @pytest.mark.parametrize(("given", "kind", "m"), CHOICES.values(), ids=CHOICES)
-def test_the_cheapest_that_holds_is_chosen(scripted, given, kind, m):
+def test_the_cheapest_that_meets_the_target_is_chosen(scripted, given, kind, m):
     first = next(scripted(**given).recipes())
     assert (first.type, first.settings.get("m"), first.settings["num_partitions"]) == (kind, m, 1)
 

@@ -29,7 +29,7 @@ def hold(uri: str, age: float = 0) -> Path:
     return file
 
 
-def leases(uri: str) -> list[Path]:
+def commit_locks(uri: str) -> list[Path]:
     return list(Path(uri, holds.FOLDER).glob("*.commit"))
 
 
@@ -42,7 +42,7 @@ def test_a_job_waits_for_the_end_of_a_hold(uri, kind, job):
     assert (ended["message"], ended["reason"]) == ("postponed: the table is held by the nightlymerge", "TABLE_BUSY")
     assert lance.dataset(uri).versions() == versions
     file.unlink()
-    assert (keep(uri, kind, **job)["outcome"], leases(uri)) == (Outcome.DONE, [])
+    assert (keep(uri, kind, **job)["outcome"], commit_locks(uri)) == (Outcome.DONE, [])
 
 
 @pytest.mark.parametrize("kind", ["REPAIR", "UNDO"])
@@ -69,19 +69,19 @@ def test_a_hold_that_begins_during_a_cleanup_keeps_the_versions(uri, monkeypatch
 
 def test_a_lease_that_has_expired_does_not_stand_again_by_its_renewal(uri, monkeypatch):
     monkeypatch.setattr(holds, "RENEWAL", 0)
-    lease = holds.Lease(Table(uri, None))
-    lease.take()
-    clock, write, renewals = time.time, lease._write, threading.Semaphore(0)
+    commit_lock = holds.CommitLock(Table(uri, None))
+    commit_lock.take()
+    clock, write, renewals = time.time, commit_lock._write, threading.Semaphore(0)
 
     def write_after_a_freeze():
         monkeypatch.setattr(time, "time", lambda: clock() + holds.TERM)
         write()
         renewals.release()
 
-    monkeypatch.setattr(lease, "_write", write_after_a_freeze)
+    monkeypatch.setattr(commit_lock, "_write", write_after_a_freeze)
     assert all(renewals.acquire(timeout=60) for _ in range(2))
-    stands = lease.stands()
-    lease.release()
+    stands = commit_lock.stands()
+    commit_lock.release()
     assert not stands
 
 
@@ -111,11 +111,11 @@ def test_a_hold_that_begins_during_the_rewrite_stops_its_commit(uri, by_lance, m
         monkeypatch.setattr(rehearsal, "obstacle", lambda *_: "Lance commits")
     before = files(uri)
     assert postponed(compact_while(uri, "updating indexes", lambda: hold(uri)))
-    assert (files(uri), len(lance.dataset(uri).get_fragments()), leases(uri)) == (before, 3, [])
+    assert (files(uri), len(lance.dataset(uri).get_fragments()), commit_locks(uri)) == (before, 3, [])
 
 
 @pytest.mark.parametrize(("stage", "count"), [("compacting", 0), ("committing", 1)])
 def test_a_holder_has_to_wait_only_for_the_commit(uri, stage, count):
     seen = []
-    assert compact_while(uri, stage, lambda: seen.extend(leases(uri)))["outcome"] == Outcome.DONE
+    assert compact_while(uri, stage, lambda: seen.extend(commit_locks(uri)))["outcome"] == Outcome.DONE
     assert len(seen) == count

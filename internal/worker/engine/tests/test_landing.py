@@ -51,7 +51,7 @@ class Others(Supervisor):
 
 
 def written(uri: str) -> set[Path]:
-    """Leave out the leases, which expire, and what is remembered of batch writers."""
+    """Leave out the commit locks, which expire, and what is remembered of batch writers."""
     files = {path for path in Path(uri).rglob("*") if path.is_file() and path.parent.name not in ("_versions", "holds")}
     return files - {Path(uri, statements.PATH)}
 

@@ -223,7 +223,7 @@ def test_a_rule_does_not_delete_the_copy_that_somebody_has_kept(tmp_path, delete
     assert (by_rule(uri)["outcome"] == Outcome.DONE, lance.dataset(uri).count_rows("id = 1")) == (automatic, 1)
 
 
-def test_the_file_of_a_delete_that_was_rebased_holds_no_cleanup_back(tmp_path):
+def test_the_file_of_a_delete_that_was_rebased_blocks_no_cleanup(tmp_path):
     uri = create(tmp_path)
     one, other = lance.dataset(uri), lance.dataset(uri)
     one.delete("id = 1")
@@ -452,7 +452,7 @@ def test_a_cleanup_before_the_late_commit_keeps_the_evidence(tmp_path):
     assert content(uri) == without(before, (1, 2, 150))
 
 
-def test_a_dead_statement_holds_a_cleanup_back_for_a_day(tmp_path, monkeypatch):
+def test_a_dead_statement_blocks_a_cleanup_for_a_day(tmp_path, monkeypatch):
     uri = create(tmp_path)
     Statement(uri, [1])
     theirs(uri)

@@ -66,7 +66,7 @@ def test_an_index_that_meets_the_target_only_at_the_usual_limit_is_rejected(tmp_
 
 
 @pytest.mark.long
-def test_a_chosen_index_holds_its_target_at_the_limits_and_stays_compressed(tmp_path):
+def test_a_chosen_index_meets_its_target_at_the_limits_and_stays_compressed(tmp_path):
     uri = table(tmp_path)
 
     found = measured(chosen(uri, min_recall=0.9, limits=[1, 50], filter_columns=["tenant"]))

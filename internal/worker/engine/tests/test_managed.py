@@ -171,5 +171,5 @@ def test_an_erasure_does_not_take_them_for_orphans(tmp_path):
     ds.delete("id = 1")
     keep(ds.uri, "COMPACT", erasure_json="{}")
     ended = keep(ds.uri, "CLEANUP", erasure_json="{}", orphan_age_ms=0)
-    (held,) = (notice.detail for notice in ended["notices"] if notice.code == "NOT_ERASED")
-    assert (held.startswith("no cleanup deletes"), blob in held, log.name in held) == (True, True, True)
+    (remnant,) = (notice.detail for notice in ended["notices"] if notice.code == "NOT_ERASED")
+    assert (remnant.startswith("no cleanup deletes"), blob in remnant, log.name in remnant) == (True, True, True)

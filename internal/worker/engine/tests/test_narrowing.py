@@ -16,7 +16,7 @@ from engine.quality.space import Space
 from engine.quality.truth import Recall
 from engine.quality.workload import Case, Workload
 from engine.request import decode
-from engine.tests.test_copies import held_out_recall
+from engine.tests.test_copies import recall_of_unseen
 from engine.tests.test_engine import request
 from engine.tests.test_recall import chosen, column, embeddings, measured, table
 
@@ -99,7 +99,7 @@ def test_a_cold_search_reads_a_fraction_at_the_same_target(tmp_path, few_queries
     for name, evidence in {"safe": {}, "narrow": KNOWN}.items():
         ds = lance.write_dataset(pa.table({"id": range(len(vectors)), "vector": column(vectors)}), tmp_path / name)
         found[name] = measured(chosen(ds.uri, **evidence))
-        assert held_out_recall(lance.dataset(ds.uri), vectors, queries) >= 0.94
+        assert recall_of_unseen(lance.dataset(ds.uri), vectors, queries) >= 0.94
         read[name] = sum(cold_bytes(ds.uri, query) for query in queries[:20])
     assert found["safe"]["filtered_recall"] >= 0.95
     assert read["narrow"] < read["safe"] / 3

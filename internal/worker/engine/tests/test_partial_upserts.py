@@ -128,7 +128,7 @@ def test_nor_does_it_once_the_upsert_has_left_no_trace(tmp_path, column):
     assert fragments_in_index(ds.uri) <= {fragment.fragment_id for fragment in lance.dataset(ds.uri).get_fragments()}
 
 
-def test_old_values_in_an_index_hold_up_no_erasure(tmp_path):
+def test_old_values_in_an_index_block_no_erasure(tmp_path):
     ds = table(tmp_path)
     patch(ds, 5)
     lance.dataset(ds.uri).delete("id = 7")

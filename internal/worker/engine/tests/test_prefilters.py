@@ -12,7 +12,7 @@ from engine.outcome import Outcome
 from engine.quality import prefilters, truth
 from engine.quality.space import Space
 from engine.tests.conftest import warnings_of
-from engine.tests.test_copies import held_out_recall
+from engine.tests.test_copies import recall_of_unseen
 from engine.tests.test_engine import request, run
 from engine.tests.test_recall import checked, chosen, column, contents, embeddings, measured, named
 
@@ -44,7 +44,7 @@ def in_another_category(uri, **options):
         other = (category(QUERIES)[number] + 1 + number % (CATEGORIES - 1)) % CATEGORIES
         return f"`Kind` = {other}", category(VECTORS) == other
 
-    return held_out_recall(lance.dataset(uri), VECTORS, QUERIES, where, **options)
+    return recall_of_unseen(lance.dataset(uri), VECTORS, QUERIES, where, **options)
 
 
 def distances_of_a_tenant(uri, **options):
@@ -81,14 +81,14 @@ def test_a_check_filters_on_the_indexed_columns(uri):
     assert found["filter_options"]["nprobes"] == PARTITIONS
 
 
-@pytest.mark.parametrize(("cheap", "columns", "holds"), [(True, [], True), (False, [], False), (False, ["kind"], True)])
+@pytest.mark.parametrize(("cheap", "columns", "meets"), [(True, [], True), (False, [], False), (False, ["kind"], True)])
 @pytest.mark.long
-def test_the_choice_holds_under_filters_where_that_is_cheap_or_asked_for(uri, monkeypatch, cheap, columns, holds):
+def test_the_choice_serves_filters_where_that_is_cheap_or_asked_for(uri, monkeypatch, cheap, columns, meets):
     if not cheap:
         monkeypatch.setattr(candidates, "SPEED", dict.fromkeys(candidates.SPEED, 1000))
     found = measured(chosen(uri, filter_columns=columns))
-    assert (in_another_category(uri) >= 0.94, np.isfinite(distances_of_a_tenant(uri)).all()) == (holds, holds)
-    assert (found["filtered_recall"] >= 0.95, not warnings_of(found)) == (holds, holds)
+    assert (in_another_category(uri) >= 0.94, np.isfinite(distances_of_a_tenant(uri)).all()) == (meets, meets)
+    assert (found["filtered_recall"] >= 0.95, not warnings_of(found)) == (meets, meets)
 
 
 @pytest.mark.long
@@ -167,7 +167,7 @@ def test_a_graph_is_reported_as_new_queries_find_it_under_filters_of_each_width(
     found = measured(checked(ds.uri, index_name="idx", oldest_reader=reader, filter_columns=["tenant"]))
 
     def under(tenants):
-        return held_out_recall(ds, vectors, queries, lambda _: (f"tenant < {tenants}", ids % 100 < tenants), **beam)
+        return recall_of_unseen(ds, vectors, queries, lambda _: (f"tenant < {tenants}", ids % 100 < tenants), **beam)
 
     assert found["filtered_recall"] == pytest.approx(min(map(under, (5, 20, 50, 95))), abs=0.03)
 

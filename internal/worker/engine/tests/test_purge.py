@@ -77,7 +77,7 @@ def test_a_new_version_does_not_prove_that_a_merge_dropped_deleted_rows(uri, col
 
 
 @pytest.mark.parametrize("change", ["delete", "update"])
-def test_a_merged_index_holds_nothing_back_after_a_cleanup(uri, change):
+def test_a_merged_index_blocks_nothing_after_a_cleanup(uri, change):
     ds = lance.dataset(uri)
     ds.create_scalar_index("text", "INVERTED")
     if change == "delete":

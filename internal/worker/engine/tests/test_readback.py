@@ -131,7 +131,7 @@ def test_a_list_that_lance_reads_as_null_is_not_rewritten(path):
     assert values(path) == {i: [{"k": i, "v": -i}] for i in range(12)}
 
 
-def test_one_fragment_that_cannot_be_rewritten_holds_up_no_other(path):
+def test_one_fragment_that_cannot_be_rewritten_blocks_no_other(path):
     traps.required_field(path)
     before = values(path)
     ended = keep(path, "COMPACT")

@@ -61,7 +61,7 @@ def stable(tmp_path) -> str:
     return path
 
 
-def test_a_finding_holds_for_every_reader_that_may_meet_an_affected_release(uri, findings):
+def test_a_finding_applies_to_every_reader_that_may_meet_an_affected_release(uri, findings):
     findings.append(finding("build", "BTREE", up_to="lance-4.0"))
     for reader in ("0.19.0", "4.0.0", "5.0.0"):  # no LanceDB has Lance 5, so it is not known to be free of it
         assert "needs Lance 6.0 (lancedb 0.32.0, Node client 0.29.0) or newer" in refusal(uri, "CREATE", reader)
@@ -95,7 +95,7 @@ def test_only_a_recognized_application_is_known_to_send_no_distance_ranges(tmp_p
     assert Features(ds, "other").has("distance_ranges")
 
 
-def test_a_fault_of_the_newest_release_holds_for_every_table(uri, findings):
+def test_a_fault_of_the_newest_release_applies_to_every_table(uri, findings):
     findings.append(finding("build", "BTREE", "nulls", up_to="lance-15.0"))
     assert "not released yet" in refusal(uri, "CREATE", None)
     warnings = warnings_of(done(uri, "CREATE", None, column="meta.source")["measurements"][0])

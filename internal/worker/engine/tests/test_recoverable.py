@@ -71,5 +71,5 @@ def test_an_erasure_names_the_file(uri):
     file.write_bytes(whole)
     for mutation in ("CLEANUP", "COMPACT", "CLEANUP"):
         ended = keep(uri, mutation, erasure_json="{}")
-    (holder,) = (notice for notice in ended["notices"] if notice.code == Reason.NOT_ERASED)
-    assert (file.name in holder.detail, file.exists()) == (True, True)
+    (remnant,) = (notice for notice in ended["notices"] if notice.code == Reason.NOT_ERASED)
+    assert (file.name in remnant.detail, file.exists()) == (True, True)

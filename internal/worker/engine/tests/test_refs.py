@@ -16,7 +16,7 @@ from engine.tests.bucket import serving
 from engine.tests.conftest import ROWS, rows
 from engine.tests.test_archive import Lake
 from engine.tests.test_engine import request, run
-from engine.tests.test_erasure import clean, forget, holders, rewrite
+from engine.tests.test_erasure import clean, forget, remnants, rewrite
 from engine.tests.test_maintenance import keep, versions
 
 
@@ -102,7 +102,7 @@ def test_an_erasure_names_the_tag(uri, kind):
     name = tag(uri, kind)
     forget(uri)
     rewrite(uri)
-    assert holders(clean(uri)) == [f"the tag {name} may keep removed values"]
+    assert remnants(clean(uri)) == [f"the tag {name} may keep removed values"]
 
 
 def test_verify_sees_that_the_version_of_such_a_tag_is_gone(uri):

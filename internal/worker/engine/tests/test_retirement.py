@@ -89,8 +89,8 @@ def test_a_restore_in_flight_keeps_its_version(uri):
 
 def test_a_tag_that_was_under_way_all_the_time_is_reported(uri, tmp_path):
     lance.dataset(uri).tags.create("late", 1)
-    held = Path(uri, "_refs").rename(tmp_path / "refs")
-    with before_removals(once(lambda: held.rename(Path(uri, "_refs")), at="/data/")):
+    moved = Path(uri, "_refs").rename(tmp_path / "refs")
+    with before_removals(once(lambda: moved.rename(Path(uri, "_refs")), at="/data/")):
         ended = keep(uri, "CLEANUP")
     keep(uri, "CLEANUP")
     assert (ended["outcome"], counts(uri)) == (Outcome.DAMAGED, {3: 10})

@@ -209,7 +209,7 @@ def test_the_rewrite_does_not_wait_but_its_commit_does(history, monkeypatch):
 
     clock = time.time
     monkeypatch.setattr(time, "sleep", pause)
-    monkeypatch.setattr(holds.Lease, "skew", lambda *_: 0)
+    monkeypatch.setattr(holds.CommitLock, "skew", lambda *_: 0)
     ended = history.compact()
     assert ended["outcome"] == Outcome.DONE, ended
     assert [len(new) for new in seen] == [1]
@@ -241,7 +241,7 @@ def test_the_work_starts_at_once_after_a_hold_around_the_statements(history, rec
     assert history.compact(**{"held_ms": [now - 1000 * held, now]} if record == "journal" else {})["outcome"] == outcome
 
 
-def test_updates_in_quick_succession_hold_nothing_back(history, monkeypatch):
+def test_updates_in_quick_succession_block_nothing(history, monkeypatch):
     monkeypatch.setattr(statements, "QUICK", 300)
     history.sleep(HOUR).update().update().update()
     assert history.compact()["outcome"] == Outcome.DONE
@@ -297,7 +297,7 @@ def test_the_file_times_of_a_copy_show_no_slow_writer(history, monkeypatch):
     assert not Path(history.uri, statements.PATH).exists()
 
 
-def test_streamed_appends_that_overlap_hold_nothing_back(history):
+def test_streamed_appends_that_overlap_block_nothing(history):
     read = lance.dataset(history.uri)
     first = write_fragments(rows(10), history.uri)
     history.sleep(1000)
@@ -308,7 +308,7 @@ def test_streamed_appends_that_overlap_hold_nothing_back(history):
     assert history.compact()["outcome"] == Outcome.DONE
 
 
-def test_the_leftover_of_an_ordinary_writer_holds_it_back_for_two_minutes(history):
+def test_the_leftover_of_an_ordinary_writer_blocks_it_for_two_minutes(history):
     write_fragments(rows(10), history.uri)
     lance.dataset(history.sleep(1).uri).delete("id = 1")
     history.sleep(uncommitted.LEFT_OVER)

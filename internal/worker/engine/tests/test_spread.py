@@ -100,9 +100,9 @@ def count_parts(asked: dict) -> int:
     return build(asked, spread.Ray())[0]
 
 
-def until(holds) -> None:
+def until(condition) -> None:
     end = time.monotonic() + 120
-    while not holds():
+    while not condition():
         assert time.monotonic() < end
         time.sleep(0.1)
 
@@ -161,7 +161,7 @@ def tasks(monkeypatch, tmp_path):
     return lambda: [json.loads(note.read_text()) for note in tmp_path.glob("*.task")]
 
 
-def test_a_cluster_grows_from_nothing_and_no_task_holds_more_than_its_part(tmp_path, tasks, capsys):
+def test_a_cluster_grows_from_nothing_and_no_task_keeps_more_than_its_part(tmp_path, tasks, capsys):
     """This is the first test, so no node has been started yet. The type is chosen, and the table is 1 GB."""
     assert spread.largest_node() is None
     vectors = clustered(12 * 40_000, 512)

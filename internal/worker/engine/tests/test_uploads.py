@@ -57,11 +57,11 @@ def upload(lake: Lake, rows: pa.Table, began: float) -> Path:
 def skip(monkeypatch, seconds: float) -> None:
     later = time.time() + seconds
     monkeypatch.setattr(time, "time", lambda: later)
-    monkeypatch.setattr(holds.Lease, "skew", lambda *_: 0)
+    monkeypatch.setattr(holds.CommitLock, "skew", lambda *_: 0)
 
 
 @pytest.mark.parametrize(("size", "hours", "waits"), [(LARGE, 3, True), (SMALL, 3, False), (LARGE, 26, False)])
-def test_a_long_upload_holds_a_compaction_back(lake, size, hours, waits):
+def test_a_long_upload_blocks_a_compaction(lake, size, hours, waits):
     upload(lake, payload(size), hours * HOUR)
     ended = lake.job("COMPACT")
     assert postponed(ended) if waits else ended["outcome"] == Outcome.DONE, ended
@@ -88,7 +88,7 @@ def test_only_an_update_of_about_its_size_is_its_retry(lake, size, waits):
     assert postponed(ended) if waits else ended["outcome"] == Outcome.DONE, ended
 
 
-def test_the_large_file_of_an_old_version_holds_nothing_back(lake):
+def test_the_large_file_of_an_old_version_blocks_nothing(lake):
     lake.open().insert(payload(LARGE, 7))
     lake.open().delete("id = 7")
     for file in lake.folder.glob("_transactions/*"):

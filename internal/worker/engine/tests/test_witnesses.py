@@ -43,7 +43,7 @@ def outdate(uri: str) -> None:
     append(uri)
 
 
-def test_a_version_that_holds_no_files_stays_in_place_of_a_commit(uri):
+def test_a_version_that_keeps_no_files_stays_in_place_of_a_commit(uri):
     lance.dataset(uri).delete("id < 5")
     lance.dataset(uri).delete("id < 7")
     append(uri)

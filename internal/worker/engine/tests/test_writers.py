@@ -99,14 +99,14 @@ def test_a_backfill_that_begins_during_the_compaction_ends_well(uri, monkeypatch
 
 @pytest.mark.long
 @pytest.mark.parametrize("end", ["silence", "a write"])
-def test_a_dead_backfill_holds_it_back_only_for_a_while(uri, monkeypatch, end):
+def test_a_dead_backfill_blocks_it_only_for_a_while(uri, monkeypatch, end):
     with backfill(uri, BETWEEN_FRAGMENTS) as process:
         process.kill()
     assert postponed(keep(uri, "COMPACT"))
     if end == "silence":
         later = time.time() + uncommitted.SILENCE
         monkeypatch.setattr(time, "time", lambda: later)
-        monkeypatch.setattr(holds.Lease, "skew", lambda *_: 0)
+        monkeypatch.setattr(holds.CommitLock, "skew", lambda *_: 0)
     else:
         append(uri)
     assert keep(uri, "COMPACT")["outcome"] == Outcome.DONE
@@ -151,7 +151,7 @@ BESIDE = {
 
 @pytest.mark.parametrize("beside", BESIDE)
 @pytest.mark.parametrize("kind", PREPARED)
-def test_an_uncommitted_file_holds_it_back_until_its_commit(uri, kind, beside):
+def test_an_uncommitted_file_blocks_it_until_its_commit(uri, kind, beside):
     read = lance.dataset(uri).version
     operation = PREPARED[kind](uri)
     time.sleep(0.02)  # a file's time is that of the last tick
@@ -167,7 +167,7 @@ def test_it_does_so_for_an_hour_at_most(uri, kind, monkeypatch):
     PREPARED[kind](uri)
     later = time.time() + uncommitted.SILENCE + 1
     monkeypatch.setattr(time, "time", lambda: later)
-    monkeypatch.setattr(holds.Lease, "skew", lambda *_: 0)
+    monkeypatch.setattr(holds.CommitLock, "skew", lambda *_: 0)
     assert keep(uri, "COMPACT")["outcome"] == Outcome.DONE
 
 
@@ -244,12 +244,12 @@ def test_a_young_deletion_file_counts_right_after_another_writers_delete(uri, mo
     deletion(uri)
     now = time.time()
     monkeypatch.setattr(time, "time", lambda: now)
-    monkeypatch.setattr(holds.Lease, "skew", lambda *_: 0)
+    monkeypatch.setattr(holds.CommitLock, "skew", lambda *_: 0)
     monkeypatch.setattr(writers, "PATIENCE", 0.5)
     assert postponed(keep(uri, "COMPACT"))
 
 
-def test_the_files_of_a_retried_write_hold_nothing_back(uri):
+def test_the_files_of_a_retried_write_block_nothing(uri):
     for turn in range(3):
         stale = lance.dataset(uri)
         append(uri)

@@ -29,16 +29,16 @@ from engine.safety.liveness import Liveness, unit
 
 SKEW = 60  # seconds by which the clock of a store may be ahead
 MOST_LEFTOVERS = 1000  # that a removal notes; while there are more, each such file counts
-NAMED = 3  # of a kind of holders, in one message
+NAMED = 3  # of a kind of remnants, in one message
 
 
-def holder(what: str, cure: str) -> Message:
-    """Name one that stays until a person acts."""
+def lasting(what: str, cure: str) -> Message:
+    """Name a remnant that stays until a person acts."""
     return Message(Reason.NOT_ERASED, what, cure)
 
 
 def passing(what: str, cure: str, *command: str) -> Message:
-    """Name one that goes by itself in time."""
+    """Name a remnant that expires by itself."""
     return note(Reason.NOT_ERASED, what, cure, lancemaster(*command) if command else ())
 
 
@@ -66,7 +66,7 @@ def version_has_values(live: Liveness, version: int, newest: set[str]) -> bool:
     return has_values(live.table, live.manifests[version], ledger.read(live.table, version), newest)
 
 
-class Holders:
+class Remnants:
     """Looks at the files that a cleanup has left."""
 
     def __init__(
@@ -136,42 +136,42 @@ class Holders:
         roots = liveness.roots(self.job.table)
         pinned = {ref.on_main for ref in roots}
         named = pinned.union(request.keep_versions, expired).intersection(old)
-        holding = {v for v in named if version_has_values(self.live, v, self.newest)}
-        if names := [ref.name for ref in roots if ref.kind == "tag" and ref.on_main in holding]:
-            yield holder(
+        with_values = {v for v in named if version_has_values(self.live, v, self.newest)}
+        if names := [ref.name for ref in roots if ref.kind == "tag" and ref.on_main in with_values]:
+            yield lasting(
                 f"{listed('the tag', names)} may keep removed values", "delete the tag, or move it to a new version"
             )
         if names := [name for name, (path, first) in self.bases() if self.inherits(removal, path, first)]:
-            yield holder(f"{listed('the branch', names)} may keep removed values", "delete it")
-        unpinned = holding - pinned
-        lent = holding.intersection(request.keep_versions)  # the master also keeps those of branches
+            yield lasting(f"{listed('the branch', names)} may keep removed values", "delete it")
+        unpinned = with_values - pinned
+        lent = with_values.intersection(request.keep_versions)  # the master also keeps those of branches
         names = [str(disk.local(uri) or uri) for uri in self.erasure.clones]
         if lent and (names or lent & unpinned):
             clones = listed("the clone or permutation", names) if names else "a clone or permutation"
-            yield holder(f"{clones} may keep removed values", "delete it, or copy its rows into a table of their own")
+            yield lasting(f"{clones} may keep removed values", "delete it, or copy its rows into a table of their own")
         recoveries = self.why.for_recovery
-        for why in dict.fromkeys(recoveries[version] for version in sorted(holding & recoveries.keys())):
+        for why in dict.fromkeys(recoveries[version] for version in sorted(with_values & recoveries.keys())):
             yield replace(why, code=Reason.NOT_ERASED).after("old versions stay, since the cleanup has ")
-        yield from self.of_protections(unpinned - lent - recoveries.keys(), holding)
+        yield from self.of_protections(unpinned - lent - recoveries.keys(), with_values)
         if any(version_has_values(self.live, v, self.newest) for v in old if v >= self.why.retained):
             cure = "they go when it has passed, or now with"
             what = "the retention keeps versions with removed values"
             yield passing(what, cure, "reclaim", TABLE, "--erase", "--ignore-rules")
 
-    def of_protections(self, unexplained: set[int], holding: set[int]) -> Iterator[Message]:
-        """Those that only a person can lift are named even behind another holder."""
+    def of_protections(self, unexplained: set[int], with_values: set[int]) -> Iterator[Message]:
+        """Those that only a person can lift are named even behind another remnant."""
         files, request = self.job.table.files, self.job.request
-        maybe_tagged = max(Past.of(files).lost_tags(files).values(), default=0) if holding else 0
-        tagged = {version for version in holding if version <= maybe_tagged}
+        maybe_tagged = max(Past.of(files).lost_tags(files).values(), default=0) if with_values else 0
+        tagged = {version for version in with_values if version <= maybe_tagged}
         if tagged:
             cure = f"create it again at the newest version, or remove the repair's record from {FOLDER}"
-            yield holder(keeps("a tag that a repair has set aside", min(tagged)), cure)
-        if self.why.for_columns in holding:
+            yield lasting(keeps("a tag that a repair has set aside", min(tagged)), cure)
+        if self.why.for_columns in with_values:
             who = "the protection of clients before Lance 15 after a change of columns"
             cure = "restart the writers, and remove the table's _lancemaster/columns-replaced"
             if min(self.versions) < self.why.for_columns:
                 cure += " once no older version is left, such as that of a tag"
-            yield holder(keeps(who, self.why.for_columns), cure)
+            yield lasting(keeps(who, self.why.for_columns), cure)
         found: dict[str, Message] = {}
         for version in sorted(unexplained - tagged - {self.why.for_columns}):
             if self.erasure.handles_from is not None and version >= self.erasure.handles_from:
@@ -219,7 +219,7 @@ class Holders:
                 if commit.stored.version > before.stored.version + 1 or commit.removes(before.stored):
                     times.append(commit.stored.committed)
             if times:
-                yield times[0], holder(f"the branch {name} may keep values that were removed in it", "delete it")
+                yield times[0], lasting(f"the branch {name} may keep values that were removed in it", "delete it")
 
     def in_managed_blobs(self, removal: Removal) -> Iterator[Message]:
         """Go by the oldest version after the removal, which keeps a shared file even if its other rows go later."""
@@ -232,7 +232,7 @@ class Holders:
         used = packs.bytes_in_use(self.live.ds.checkout_version(oldest))
         if names := [path for path, size in sizes.items() if used.get(managed.name_of(path), size) < size]:
             what = f"{listed('the file', names)} has managed blobs of removed rows beside those of others"
-            yield holder(what, "write the blobs again that have this blob_uri")
+            yield lasting(what, "write the blobs again that have this blob_uri")
 
     def in_other_bases(self) -> Iterator[Message]:
         for base, (_, paths) in self.other_bases.items():
@@ -240,7 +240,7 @@ class Holders:
             others = [path for path in others if not self.live.blobs.names(path)]
             if others := external.unreferenced(self.live.ds, base, others):
                 what = f"the base {base} has files that the newest version does not name: {some(others)}"
-                yield holder(what, "delete those that are this table's, since no cleanup reaches them")
+                yield lasting(what, "delete those that are this table's, since no cleanup reaches them")
 
     def in_files(self, removal: Removal) -> Iterator[Message]:
         """Name the files that have no reason to be clean. A new unknown one may be an old one that was renamed."""
@@ -253,14 +253,14 @@ class Holders:
         left[Kind.UNKNOWN] = external.unreferenced(self.live.ds, self.job.table.uri, left[Kind.UNKNOWN])
         if roots := {root for path in left[Kind.UNLISTED] for root in self.census.unlisted_with(path)}:
             what = f"{listed('the detached or staged version', list(roots))} may keep removed values"
-            yield holder(what, "delete that manifest once no program needs it, and erase again with --orphan-age 1s")
+            yield lasting(what, "delete that manifest once no program needs it, and erase again with --orphan-age 1s")
         if paths := left[Kind.RECOVERABLE]:
             what = f"{listed('the file', paths)} has rows that a repair has dropped"
-            yield holder(what, "read those that you need, and then delete it")
+            yield lasting(what, "read those that you need, and then delete it")
         if paths := left[Kind.UNREAD]:
             root, error = min(self.live.blobs.unreadable.items())
             what = f"{listed('the blob', paths)} may have removed values, and stays while {root} is unreadable: {error}"
-            yield holder(what, "repair the table, or give up that version")
+            yield lasting(what, "repair the table, or give up that version")
         if left[Kind.SET_ASIDE]:
             what = "the retention keeps what a repair has set aside"
             yield passing(
@@ -272,7 +272,7 @@ class Holders:
             yield passing(what, cure, "reclaim", TABLE, "--erase", "--orphan-age", "1s")
         if names := sorted(self.joined(left[Kind.UNSWEPT] + left[Kind.UNKNOWN]) | self.set_aside_tables()):
             what = f"no cleanup deletes {listed('the path', names)}, which may have removed values"
-            yield holder(what, "delete it once the program that wrote it does not need it")
+            yield lasting(what, "delete it once the program that wrote it does not need it")
 
     def joined(self, paths: list[str]) -> set[str]:
         """Put a folder in the place of its files, unless it has others too: the reader is told to delete it."""
@@ -290,7 +290,7 @@ class Holders:
             return
         answer = self.job.supervisor.noncurrent((removal.released_at or time.time()) + SKEW)
         if error := answer.get("error"):
-            yield holder(f"the bucket may keep versions of deleted files: {error}", "")
+            yield lasting(f"the bucket may keep versions of deleted files: {error}", "")
         elif answer.get("found"):
             cure = "delete the noncurrent versions below the table, or have a lifecycle rule expire them"
             yield passing("the bucket keeps versions of deleted files", cure)
