@@ -21,11 +21,7 @@ var installedFile = "pylance-" + readers.Pylance
 // InstallFolder returns the place of the private Python below a folder. Each pin has its own, so that an upgrade does not
 // replace the pylance of a worker that is running.
 func InstallFolder(parent string) string {
-	unversioned := filepath.Join(parent, "python") // up to release 0.5.0
-	if _, err := os.Stat(filepath.Join(unversioned, installedFile)); err == nil {
-		return unversioned
-	}
-	return unversioned + "-" + readers.Pylance
+	return filepath.Join(parent, "python-"+readers.Pylance)
 }
 
 // Installed returns the Python that Install has made in a folder, if it is there and passes a check.

@@ -17,7 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 )
 
-// amounts names the figure that the report's field amount repeats, for masters that read no figures.
+// amounts names the figure that the report's field amount repeats. The master's statistics read that field.
 var amounts = map[mutation.Kind]string{
 	mutation.Optimize: "rows_indexed", mutation.Compact: "fragments_rewritten", mutation.Cleanup: "bytes_freed",
 }
@@ -52,7 +52,7 @@ func (t *task) report(end event, proof shared.TLanceIndexTerminationProof) *repo
 	return r
 }
 
-// addFields adds those of the message, and the notices. Masters up to release 0.5.0 read only the message.
+// addFields adds those of the message, and the notices.
 func addFields(r *report.TLanceIndexJobReport, end event, options map[string]string) {
 	parts := end.Parts
 	parts.Detail = cmp.Or(parts.Detail, end.Message) // that of a success may be all there is
@@ -72,7 +72,6 @@ func measurementsJSON(measurements []job.Measurement, options map[string]string)
 		m := &measurements[i]
 		m.Wrong = clean(m.Wrong, options)
 		m.Remarks = m.Remarks.Bounded(job.MaxWarnings, cleaner(options))
-		*m = m.WithLines().ScaleAsWarning()
 	}
 	text, _ := json.Marshal(measurements) //nolint:errchkjson // its numbers were read from JSON
 	return string(text)
@@ -96,7 +95,7 @@ func integrityJSON(reported []byte, options map[string]string) *string {
 	if r == nil {
 		return nil
 	}
-	text, err := json.Marshal(r.WithLines())
+	text, err := json.Marshal(r)
 	if err != nil || len(text) > maxIntegrity {
 		return nil
 	}

@@ -57,7 +57,7 @@ func TestAJobThatDiesReportsWhatItHadCommitted(t *testing.T) {
 	}
 }
 
-func TestAReportHasTheEnginesFieldsAndLinesButNoSecret(t *testing.T) {
+func TestAReportHasTheEnginesFieldsButNoSecret(t *testing.T) {
 	const message = `{"code": "DISK_FULL", "detail": "no room at swordfish", "action": "run", "command": ["rm", "swordfish"], "severity": "note"}`
 	var end event
 	line := `{"outcome": "refused", "parts": M, "notices": [M], "measurements": [{"notices": [M]}], "integrity": {"notices": [M]}}`
@@ -73,8 +73,8 @@ func TestAReportHasTheEnginesFieldsAndLinesButNoSecret(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		r.GetNoticesJSON():      `"command":["rm","***"]`,
-		r.GetMeasurementsJSON(): `"warnings":["no room at ***; run: rm '***'"]`,
-		r.GetIntegrityJSON():    `"notes":["no room at ***; run: rm '***'"]`,
+		r.GetMeasurementsJSON(): `"command":["rm","***"]`,
+		r.GetIntegrityJSON():    `"command":["rm","***"]`,
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%s lacks %s", text, want)
@@ -89,14 +89,6 @@ func TestAFullDiskThatKeepsAProcessFromStartingHasItsCode(t *testing.T) {
 
 	if end.Reason != reason.DiskFull {
 		t.Errorf("got %+v", end)
-	}
-}
-
-// A master of an earlier release would rebuild an index that it is told is wrong.
-func TestAWrongScaleIsReportedAsAWarning(t *testing.T) {
-	got := measurementsJSON([]job.Measurement{{Index: "a", Wrong: "twice", DistanceScale: 2, Warnings: []string{"slow"}}}, nil)
-	if strings.Contains(got, `"wrong"`) || !strings.Contains(got, `"warnings":["twice","slow"]`) {
-		t.Errorf("reported %s", got)
 	}
 }
 

@@ -79,7 +79,7 @@ class Message:
     subject: str = ""  # an index
 
     def __str__(self) -> str:
-        """Return the whole line, which is all that masters up to release 0.5.0 read."""
+        """Return the whole line, as the message of a result has it."""
         step = ": ".join(filter(None, [self.action, shlex.join(self.command)]))
         return f"{self.detail}; {step}" if step else self.detail
 

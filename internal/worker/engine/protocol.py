@@ -133,7 +133,7 @@ def done_result(done: list[str], notices: list[Message]) -> Result:
 
 def line_of(notice: Message) -> str:
     if notice.subject and notice.code != Reason.INDEX_UNSAFE:
-        return f"skipped {notice.subject}: {notice}"  # masters below feature level 4 parse these words
+        return f"skipped {notice.subject}: {notice}"
     return f"warning: {notice}" if notice.severity == Severity.WARNING else str(notice)
 
 
