@@ -41,9 +41,11 @@ help-all:
 
 ##@ Check a change
 
+PYTHON_TESTS ?= test-python
+
 .PHONY: test
 test: pytest ## Run the short unit tests, Go and Python
-	@$(MAKE) --no-print-directory --keep-going --jobs=2 test-go test-python
+	@$(MAKE) --no-print-directory --keep-going --jobs=2 test-go $(PYTHON_TESTS)
 
 # The tests wait for elections and the disk much more than they work, so more run at once than there are processors.
 # Property tests draw the same cases each time here, and new ones in the search. `make lint` runs vet.
@@ -54,6 +56,10 @@ test-go: pylance ## Run only those of Go
 .PHONY: test-python
 test-python: pytest ## Run only those of the engine
 	$(ENGINE_TESTS) --short
+
+.PHONY: test-python-newest
+test-python-newest: $(NEWEST)/done ## Run those of the engine on Python 3.15 (conda-forge, if that is missing)
+	@$(MAKE) --no-print-directory test-python LANCEMASTER_PYTHON='$(NEWEST)/bin/python3'
 
 .PHONY: lint
 lint: lint-go lint-generated lint-python lint-shell lint-js lint-workflows ## Run all linters (npm, shellcheck, thrift-compiler)
@@ -88,7 +94,7 @@ ci: ## Run the gate: lint, test and smoke; STEPS=regexp (root on Debian 12)
 
 # All that the gate downloads and builds, so that it can do so at once.
 .PHONY: gate-tools
-gate-tools: build python-linters $(BIN)/tools/golangci-lint $(BIN)/tools/actionlint $(BIN)/jslint/done $(HISTORY_CLIENTS:=/done)
+gate-tools: build python-linters $(NEWEST)/done $(BIN)/tools/golangci-lint $(BIN)/tools/actionlint $(BIN)/jslint/done $(HISTORY_CLIENTS:=/done)
 
 .PHONY: nightly
 nightly: ## Search for new faults, with new seeds and at full size; STEPS=regexp (root on Debian 12)
