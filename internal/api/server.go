@@ -235,8 +235,8 @@ func document() huma.Config {
 // The library's own errors get the same form as all others.
 func init() {
 	huma.NewError = func(status int, message string, errs ...error) huma.StatusError {
-		if bad, ok := errors.AsType[*lenient.ValueError](errors.Join(errs...)); ok {
-			return misspelled(bad)
+		if bad, ok := errors.AsType[*lenient.Error](errors.Join(errs...)); ok {
+			return misspelled(fmt.Errorf("body%.200s: %w", bad.Path, bad.Err))
 		}
 		p := problem(refuse.CodeInvalid, message, "correct the request and send it again")
 		p.Status, p.Title = status, http.StatusText(status)

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -94,8 +95,8 @@ type lenientBody struct {
 func (b *lenientBody) Read(p []byte) (int, error) {
 	if b.rewritten == nil {
 		body, err := io.ReadAll(io.LimitReader(b.ReadCloser, MaxBody+1)) // by the last byte the library knows that it is too long
-		if err == nil && len(body) <= MaxBody && validText(body) {
-			body, err = lenient.Request(body, b.of)
+		if err == nil && len(body) <= MaxBody && json.Valid(body) {
+			body, err = lenient.Rewrite(body, b.of)
 		}
 		if err != nil {
 			return 0, err
@@ -104,9 +105,6 @@ func (b *lenientBody) Read(p []byte) (int, error) {
 	}
 	return b.rewritten.Read(p)
 }
-
-// validText reports whether rewriting a body would keep its texts as they are.
-func validText(body []byte) bool { return unmarshal(body, new(any)) == nil }
 
 // respell brings the words in the body of an input into the spellings of the journal.
 func respell[I any](in *I) error {
@@ -131,24 +129,25 @@ func (b *PlanBody) Respell() error { return RespellRules(b.Rules) }
 // Respell respells each rule.
 func (b *EditRulesBody) Respell() error {
 	for i := range b.Rules {
-		if err := respellRule(&b.Rules[i].Rule); err != nil {
+		if err := RespellRule(&b.Rules[i].Rule); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// RespellRules brings rules into spellings that masters of every release read.
+// RespellRules brings rules into the spellings of the journal.
 func RespellRules(rules []rule.Rule) error {
 	for i := range rules {
-		if err := respellRule(&rules[i]); err != nil {
+		if err := RespellRule(&rules[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func respellRule(r *rule.Rule) error {
+// RespellRule is [rule.Rule.Respell] with an error that names the rule.
+func RespellRule(r *rule.Rule) error {
 	if err := r.Respell(); err != nil {
 		return fmt.Errorf("the rule for %.80q: %w", r.Tables, err)
 	}

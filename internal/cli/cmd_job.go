@@ -108,7 +108,7 @@ func (a *cli) jobQuery(ctx context.Context, cmd *cobra.Command, c *client.Client
 
 // instant reads an RFC 3339 time, or how long ago it was.
 func (a *cli) instant(flag, s string) (string, error) {
-	d, err := value.Duration(strings.TrimSuffix(s, " ago"))
+	d, err := value.Duration(s)
 	if errors.As(err, new(*value.AmbiguousError)) {
 		return "", exit.Usagef("%s: %v", flag, err)
 	}

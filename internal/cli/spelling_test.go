@@ -7,16 +7,13 @@ import (
 	"net/http"
 	"net/url"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"unicode/utf16"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
-	"github.com/lancemaster/lancemaster/internal/api/rulefile"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/config"
 )
@@ -195,8 +192,8 @@ func TestEverySpellingThroughEveryDoor(t *testing.T) {
 		{hours, "22:00 - 6:00|10pm-6am|22:00-06:00 UTC", `"hours":"22:00-06:00"`},
 		{rule("", "set", true)[1:], "custom_stop_words=the, a|custom_stop_words=the,a", `"custom_stop_words=the,a"`},
 		{hours, "22:00-24:00", `"hours":"22:00-00:00"`},
-		{hours, "22:00-06:00 Europe/Berlin|22 - 6 europe/berlin", `"hours":"22:00-06:00Europe/Berlin"`},
-		{hours, "22:00-06:00 CST", "America/ChicagoorAsia/Shanghai"},
+		{hours, "22:00-06:00 Europe/Berlin|10pm - 6am europe/berlin", `"hours":"22:00-06:00Europe/Berlin"`},
+		{hours, "22:00-06:00 CET", `Europe/Berlin,anoffsetlike\+01:00`},
 		{rule("--never=", "never", false), "compact, cleanup|Compact CLEANUP", `"never":\["COMPACT","CLEANUP"\]`},
 	} {
 		for v := range strings.SplitSeq(c.spellings, "|") {
@@ -209,87 +206,39 @@ func TestEverySpellingThroughEveryDoor(t *testing.T) {
 	}
 }
 
+// A body is read in one way, whether or not it also has a value that is not canonical.
+func TestSpellingsOfARequest(t *testing.T) {
+	s := withTables(t, "docs")
+	for fields, want := range map[string]string{
+		`"keep-versions": "14d"`:                        `"keep_versions":"336h"`,
+		`"keepVersions": "14d", "never": "check"`:       `"keep_versions":"336h","never":["CHECK"]`,
+		`"indexes": {"column": "vec", "max_size": 500}`: `"max_size":500`,
+		`"keep_versions": "1d", "keepVersions": "2d"`:   "keep_versions is given twice",
+		`"keep_version": "14d"`:                         "body.rules.keep_version: unknown field; did you mean keep_versions?",
+		`"lag": 0`:                                      "body.rules.lag: it cannot be 0",
+		`"indexes": ""`:                                 "write COLUMN or COLUMN:TYPE",
+		`"hours": 5`:                                    "body.rules.hours: write a string",
+		"\"indexes\": [{\"column\": \"caf\xe9\"}]":      "not valid UTF-8",
+	} {
+		got := s.http(t, http.MethodPatch, "/rules", `{"rules": {"tables": "local/docs", `+fields+"}}")
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: want %s in %s", fields, want, got)
+		}
+	}
+}
+
 // A release reads what is journaled for a new spelling. What it cannot read waits for the upgrade.
 func TestSpellingsDuringAnUpgrade(t *testing.T) {
 	s := &session{master: apitest.NewAt(t, 1), dir: t.TempDir()}
 	s.addr = s.master.Serve(t)
 	s.must(t, "catalog create local DIR")
-	s.http(t, http.MethodPatch, "/rules", `{"rules": [{"tables": "local/x", "hours": "22 - 24 UTC", "indexes": [{"column": "v", "type": "IvfPq", "set": {"numPartitions": "1k"}}]}]}`)
+	s.http(t, http.MethodPatch, "/rules", `{"rules": [{"tables": "local/x", "hours": "10pm - 12am UTC", "indexes": [{"column": "v", "type": "IvfPq", "set": {"numPartitions": "1k"}}]}]}`)
 	if got, want := s.says(t, "rule", "list"), "IVF_PQ num_partitions=1000, from 22:00-00:00 UTC"; !strings.Contains(got, want) {
 		t.Errorf("want %q in %s", want, got)
 	}
 	for _, flag := range []string{"--rows=5%", "--hours=22:00-06:00 +02:00"} {
 		if got := s.says(t, "keep", "local/x", flag); !strings.Contains(got, "needs feature level 2") {
 			t.Errorf("%s: %s", flag, got)
-		}
-	}
-}
-
-func utf16File(text string) string {
-	var b []byte
-	for _, u := range utf16.Encode([]rune(text)) {
-		b = append(b, byte(u), byte(u>>8))
-	}
-	return string(b)
-}
-
-func TestFormsOfARulesFile(t *testing.T) {
-	const plain = "rules:\n  - tables: local/docs\n    rows: 100000\n    indexes:\n      - {column: v, type: IVF_PQ, set: [m=8, metric=cosine]}\n      - {column: t}\n"
-	want, err := rulefile.Read([]byte(plain))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, file := range []string{
-		"\ufeff" + strings.ReplaceAll(plain, "\n", "\r\n"), utf16File("\ufeff" + plain), utf16File(plain),
-		"rules: {Tables: local/docs, rows: 100,000, indexes: [{column: v, type: IvfPq, set: {metric: cosine, m: 8}}, t]}",
-		"rules:\n- <<: {rows: 100k, tables: other}\n  tables: local/docs\n  indexes:\n  - {column: v, type: ivf-pq, set: 'm=8, metric=cosine'}\n  - t\n---\n",
-		"{\n\t\"rules\": [{\"tables\": \"local\\/docs\", \"rows\": 1e5, \"indexes\": [{\"column\": \"v\", \"type\": \"IVF_PQ\", \"set\": [{\"m\": 8}, \"metric=cosine\"]}, \"t\"]}]}",
-	} {
-		if got, err := rulefile.Read([]byte(file)); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%q gives %+v, %v", file, got, err)
-		}
-	}
-	for _, words := range []string{"[2024, no:btree]", "2024, no:BTree", "[2024, no: btree]"} {
-		got, err := rulefile.Read([]byte("rules:\n- tables: a/b\n  indexes: " + words))
-		if err != nil || len(got[0].Indexes) != 2 || got[0].Indexes[0].Word() != "2024" || got[0].Indexes[1].Word() != "no:btree" {
-			t.Errorf("%s gives %+v, %v", words, got, err)
-		}
-	}
-}
-
-// A slip is named with its line, in rules and in the configuration, whatever the encoding.
-func TestSlipsInYAML(t *testing.T) {
-	s := newSession(t)
-	for slip, want := range map[string]string{
-		"\t\tKEY: 5m": "a tab", "\u00a0\u00a0KEY: 5m": "no-break space", "  KEY:\u00a05m": "no-break space", "  KEY\u200b: 5m": "invisible character",
-		"  KEY: “5m”": "typographic quotes", "  KEY: **": "in quotes", "  KEY: */docs": "in quotes", "  KEY: *docs": "in quotes",
-		"  KEY:5m": "space is missing", "  KEY：5m": "full-width", "    KEY: 5m": "indented too far", " KEY: 5m": "indented otherwise",
-		`  KEY: "5m`: "quote is not closed", "  KEY: 1M": "ambiguous",
-	} {
-		for _, last := range []string{"", "  LAST: 1h\n"} {
-			text := "# first\nTOP\n  FIRST: 1h\n\n" + slip + "\n" + last
-			for _, encode := range []func(string) string{strings.Clone, strings.NewReplacer("\n", "\r\n").Replace, utf16File} {
-				rules := strings.NewReplacer("# first\nTOP", "rules:\n- tables: a/b", "FIRST", "keep_versions", "KEY", "lag", "LAST: 1h", "rows: 1")
-				if got := s.plan(t, encode(rules.Replace(text))); !strings.Contains(got, "line 5: ") || !strings.Contains(got, want) {
-					t.Errorf("rules with %q: want line 5 and %q in: %s", text, want, got)
-				}
-				keys := strings.NewReplacer("TOP", "raft:", "FIRST", "election_timeout", "KEY", "snapshot_interval", "LAST", "disk_stall_limit")
-				s.happen(t, "file config "+encode(keys.Replace(text)))
-				if _, err := config.Load(filepath.Join(s.dir, "config"), nil, nil); err == nil || !strings.Contains(err.Error(), "line 5") || !strings.Contains(err.Error(), want) {
-					t.Errorf("configuration with %q: want line 5 and %q in: %v", text, want, err)
-				}
-			}
-		}
-	}
-	for file, want := range map[string]string{
-		"rules:\n- tables: a/b\n  lag: 1h\n- tables: a/c\n  lag: 30\n": "line 5: lag:",
-		"rules:\n- tables:a/b\n":                                        "line 2: a space is missing",
-		"rules:\n- tables: a/caf\xe9\n":                                 "line 2: the text is not UTF-8",
-		"{\"rules\": [\n{\"tables\": \"a/b\"}\n{\"tables\": \"a/c\"}]}": "line 3: it is not valid JSON",
-		"rules:\n- &a {<<: *a}\n":                                       "aliases stand for too much",
-	} {
-		if got := s.plan(t, file); !strings.Contains(got, want) {
-			t.Errorf("%q: want %q in: %s", file, want, got)
 		}
 	}
 }

@@ -79,6 +79,28 @@ func TestManyFaultsAreCutShort(t *testing.T) {
 	}
 }
 
+func TestAFileAsWindowsSavesIt(t *testing.T) {
+	const text = "# a comment\r\nraft:\r\n  trailing_logs: 10,000\r\n"
+	utf16 := strings.Join(strings.Split(text, ""), "\x00") + "\x00"
+	for _, saved := range []string{text, "\ufeff" + text, "\xff\xfe" + utf16, "{\r\n\t\"raft\": {\r\n\t\t\"trailing_logs\": 10000\r\n\t}\r\n}"} {
+		c, err := config.Load(file(t, saved), nil, nil)
+		if err != nil || c.TrailingLogs != 10_000 {
+			t.Errorf("%q gives %d, %v", saved, c.TrailingLogs, err)
+		}
+	}
+	for saved, want := range map[string]string{
+		utf16:                            "save it as UTF-8",
+		"raft: {trailing_logs: 10,000}":  "without commas",
+		"backend: {token: *canary}":      "in quotes",
+		"backend: {token: !!int canary}": "backend.token",
+	} {
+		_, err := config.Load(file(t, saved), nil, nil)
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "canary") {
+			t.Errorf("%q: want %q in: %v", saved, want, err)
+		}
+	}
+}
+
 func TestFilesThatSayNothing(t *testing.T) {
 	for _, yaml := range []string{"", "\n", "# nothing\n", "---\n", "~\n", "{}\n", "\ufeff"} {
 		c, err := config.Load(file(t, yaml), nil, nil)

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -9,7 +8,7 @@ import (
 	"sort"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/lancemaster/lancemaster/internal/api/smallfile"
 	"github.com/lancemaster/lancemaster/internal/api/yamlfile"
@@ -69,7 +68,6 @@ type loader struct {
 	bad    map[string]bool
 	seen   map[string]int // in the file, at which line
 	faults []error
-	text   *yamlfile.File
 }
 
 func newLoader() *loader {
@@ -213,10 +211,11 @@ func (l *loader) file(path string) error {
 	if err != nil {
 		return fmt.Errorf("cannot read the configuration file: %w", err)
 	}
-	if l.text, err = yamlfile.Read(raw); err != nil {
+	documents, err := yamlfile.Read(raw)
+	if err != nil {
 		return fmt.Errorf("the configuration file %s is not YAML: %w", path, err)
 	}
-	for i, document := range l.text.Documents {
+	for i, document := range documents {
 		switch top := document.Content[0]; {
 		case top.ShortTag() == "!!null": // comments only, or a separator at the end
 		case i > 0:
@@ -231,7 +230,7 @@ func (l *loader) file(path string) error {
 // mapping takes the keys of a YAML mapping as dotted names.
 func (l *loader) mapping(path, prefix string, n *yaml.Node) {
 	if n.Kind != yaml.MappingNode {
-		l.fault(fmt.Errorf("%s:%d: %s", path, n.Line, cmp.Or(l.text.Cause(n.Line), "expected keys and values")))
+		l.fault(fmt.Errorf("%s:%d: expected keys and values, as key: value", path, n.Line))
 		return
 	}
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -254,8 +253,6 @@ func (l *loader) mapping(path, prefix string, n *yaml.Node) {
 func (l *loader) value(path, name string, k, v *yaml.Node) {
 	as := fmt.Sprintf("%s:%d: key %.80q", path, k.Line, name)
 	switch {
-	case v.Kind == yaml.ScalarNode && l.known[name].set == nil && l.text.Cause(v.Line) != "":
-		l.fault(fmt.Errorf("%s:%d: %s", path, v.Line, l.text.Cause(v.Line)))
 	case v.Kind == yaml.ScalarNode:
 		value := v.Value
 		if v.ShortTag() == "!!null" {

@@ -1,7 +1,6 @@
 package value
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -10,86 +9,69 @@ import (
 )
 
 const (
-	hoursKind = "a span of the day like 22:00-06:00 or 22:00-06:00 Europe/Berlin"
-	clockText = `(\d{1,2})(?:[:.h]?([0-5]\d)(?::00)?|h)? ?([ap]\.?m\b\.?)?`
+	hoursKind    = "a span of the day like 22:00-06:00 or 22:00-06:00 Europe/Berlin"
+	clockText    = `([\d:]+(?: ?[ap]m\b)?)`
+	minutesOfDay = 24 * 60
 )
 
 var (
-	hoursText = regexp.MustCompile(`(?i)^(?:from |between )?` + clockText + ` ?(z|utc)? ?(?:-+|~|\.\.|to|until|and) ?` + clockText + `,? ?\(?([-+\pL].*?)?\)?$`)
-	noon      = strings.NewReplacer("noon", "12:00", "midnight", "00:00")
+	hoursText = regexp.MustCompile(`(?i)^` + clockText + ` ?- ?` + clockText + ` ?(.*)$`)
+	bareHours = regexp.MustCompile(`^(1[0-2]|[1-9]) ?- ?(1[01]|[1-9])$`)
 )
 
-// Hours reads a span of the day, such as 22:00 - 6:00, 22:00-24:00 or 10pm-6am Europe/Berlin. It returns the canonical
-// spelling: HH:MM-HH:MM, and then the zone, unless that is UTC. The whole day is "".
+// Hours reads a span of the day, such as 22:00-06:00 or 10pm-6am Europe/Berlin. It returns the canonical spelling:
+// HH:MM-HH:MM, and then the zone, unless that is UTC. The whole day is "".
 func Hours(s string) (string, error) {
 	text := Clean(s)
-	if _, always := Word(text, "", "always"); always {
+	if text == "" || strings.EqualFold(text, "always") {
 		return "", nil
 	}
-	parts := hoursText.FindStringSubmatch(noon.Replace(text))
+	if bare := bareHours.FindStringSubmatch(text); bare != nil {
+		from, _ := strconv.Atoi(bare[1]) // both are digits
+		to, _ := strconv.Atoi(bare[2])
+		return "", &AmbiguousError{s, span(60*from, 60*to, ""), span(60*from, 60*(to+12), "")}
+	}
+	parts := hoursText.FindStringSubmatch(text)
 	if parts == nil {
 		return "", isNot(s, hoursKind)
 	}
-	a, b := clock{parts[1], parts[2], parts[3]}, clock{parts[5], parts[6], parts[7]}
-	from, fromOK := a.minutes()
-	to, toOK := b.minutes()
-	zone, err := zoneName(parts[8])
+	// Both ends count the same way, since 1:00-5pm has two readings.
+	layouts := []string{"15:04"}
+	if strings.ContainsAny(parts[1], "mM") {
+		layouts = []string{"3pm", "3:04pm"}
+	}
+	from, fromOK := minutes(parts[1], layouts)
+	to, toOK := minutes(parts[2], layouts)
+	if !fromOK || !toOK {
+		return "", isNot(s, hoursKind)
+	}
+	zone, err := zoneName(parts[3])
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("%.60q: %w", s, err)
-	case !fromOK || !toOK || parts[4] != "" && zone != "":
-		return "", isNot(s, hoursKind)
 	case to-from == minutesOfDay:
 		return "", nil
 	case from%minutesOfDay == to%minutesOfDay:
 		return "", fmt.Errorf("%.60q begins when it ends: write 00:00-24:00 for the whole day", s)
 	}
-	if otherFrom, otherTo, ok := otherReading(a, b, from, to); ok {
-		return "", &AmbiguousError{s, span(from, to, zone), span(otherFrom, otherTo, zone)}
-	}
 	return span(from, to, zone), nil
 }
 
-const (
-	minutesOfDay = 24 * 60
-	halfDay      = minutesOfDay / 2
-)
+// minutes reads a time of the day as the minutes since midnight.
+func minutes(clock string, layouts []string) (int, bool) {
+	if clock == "24:00" {
+		return minutesOfDay, true
+	}
+	for _, layout := range layouts {
+		if t, err := time.Parse(layout, fold(clock)); err == nil {
+			return 60*t.Hour() + t.Minute(), true
+		}
+	}
+	return 0, false
+}
 
 func span(from, to int, zone string) string {
 	return strings.TrimSpace(fmt.Sprintf("%02d:%02d-%02d:%02d %s", from/60%24, from%60, to/60%24, to%60, zone))
-}
-
-// clock is a time of the day as it was written.
-type clock struct{ hour, minute, half string }
-
-func (c clock) minutes() (int, bool) {
-	hour, _ := strconv.Atoi(c.hour) // both are digits
-	minute, _ := strconv.Atoi(cmp.Or(c.minute, "0"))
-	if c.half == "" {
-		return 60*hour + minute, 60*hour+minute <= minutesOfDay
-	}
-	valid := 1 <= hour && hour <= 12
-	if hour %= 12; strings.EqualFold(c.half[:1], "p") {
-		hour += 12
-	}
-	return 60*hour + minute, valid
-}
-
-// eitherHalf reports whether the time could be meant as pm without saying so.
-func (c clock) eitherHalf() bool {
-	hour, _ := strconv.Atoi(c.hour)
-	return c.half == "" && c.hour[0] != '0' && hour <= 12
-}
-
-// otherReading is what 9-5 or 1-5pm mean to people who count twelve hours.
-func otherReading(a, b clock, from, to int) (int, int, bool) {
-	switch {
-	case a.eitherHalf() && b.half != "":
-		return from + halfDay, to, true
-	case b.eitherHalf() && a.half != "", a.eitherHalf() && b.eitherHalf() && a.minute+b.minute == "" && from > to:
-		return from, to + halfDay, true
-	}
-	return 0, 0, false
 }
 
 // Window is a span of each day, by the clocks of a time zone.

@@ -7,12 +7,12 @@ import (
 
 // Instant reads a time with its offset from UTC: RFC 3339, also with spaces, without seconds, or with +0200.
 func Instant(s string) (time.Time, error) {
-	text := strings.Replace(strings.ToUpper(Clean(s)), "UTC", "Z", 1)
+	text := strings.ToUpper(Clean(s))
 	if date, rest, spaced := strings.Cut(text, " "); spaced && !strings.Contains(date, "T") {
 		text = date + "T" + rest
 	}
 	for _, clock := range []string{"15:04:05", "15:04"} {
-		for _, zone := range []string{"Z07:00", "Z0700", "Z07"} {
+		for _, zone := range []string{"Z07:00", "Z0700"} {
 			if t, err := time.Parse(time.DateOnly+"T"+clock+zone, strings.ReplaceAll(text, " ", "")); err == nil {
 				return t, nil
 			}

@@ -11,37 +11,27 @@ import (
 
 var (
 	// quantityText is a number and the unit after it.
-	quantityText = regexp.MustCompile(`^([-+]?[.,]?\d(?:[\d.,_'’ ]*\d)?\.?(?:[eE][-+]?\d{1,3})?) ?([^\d.,]*)$`)
-	plainNumber  = regexp.MustCompile(`^[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?$`)
-	// grouped has separators between thousands, or between lakhs, as in India.
-	grouped = regexp.MustCompile(`^[-+]?[1-9]\d{0,2}((,\d{3})+(\.\d+)?|(,\d{2})+,\d{3}|([ '’]\d{3})+(\.\d+)?|(\.\d{3}){2,})$`)
+	quantityText = regexp.MustCompile(`^([-+]?[\d.,_ ]*\d(?:[eE][-+]?\d{1,3})?) ?([a-zA-Z%]*)$`)
+	// grouped has commas or spaces between thousands.
+	grouped = regexp.MustCompile(`^[-+]?[1-9]\d{0,2}([, ]\d{3})+(\.\d+)?$`)
 	// oneGroup has a mark that separates thousands in some countries, and decimals in others.
 	oneGroup = regexp.MustCompile(`^[-+]?[1-9]\d{0,2}[.,]\d{3}$`)
-	oneComma = regexp.MustCompile(`^[-+]?\d+,\d+$`)
-	octal    = regexp.MustCompile(`^[-+]?0[0-7_]+$`)
-	prefixed = regexp.MustCompile(`^[-+]?0[xXoObB]`)
+	oneComma = regexp.MustCompile(`^[-+]?[1-9]\d*,\d+$`)
 
-	groupMarks  = strings.NewReplacer(",", "", " ", "", "'", "", "’", "")
+	groupMarks  = strings.NewReplacer(",", "", " ", "")
 	errNoNumber = errors.New("no number")
 )
 
 // number reads a decimal number that stands before a unit, exactly. whole says that no fraction makes sense.
 func number(given, digits, unit string, whole bool) (*big.Rat, error) {
 	digits = strings.ReplaceAll(digits, "_", "")
-	switch {
-	case strings.HasPrefix(digits, "0,"): // no number begins with zero thousands
-		digits = strings.Replace(digits, ",", ".", 1)
-	case twoReadings(digits, whole):
+	if twoReadings(digits, whole) {
 		integer, decimals, _ := strings.Cut(strings.Replace(digits, ",", ".", 1), ".")
 		fraction := strings.TrimSuffix(integer+"."+strings.TrimRight(decimals, "0"), ".")
 		return nil, &AmbiguousError{given, integer + decimals + unit, fraction + unit}
-	case grouped.MatchString(digits) && strings.Count(digits, ".") > 1:
-		digits = strings.ReplaceAll(digits, ".", "")
-	case grouped.MatchString(digits):
-		digits = groupMarks.Replace(digits)
 	}
-	if !plainNumber.MatchString(digits) {
-		return nil, errNoNumber
+	if grouped.MatchString(digits) {
+		digits = groupMarks.Replace(digits)
 	}
 	n, ok := new(big.Rat).SetString(digits)
 	if !ok {
@@ -93,21 +83,24 @@ func rounded(n *big.Rat) (int64, bool) {
 	return i, err == nil
 }
 
-var multiples = map[string]int64{"": 1, "k": 1e3, "thousand": 1e3, "m": 1e6, "mio": 1e6, "million": 1e6, "bn": 1e9, "billion": 1e9}
+var multiples = map[string]int64{"": 1, "k": 1e3, "m": 1e6}
 
-// Count reads a whole number: 100000, 100,000, 100 000, 100k, 1.5M or 1e5. The caller checks its range.
+// Count reads a whole number: 100000, 100,000, 100_000, 100k, 1.5M or 1e5. The caller checks its range.
 func Count(s string) (int64, error) {
-	const kind = "a whole number like 100000, 100,000 or 100k"
-	text := Clean(s)
-	if n, err := strconv.ParseInt(text, 0, 64); err == nil {
-		decimal, _ := strconv.ParseInt(strings.ReplaceAll(text, "_", ""), 10, 64)
-		if prefixed.MatchString(text) || n == decimal {
-			return n, nil
-		}
-		if octal.MatchString(text) {
-			return 0, &AmbiguousError{s, strconv.FormatInt(decimal, 10), fmt.Sprintf("%d, if the 0 in front means octal", n)}
-		}
+	n, err := Decimal(s)
+	if err != nil {
+		return 0, err
 	}
+	octal, err := strconv.ParseInt(Clean(s), 0, 64)
+	if err == nil && octal != n {
+		return 0, &AmbiguousError{s, strconv.FormatInt(n, 10), fmt.Sprintf("%d, if the 0 in front means octal", octal)}
+	}
+	return n, nil
+}
+
+// Decimal is Count for places where a zero in front has never meant octal.
+func Decimal(s string) (int64, error) {
+	const kind = "a whole number like 100000, 100,000 or 100k"
 	exact, err := quantity(s, multiples, true)
 	if err != nil {
 		return 0, explain(err, s, kind)
@@ -120,14 +113,6 @@ func Count(s string) (int64, error) {
 		return 0, fmt.Errorf("%.40q is too large", s)
 	}
 	return n, nil
-}
-
-// Decimal is Count for places where a zero in front has never meant octal.
-func Decimal(s string) (int64, error) {
-	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
-		return n, nil
-	}
-	return Count(s)
 }
 
 // Number reads a number that may have a fraction.
@@ -143,31 +128,23 @@ func Number(s string) (float64, error) {
 	return n, nil
 }
 
-var percentText = regexp.MustCompile(`(?i)^(.*?) ?(%|percent|per cent|pct)$`)
-
 // Share reads a part of a whole, from 0 to 1: 0.95 or 95%.
 func Share(s string) (float64, error) {
 	const kind = "a share like 0.95 or 95%"
-	digits, unit := Clean(s), ""
-	if parts := percentText.FindStringSubmatch(digits); parts != nil {
-		digits, unit = parts[1], "%"
-	}
-	if !quantityText.MatchString(digits) {
+	parts := quantityText.FindStringSubmatch(Clean(s))
+	if parts == nil || parts[2] != "" && parts[2] != "%" {
 		return 0, isNot(s, kind)
 	}
-	if n, err := strconv.ParseFloat(digits, 64); err == nil && n == 1 { // 1.000 cannot be a thousand here
-		digits = "1"
-	}
-	exact, err := number(s, digits, unit, false)
-	if err != nil {
-		return 0, explain(err, s, kind)
+	exact, ok := new(big.Rat).SetString(parts[1]) // a share has no thousands
+	if !ok {
+		return 0, isNot(s, kind)
 	}
 	given, _ := exact.Float64()
 	hundredth, _ := exact.Quo(exact, big.NewRat(100, 1)).Float64()
 	switch {
 	case given < 0 || given > 100:
 		return 0, isNot(s, kind+": it is at least 0 and at most 100%")
-	case unit != "":
+	case parts[2] == "%":
 		return hundredth, nil
 	case given > 1:
 		return 0, fmt.Errorf("%.40q is more than the whole: write %v or %s", s, hundredth, FormatShare(hundredth))
@@ -182,8 +159,8 @@ func FormatShare(share float64) string {
 
 // Rows reads a number of rows, or their share of a table: 100k or 5%. At most one of the results is not 0.
 func Rows(s string) (count int64, share float64, err error) {
-	text := strings.TrimSuffix(Clean(s), " rows")
-	if percentText.MatchString(text) {
+	text := Clean(s)
+	if strings.HasSuffix(text, "%") {
 		if share, err = Share(text); err == nil && share == 0 {
 			err = fmt.Errorf("%.40q is no limit: write 1 for any new row, or leave it out for the default", s)
 		}

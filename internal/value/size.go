@@ -6,21 +6,19 @@ import (
 )
 
 var sizeUnits = []struct {
-	name, long string
-	bytes      int64
+	name  string
+	bytes int64
 }{
-	{"TiB", "tebibyte", 1 << 40}, {"TB", "terabyte", 1e12}, {"GiB", "gibibyte", 1 << 30}, {"GB", "gigabyte", 1e9},
-	{"MiB", "mebibyte", 1 << 20}, {"MB", "megabyte", 1e6}, {"KiB", "kibibyte", 1 << 10}, {"kB", "kilobyte", 1e3}, {"B", "byte", 1},
+	{"TiB", 1 << 40}, {"TB", 1e12}, {"GiB", 1 << 30}, {"GB", 1e9}, {"MiB", 1 << 20}, {"MB", 1e6}, {"KiB", 1 << 10}, {"kB", 1e3}, {"B", 1},
 }
 
 // sizeNames has each unit with and without its B. Without any, a number counts bytes.
 var sizeNames = func() map[string]int64 {
 	names := map[string]int64{}
 	for _, u := range sizeUnits {
-		short := strings.ToLower(u.name)
-		for _, name := range []string{short, strings.TrimSuffix(short, "b"), u.long, u.long + "s"} {
-			names[name] = u.bytes
-		}
+		name := strings.ToLower(u.name)
+		names[name] = u.bytes
+		names[strings.TrimSuffix(name, "b")] = u.bytes
 	}
 	return names
 }()

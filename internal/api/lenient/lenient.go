@@ -1,191 +1,196 @@
-// Package lenient turns a request or a file of rules, as people write it, into the JSON that its Go type reads. The type
-// says which kind of value each field has, and package value reads it.
+// Package lenient rewrites JSON, as people write it, into the canonical JSON of a Go type. The type says which kind of
+// value each field has, and package value parses it.
 package lenient
 
 import (
+	"bytes"
 	"encoding"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
-	"github.com/lancemaster/lancemaster/internal/api/yamlfile"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
 
-// ValueError says that a field has the right form, but a value that cannot be read.
-type ValueError struct {
-	Line  int
-	Field string
-	Err   error
+// Error says which part of a document cannot be read.
+type Error struct {
+	Path string // as .rules[0].lag, in the document's own spelling
+	Err  error
 }
 
-func (e *ValueError) Error() string { return e.Field + ": " + e.Err.Error() }
-
-// Request rewrites a JSON body for a type. A body that the type reads as it is, or that has a wrong form, is returned as it
-// is. The error is a *ValueError.
-func Request(body []byte, t reflect.Type) ([]byte, error) {
-	if json.Unmarshal(body, reflect.New(t).Interface()) == nil {
-		return body, nil
-	}
-	top, ok := yamlfile.FromJSON(body)
-	if !ok {
-		return body, nil
-	}
-	rewritten, err := (&reader{}).json(top, t)
-	if err != nil && !errors.As(err, new(*ValueError)) {
-		return body, nil
-	}
-	return rewritten, err
+func (e *Error) Error() string {
+	return strings.TrimPrefix(fmt.Sprintf("%.200s: %v", strings.TrimPrefix(e.Path, "."), e.Err), ": ")
 }
 
-// Decode reads a document of a file into what v points to. The error is a *yamlfile.Error.
-func Decode(top *yaml.Node, v any) error {
-	text, err := (&reader{file: true}).json(top, reflect.TypeOf(v))
-	if bad, ok := errors.AsType[*ValueError](err); ok {
-		return &yamlfile.Error{Line: bad.Line, Message: bad.Error()}
-	}
-	if err == nil {
-		if err = json.Unmarshal(text, v); err != nil {
-			return fault(top, "%v", err)
-		}
-	}
-	return err
-}
-
-// Bounds on what aliases may multiply a document to.
-const (
-	maxNodes = 1 << 20
-	maxDepth = 32
+var (
+	errNoObject = errors.New("write keys and values here")
+	errNoScalar = errors.New("write a single value here")
 )
 
-type reader struct {
-	file  bool // any scalar may stand for a text
-	nodes int
-}
-
-func fault(n *yaml.Node, format string, args ...any) error {
-	return &yamlfile.Error{Line: n.Line, Message: fmt.Sprintf(format, args...)}
-}
-
-func (r *reader) json(top *yaml.Node, t reflect.Type) ([]byte, error) {
-	tree, err := r.read(top, t, "the document")
+// Rewrite returns the canonical form of a JSON document. The error for valid JSON is an *Error.
+func Rewrite(document []byte, t reflect.Type) ([]byte, error) {
+	decoder := json.NewDecoder(bytes.NewReader(document))
+	decoder.UseNumber()
+	var given any
+	if err := decoder.Decode(&given); err != nil {
+		return nil, err
+	}
+	canonical, err := read(given, t, "")
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(tree)
+	return jsonv2.Marshal(canonical)
 }
 
-func resolve(n *yaml.Node) *yaml.Node {
-	if n.Kind == yaml.AliasNode {
-		return n.Alias
+// at gives an error its path, unless it has one.
+func at(path string, err error) error {
+	if err == nil || errors.As(err, new(*Error)) {
+		return err
 	}
-	return n
+	return &Error{path, err}
 }
 
-func null(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
-
-// read returns what JSON has for a node, in a field of some name and type.
-func (r *reader) read(n *yaml.Node, t reflect.Type, name string) (any, error) {
-	if r.nodes++; r.nodes > maxNodes {
-		return nil, fault(n, "its aliases stand for too much")
-	}
-	for n = resolve(n); t.Kind() == reflect.Pointer; {
-		t = t.Elem()
-	}
-	_, textual := reflect.New(t).Interface().(encoding.TextUnmarshaler)
+// read returns the canonical form of a decoded value.
+func read(given any, t reflect.Type, path string) (canonical any, err error) {
+	isText := reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 	switch {
-	case null(n):
-		return json.RawMessage("null"), nil
-	case textual:
-	case t.Kind() == reflect.Struct:
-		return r.fields(n, t, name)
-	case t.Kind() == reflect.Slice:
-		return r.list(n, t.Elem(), name)
+	case given == nil:
+	case t.Kind() == reflect.Pointer:
+		canonical, err = read(given, t.Elem(), path)
+	case t == reflect.TypeFor[rule.Index]():
+		canonical, err = index(given, path)
+	case t.Kind() == reflect.Struct && !isText:
+		canonical, err = object(given, t, path)
+	case t.Kind() == reflect.Slice && !isText:
+		canonical, err = list(given, t.Elem(), path)
 	case t.Kind() == reflect.Map:
-		return r.texts(n, name)
+		canonical, err = texts(given)
+	default:
+		canonical, err = scalar(given, t)
 	}
-	if n.Kind != yaml.ScalarNode || !r.file && t.Kind() == reflect.String && n.Style == 0 {
-		return nil, wrongForm(n, name, "a single value")
-	}
-	v, err := scalar(n, t, name)
-	if err != nil {
-		return nil, &ValueError{n.Line, name, err}
-	}
-	return v, nil
+	return canonical, at(path, err)
 }
 
-func scalar(n *yaml.Node, t reflect.Type, name string) (any, error) {
-	target := reflect.New(t)
-	if u, ok := target.Interface().(encoding.TextUnmarshaler); ok {
-		if t == reflect.TypeFor[times.Duration]() && n.Style == 0 && n.Value == "0" { // it would silently be the default
-			return nil, errors.New("it cannot be 0; leave it out for the default")
-		}
-		return n.Value, u.UnmarshalText([]byte(n.Value))
+func object(given any, t reflect.Type, path string) (map[string]any, error) {
+	members, ok := given.(map[string]any)
+	if !ok {
+		return nil, errNoObject
 	}
-	switch v := target.Elem(); {
-	case t.Kind() == reflect.Bool:
-		return value.Bool(n.Value)
-	case v.CanInt(), v.CanUint():
-		return value.Count(n.Value)
-	case v.CanFloat() && shares[name]:
-		return value.Share(n.Value)
-	case v.CanFloat():
-		if n.Style == 0 && json.Valid([]byte(n.Value)) {
-			return json.RawMessage(n.Value), nil
+	types := map[string]reflect.Type{}
+	for _, f := range reflect.VisibleFields(t) {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if name != "" && name != "-" {
+			types[name] = f.Type
 		}
-		return value.Number(n.Value)
 	}
-	return n.Value, nil
+	names := slices.Sorted(maps.Keys(types))
+	canonical := map[string]any{}
+	for _, key := range slices.Sorted(maps.Keys(members)) {
+		place := path + "." + key
+		name, known := value.Word(key, names...)
+		if !known {
+			return nil, at(place, unknownField(key, names))
+		}
+		name, v, err := field(members[key], name, types[name], place)
+		if err != nil {
+			return nil, at(place, err)
+		}
+		if _, twice := canonical[name]; twice {
+			return nil, at(place, fmt.Errorf("%s is given twice, in different spellings; keep one", name))
+		}
+		canonical[name] = v
+	}
+	return canonical, nil
 }
 
-func (r *reader) list(n *yaml.Node, of reflect.Type, name string) (any, error) {
-	items := n.Content
-	switch {
-	case n.Kind == yaml.ScalarNode && of == reflect.TypeFor[rule.Index]():
-		items = nil
-		for word := range strings.SplitSeq(n.Value, ",") {
-			items = append(items, &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: word, Line: n.Line})
-		}
-	case n.Kind != yaml.SequenceNode: // one item needs no brackets
-		items = []*yaml.Node{n}
+func unknownField(key string, names []string) error {
+	const longest = 80
+	key = key[:min(len(key), longest)]
+	near := safetext.Nearest(key, names)
+	if safetext.EditDistance(key, near) <= 2 {
+		return fmt.Errorf("unknown field; did you mean %s?", near)
 	}
-	out := make([]any, len(items))
-	for i, item := range items {
-		var err error
-		if out[i], err = r.read(item, of, name); err != nil {
+	return fmt.Errorf("unknown field; there are %s", strings.Join(names, ", "))
+}
+
+// list reads a list, or its only item.
+func list(given any, of reflect.Type, path string) ([]any, error) {
+	items, isList := given.([]any)
+	if !isList {
+		item, err := read(given, of, path)
+		return []any{item}, err
+	}
+	for i := range items {
+		item, err := read(items[i], of, fmt.Sprintf("%s[%d]", path, i))
+		if err != nil {
 			return nil, err
 		}
+		items[i] = item
 	}
-	return out, nil
+	return items, nil
 }
 
-// texts reads a mapping to texts, such as properties or settings. Numbers, booleans and lists stand for their text.
-func (r *reader) texts(n *yaml.Node, name string) (map[string]*string, error) {
-	all, err := r.pairs(n, name, 0)
-	out := map[string]*string{}
-	for _, p := range all {
-		text := p.value.Value
-		switch p.value.Kind {
-		case yaml.MappingNode:
-			return nil, wrongForm(p.value, p.key.Value, "a single value")
-		case yaml.SequenceNode:
-			items, err := r.list(p.value, reflect.TypeFor[string](), p.key.Value)
+// texts reads a map of strings, such as properties or settings. A number, a boolean or a list stands for its JSON.
+func texts(given any) (map[string]any, error) {
+	members, ok := given.(map[string]any)
+	if !ok {
+		return nil, errNoObject
+	}
+	for _, key := range slices.Sorted(maps.Keys(members)) {
+		switch member := members[key].(type) {
+		case nil, string:
+		case map[string]any:
+			return nil, fmt.Errorf("%.80q takes a single value", key)
+		default:
+			text, err := json.Marshal(member)
 			if err != nil {
 				return nil, err
 			}
-			list, _ := json.Marshal(items) //nolint:errchkjson // texts always encode
-			text = string(list)
-		default:
-		}
-		if out[p.key.Value] = &text; null(p.value) {
-			out[p.key.Value] = nil
+			members[key] = string(text)
 		}
 	}
-	return out, err
+	return members, nil
+}
+
+// scalarText returns a string, a number or a boolean as it was written.
+func scalarText(given any) (text string, ok bool) {
+	switch given.(type) {
+	case string, json.Number, bool:
+		return fmt.Sprint(given), true
+	}
+	return "", false
+}
+
+func scalar(given any, t reflect.Type) (any, error) {
+	text, ok := scalarText(given)
+	_, isString := given.(string)
+	target := reflect.New(t)
+	unmarshaler, isText := target.Interface().(encoding.TextUnmarshaler)
+	switch {
+	case !ok:
+		return nil, errNoScalar
+	case t == reflect.TypeFor[times.Duration]() && given == json.Number("0"): // it would silently be the default
+		return nil, errors.New("it cannot be 0; leave it out for the default")
+	case isText:
+		return text, unmarshaler.UnmarshalText([]byte(text))
+	case t.Kind() == reflect.Bool:
+		return value.Bool(text)
+	case t.Kind() == reflect.String && !isString:
+		return nil, errors.New("write a string here, in quotes")
+	case !isString && strings.Trim(text, "0123456789") == "": // it is canonical, and may exceed an int64
+		return given, nil
+	case target.Elem().CanInt(), target.Elem().CanUint():
+		return value.Count(text)
+	case target.Elem().CanFloat() && isString:
+		return value.Number(text)
+	}
+	return given, nil
 }

@@ -1,141 +1,82 @@
-// Package yamlfile reads the YAML and JSON that people write, and says in which line and why a file cannot be read.
+// Package yamlfile parses the YAML and JSON files that people write. The library reads their encodings and line ends.
 package yamlfile
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"regexp"
-	"sort"
-	"strings"
-	"unicode/utf8"
 
-	"go.yaml.in/yaml/v3"
-	"golang.org/x/text/encoding/unicode"
+	"go.yaml.in/yaml/v4"
 )
 
-// Error is a fault in a line of a file. It does not repeat the line, which may hold a secret.
-type Error struct {
-	Line    int
-	Message string
-}
-
-func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Message) }
-
-// File is a file that was read. Its nodes have the text as it was written: what a value means is up to the caller.
-type File struct {
-	Documents []*yaml.Node // each has its top node as its only content
-	lines     []string
-}
-
-var (
-	// yaml12 is a directive that the library refuses, although it reads such documents.
-	yaml12   = regexp.MustCompile(`(?m)^(%YAML +)1\.2\b`)
-	lineEnds = strings.NewReplacer("\r\n\ufeff", "\n", "\n\ufeff", "\n", "\r\n", "\n", "\r", "\n")
-	// libraryLine is where the library saw the construct begin that has the fault, give or take a line.
-	libraryLine = regexp.MustCompile(`^yaml: (line \d+: )?`)
-	jsonObject  = regexp.MustCompile(`^\s*\{\s*"`)
-)
-
-// Read reads a file in UTF-8 or UTF-16, with any line ends. The error is an *Error.
-func Read(data []byte) (*File, error) {
-	text := lineEnds.Replace(strings.TrimPrefix(decode(data), "\ufeff"))
-	text = yaml12.ReplaceAllString(text, "${1}1.1")
-	f := &File{lines: strings.SplitAfter(text, "\n")}
-	for i, line := range f.lines {
-		if !utf8.ValidString(line) || strings.Contains(line, "\x00") {
-			return nil, &Error{i + 1, "the text is not UTF-8; save the file as UTF-8"}
+// Read returns the documents of a file. Each has its top node as its only content. The nodes have the text as it was
+// written, so the caller decides what a value means. An error never quotes the file, which may hold a secret.
+func Read(data []byte) (documents []*yaml.Node, err error) {
+	// JSON escapes an emoji as a surrogate pair, which YAML forbids. Formatting writes the character itself.
+	if bytes.Contains(bytes.ToLower(data), []byte(`\ud`)) {
+		formatted, err := jsontext.AppendFormat(nil, data, jsontext.Multiline(true))
+		if err == nil {
+			data = formatted
 		}
 	}
-	if top, ok := FromJSON([]byte(text)); ok { // YAML lacks some of JSON's escapes
-		f.Documents = []*yaml.Node{{Kind: yaml.DocumentNode, Line: 1, Content: []*yaml.Node{top}}}
-		return f, nil
-	}
-	var err error
-	if f.Documents, err = parse(text); err != nil {
-		return nil, f.locate(text, err)
-	}
-	for _, document := range f.Documents {
-		if err := pasted(document); err != nil {
-			return nil, err
-		}
-	}
-	return f, nil
-}
-
-// decode turns UTF-16, as Windows writes it, into UTF-8. Without a byte order mark, a zero byte shows the order.
-func decode(data []byte) string {
-	order := unicode.LittleEndian
-	switch {
-	case len(data) < 2:
-		return string(data)
-	case data[0] == 0 || bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		order = unicode.BigEndian
-	case data[1] != 0 && !bytes.HasPrefix(data, []byte{0xff, 0xfe}):
-		return string(data)
-	}
-	text, err := unicode.UTF16(order, unicode.UseBOM).NewDecoder().Bytes(data)
-	if err != nil {
-		return string(data)
-	}
-	return string(text)
-}
-
-func parse(text string) (documents []*yaml.Node, err error) {
-	for d := yaml.NewDecoder(strings.NewReader(text)); ; {
+	decoder := yaml.NewDecoder(bytes.NewReader(data))
+	for {
 		var document yaml.Node
-		switch err := d.Decode(&document); {
-		case errors.Is(err, io.EOF):
+		err := decoder.Decode(&document)
+		if errors.Is(err, io.EOF) {
 			return documents, nil
-		case err != nil:
+		}
+		if err != nil {
+			return nil, explain(err)
+		}
+		if err := check(&document); err != nil {
 			return nil, err
 		}
 		documents = append(documents, &document)
 	}
 }
 
-// locate finds the line of a fault: the last one of the shortest beginning of the file that has the same fault.
-func (f *File) locate(text string, fault error) error {
-	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(text), new(any))); ok && jsonObject.MatchString(text) {
-		return f.Explain(&Error{1 + strings.Count(text[:max(syntax.Offset-1, 0)], "\n"), "it is not valid JSON: " + syntax.Error()})
+// explain adds the next step to an error of the library. Only its scanner and its parser never quote the file.
+func explain(err error) error {
+	fault, ok := errors.AsType[*yaml.LoadError](err)
+	switch {
+	case !ok || fault.Stage == yaml.ReaderStage:
+		return errors.New("it is neither UTF-8 text nor UTF-16 with a byte order mark; save it as UTF-8, without control characters")
+	case fault.Stage != yaml.ScannerStage && fault.Stage != yaml.ParserStage:
+		return fmt.Errorf("line %d: YAML takes a leading * for an alias and a ! for a tag; put the value in quotes", fault.Mark.Line)
+	case fault.Message == "found incompatible YAML document":
+		return fmt.Errorf("line %d: remove the %%YAML directive", fault.Mark.Line)
 	}
-	line := 1 + sort.Search(len(f.lines)-1, func(i int) bool {
-		_, err := parse(strings.Join(f.lines[:i+1], ""))
-		return err != nil && err.Error() == fault.Error()
-	})
-	message := libraryLine.ReplaceAllString(fault.Error(), "")
-	for _, at := range []int{line, f.before(line)} { // a line without its ": " swallows the next one
-		if why := f.Cause(at); why != "" {
-			return &Error{at, why}
-		}
+	message := fault.Message
+	if fault.ContextMsg != "" && fault.ContextMark.Line != fault.Mark.Line {
+		message += fmt.Sprintf(" %s from line %d", fault.ContextMsg, fault.ContextMark.Line)
 	}
-	for part, advice := range plainWords {
-		if strings.Contains(message, part) {
-			return &Error{line, advice}
-		}
-	}
-	return &Error{line, message}
+	return fmt.Errorf(`line %d: %s; use plain spaces and no tabs, check the indentation, close quotes and brackets, and quote a value that has * or ": "`, fault.Mark.Line, message)
 }
 
-// before returns the last line before a given one that is not empty or a comment, or 0.
-func (f *File) before(line int) int {
-	for line--; line > 0; line-- {
-		if text := strings.TrimSpace(f.lines[line-1]); text != "" && text[0] != '#' {
-			break
-		}
-	}
-	return line
-}
+var (
+	// pasted matches what a word processor puts where YAML expects its own quotes and spaces.
+	pasted = regexp.MustCompile(`^[“”„‘’«»]|(^-?|:)[\p{Cf}\xa0\x{202f}\x{3000}]|[\p{Cf}\xa0\x{202f}\x{3000}]$`)
+	// thousands matches the rest of a number that a comma has split, as in {rows: 100,000}.
+	thousands = regexp.MustCompile(`^\d`)
+)
 
-// Explain replaces an *Error with its cause, if its line has a known slip. Such a line may be valid YAML that says
-// something else than was meant.
-func (f *File) Explain(err error) error {
-	if e, ok := errors.AsType[*Error](err); ok {
-		if why := f.Cause(e.Line); why != "" && why != tabCause {
-			return &Error{e.Line, why}
+// check refuses valid YAML that says something other than its author meant.
+func check(n *yaml.Node) error {
+	if n.Kind == yaml.ScalarNode && n.Style == 0 && pasted.MatchString(n.Value) {
+		return fmt.Errorf("line %d: it has typographic quotes, a no-break space or an invisible character; type it again with plain ones", n.Line)
+	}
+	for i, child := range n.Content {
+		isFlowKey := n.Kind == yaml.MappingNode && n.Style == yaml.FlowStyle && i%2 == 0
+		if isFlowKey && thousands.MatchString(child.Value) && n.Content[i+1].ShortTag() == "!!null" {
+			return fmt.Errorf("line %d: inside { } a comma ends the value; write the number without commas, or put it in quotes", child.Line)
+		}
+		if err := check(child); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }

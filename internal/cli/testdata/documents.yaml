@@ -1,4 +1,3 @@
-%YAML 1.2
 ---
 rules:
   - tables: local/v1names

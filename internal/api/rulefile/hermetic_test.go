@@ -1,0 +1,3 @@
+package rulefile
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"
