@@ -13,13 +13,13 @@ import (
 
 // DeletionPreview is what the rules would delete once they are confirmed. It is empty if deletions are not held.
 type DeletionPreview struct {
-	Hold     job.DeletionHold        `json:"deletion_hold,omitzero" doc:"missing: nothing waits for a confirmation"`
-	ID       string                  `json:"preview,omitzero" doc:"confirms these rules, until a rule or a catalog changes"`
-	Rules    []rule.Rule             `json:"rules,omitzero"`
-	Cleanups []report.PlannedCleanup `json:"cleanups,omitzero" doc:"those of the next two days, the largest first"`
-	Work     []report.PlannedJob     `json:"work,omitzero" doc:"the erasures and repairs that are due"`
-	More     int                     `json:"more,omitzero" doc:"due jobs beyond the first 1000, of which some may belong in work"`
-	Unknown  []report.UnreadTable    `json:"unknown,omitzero" doc:"tables and folders of which it is not known what they would lose"`
+	DeletionPause job.DeletionPause       `json:"deletion_hold,omitzero" doc:"missing: nothing waits for a confirmation"`
+	ID            string                  `json:"preview,omitzero" doc:"confirms these rules, until a rule or a catalog changes"`
+	Rules         []rule.Rule             `json:"rules,omitzero"`
+	Cleanups      []report.PlannedCleanup `json:"cleanups,omitzero" doc:"those of the next two days, the largest first"`
+	Work          []report.PlannedJob     `json:"work,omitzero" doc:"the erasures and repairs that are due"`
+	More          int                     `json:"more,omitzero" doc:"due jobs beyond the first 1000, of which some may belong in work"`
+	Unknown       []report.UnreadTable    `json:"unknown,omitzero" doc:"tables and folders of which it is not known what they would lose"`
 }
 
 // Confirmation ends the hold on deletions.
@@ -32,11 +32,11 @@ func (s *Server) previewDeletions(ctx context.Context, _ *struct{}) (out Deletio
 	if err := s.cfg.Upkeep.PauseDeletionsIfBehind(ctx); err != nil {
 		return out, err
 	}
-	s.cfg.State.Read(func(l *job.Live) { out.Hold = l.Cluster().Hold })
-	if !out.Hold.Active() {
+	s.cfg.State.Read(func(l *job.Live) { out.DeletionPause = l.Cluster().DeletionPause })
+	if !out.DeletionPause.Active() {
 		return out, nil
 	}
-	out.ID = out.Hold.Preview()
+	out.ID = out.DeletionPause.Preview()
 	stored, _ := s.listRules(ctx, nil) // it cannot fail
 	out.Rules = stored.Rules
 	plan, err := s.cfg.Upkeep.PlanCatchUp(ctx, out.Rules, nil)

@@ -46,7 +46,7 @@ func (s *Server) jobFindings(table job.Target) (list report.Findings, _ error) {
 	for _, f := range s.recentFailures(jobs) {
 		if !f.Spec.OfRule() {
 			j := s.view(&f.Record)
-			list = append(list, report.Finding{Severity: report.SeverityWarning, Reason: j.Why.Or(j.Record.Why()), SeenAt: j.Result.At, Job: j.ID})
+			list = append(list, report.Finding{Severity: report.SeverityWarning, Reason: j.Why, SeenAt: j.Result.At, Job: j.ID})
 		}
 	}
 	for _, f := range unfinishedErasures(jobs) {

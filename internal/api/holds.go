@@ -12,7 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/alert"
 	"github.com/lancemaster/lancemaster/internal/job/authz"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
@@ -57,17 +57,17 @@ type Holds struct {
 // NewHoldID returns a random one.
 func NewHoldID() string { return strings.ToLower(rand.Text()[:12]) }
 
-func (s *Server) holdState(l lease.Lease) HoldState {
+func (s *Server) holdState(l hold.Hold) HoldState {
 	now := s.cfg.Now()
-	state := HoldState{TableHold: report.HoldOf(l, now), Term: times.Duration(lease.Term)}
+	state := HoldState{TableHold: report.HoldOf(l, now), Term: times.Duration(hold.Term)}
 	s.cfg.State.Read(func(live *job.Live) { state.WaitsFor = live.GrantAwaits(l, times.MillisOf(now)) })
 	state.Granted = state.WaitsFor == ""
 	return state
 }
 
 func (s *Server) listHolds(context.Context, *struct{}) (Holds, error) {
-	var all lease.Leases
-	s.cfg.State.Read(func(l *job.Live) { all = l.Cluster().Leases })
+	var all hold.List
+	s.cfg.State.Read(func(l *job.Live) { all = l.Cluster().Holds })
 	out := Holds{Holds: []HoldState{}}
 	for _, l := range all {
 		out.Holds = append(out.Holds, s.holdState(l))
@@ -76,7 +76,7 @@ func (s *Server) listHolds(context.Context, *struct{}) (Holds, error) {
 }
 
 func (s *Server) takeHold(ctx context.Context, in *struct{ Body NewHold }) (HoldState, error) {
-	take := job.TakeLease{Lease: cmp.Or(in.Body.ID, NewHoldID()), Holder: cmp.Or(in.Body.Holder, actor(ctx))}
+	take := job.TakeHold{Hold: cmp.Or(in.Body.ID, NewHoldID()), Holder: cmp.Or(in.Body.Holder, actor(ctx))}
 	var missing []string
 	for _, name := range in.Body.Tables {
 		scopes, exists, err := s.cfg.Scopes(ctx, name)
@@ -88,14 +88,14 @@ func (s *Server) takeHold(ctx context.Context, in *struct{ Body NewHold }) (Hold
 			missing = append(missing, scopes[0].Name)
 		}
 	}
-	if refusal := (lease.Lease{ID: take.Lease, Holder: take.Holder, Scopes: take.Scopes}).Check(); refusal != nil {
+	if refusal := (hold.Hold{ID: take.Hold, Holder: take.Holder, Scopes: take.Scopes}).Check(); refusal != nil {
 		return HoldState{}, refusal
 	}
 	take.Header = s.header(ctx)
 	if _, err := s.cfg.Journal.Propose(ctx, take); err != nil {
 		return HoldState{}, err
 	}
-	l, stands, err := s.cfg.Leases.Renew(take.Lease)
+	l, stands, err := s.cfg.Holds.Renew(take.Hold)
 	if err != nil || !stands { // the leader has changed, or an earlier hold with this id is just ending
 		return HoldState{}, problem(refuse.CodeUnavailable, "the hold was not confirmed", "send it again, with the same id")
 	}
@@ -109,7 +109,7 @@ type holdID struct {
 }
 
 func (s *Server) renewHold(_ context.Context, in *holdID) (HoldState, error) {
-	l, stands, err := s.cfg.Leases.Renew(in.ID)
+	l, stands, err := s.cfg.Holds.Renew(in.ID)
 	if err != nil {
 		return HoldState{}, err
 	}
@@ -120,13 +120,13 @@ func (s *Server) renewHold(_ context.Context, in *holdID) (HoldState, error) {
 }
 
 func (s *Server) releaseHold(ctx context.Context, in *holdID) (done, error) {
-	return done{true}, s.cfg.Leases.Release(ctx, s.header(ctx), in.ID)
+	return done{true}, s.cfg.Holds.Release(ctx, s.header(ctx), in.ID)
 }
 
 // addHolds says which holds a job waits for.
 func (s *Server) addHolds(j *Job) {
-	var held lease.Leases
-	s.cfg.State.Read(func(l *job.Live) { held = l.LeasesAgainst(&j.Record) })
+	var held hold.List
+	s.cfg.State.Read(func(l *job.Live) { held = l.HoldsAgainst(&j.Record) })
 	j.Why = held.Why().Or(j.Why)
 	for _, l := range held {
 		j.Holds = append(j.Holds, l.ID)
@@ -135,7 +135,7 @@ func (s *Server) addHolds(j *Job) {
 
 // warnOfHolds names the oldest hold, if that has lasted long.
 func warnOfHolds(holds []report.TableHold, warn warner) {
-	if len(holds) > 0 && time.Duration(holds[0].Age) > lease.Long {
+	if len(holds) > 0 && time.Duration(holds[0].Age) > hold.Long {
 		warn(alert.HoldLasts, WarnHoldLasts, remedy.Do("see whether that job hangs, and stop it if it does"),
 			"no compaction or cleanup is done for %s: held %s", report.FirstNames(holds[0].Tables), holds[0].Text())
 	}

@@ -50,7 +50,7 @@ func TestAHoldCoversATableUnderEachOfItsNames(t *testing.T) {
 		if err := c.ReleaseHold(t.Context(), held.ID); err != nil {
 			t.Fatal(err)
 		}
-		if last := m.Config.Leases.LastHeld(j.Target.Locator); (last[0] == held.Since && last[1].Time().Sub(last[0].Time()) >= time.Minute) != covers {
+		if last := m.Config.Holds.LastHeld(j.Target.Locator); (last[0] == held.Since && last[1].Time().Sub(last[0].Time()) >= time.Minute) != covers {
 			t.Errorf("after a hold on %s, the table was last held %v", tables, last)
 		}
 	}

@@ -32,7 +32,7 @@ type Table struct {
 	SchemaContract string       `json:"schema_contract_json,omitzero"`
 	Fields         []Field      `json:"fields"`
 	Indexes        []Index      `json:"indexes"`
-	Held           []Held       `json:"held" doc:"the indexes that jobs lock"`
+	Locks          []IndexLock  `json:"held" doc:"the indexes that jobs lock"`
 
 	Quality []planner.IndexQuality `json:"quality,omitzero" doc:"of the indexes that have a measurement or a target"`
 	Writes  *inspect.Writes        `json:"writes,omitzero" doc:"if they were asked for"`
@@ -61,8 +61,8 @@ type Index struct {
 	CreatedAt      times.Millis `json:"created_at,omitzero"`
 }
 
-// Held is an index name that a job holds.
-type Held struct {
+// IndexLock is an index name that a job holds.
+type IndexLock struct {
 	IndexKey string `json:"index_key"`
 	Job      job.ID `json:"job_id"`
 	Store    string `json:"store,omitzero" doc:"the store identity that the lock is for"`
@@ -105,7 +105,7 @@ func (s *Server) inspect(ctx context.Context, in *Inspect) (Table, error) {
 		out.Quality = planner.Qualities(l.RuleInForce(target), d, stored.PlannerStatus())
 		for _, r := range l.Jobs() {
 			if r.HoldsFence() && r.Target.Locator == locator {
-				out.Held = append(out.Held, Held{IndexKey: r.Target.IndexKey, Job: r.ID, Store: r.Target.Store})
+				out.Locks = append(out.Locks, IndexLock{IndexKey: r.Target.IndexKey, Job: r.ID, Store: r.Target.Store})
 			}
 		}
 	})
@@ -133,7 +133,7 @@ func unreadable(ctx context.Context, locator string, err error) error {
 }
 
 func table(locator string, d *lance.Dataset) Table {
-	out := Table{Locator: locator, Version: d.Version, At: millis(d.Timestamp), Fields: []Field{}, Indexes: []Index{}, Held: []Held{}}
+	out := Table{Locator: locator, Version: d.Version, At: millis(d.Timestamp), Fields: []Field{}, Indexes: []Index{}, Locks: []IndexLock{}}
 	for _, f := range d.Fields {
 		out.Fields = append(out.Fields, Field{ID: f.ID, ParentID: f.ParentID, Name: f.Name, Type: f.LogicalType, Nullable: f.Nullable})
 	}

@@ -86,7 +86,7 @@ func (s *Server) view(rec *job.Record) Job {
 			}
 		}
 	}
-	if rec.Waiting() && rec.WaitsForLeases() {
+	if rec.Waiting() && rec.WaitsForHolds() {
 		s.addHolds(&j)
 	}
 	if rec.Spec.Mutation == mutation.Check && rec.Result != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
@@ -60,7 +60,7 @@ func rooted(t *testing.T, m *apitest.Master) {
 
 func held(t *testing.T, m *apitest.Master) {
 	t.Helper()
-	m.Must(t, job.TakeLease{Header: head(m, "ops"), Lease: "h", Holder: "spark", Scopes: []lease.Scope{{Name: "s3://held", Locator: "s3://held"}}})
+	m.Must(t, job.TakeHold{Header: head(m, "ops"), Hold: "h", Holder: "spark", Scopes: []hold.Scope{{Name: "s3://held", Locator: "s3://held"}}})
 }
 
 func cancelled(t *testing.T, m *apitest.Master) {

@@ -96,7 +96,7 @@ func (s *Server) prepareEdit(ctx context.Context, body EditRulesBody) (out Edite
 	changed := slices.DeleteFunc(slices.Clone(merged.Rules), func(r rule.Rule) bool { return !r.Changes(rule.Find(stored.Rules, r.Tables)) })
 	if len(changed) > 0 {
 		change = changeTo(merged.Rules, changed, body.Rules)
-		change.stillHolds = func(now []rule.Rule) bool {
+		change.stillValid = func(now []rule.Rule) bool {
 			again, refusal := rule.Merge(now, body.Rules, lookups)
 			return refusal == nil && slices.EqualFunc(again.Rules, merged.Rules, func(a, b rule.Rule) bool { return rule.Same(&a, &b) })
 		}

@@ -26,8 +26,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -35,7 +35,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
-	"github.com/lancemaster/lancemaster/internal/leader/leases"
+	"github.com/lancemaster/lancemaster/internal/leader/holds"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
@@ -93,8 +93,8 @@ type Config struct {
 	// CompleteCatalog checks one that is about to be stored, and adds what its kind lets users leave out.
 	CompleteCatalog func(ctx context.Context, c *catalog.Catalog) error
 	Upkeep          *upkeep.Service
-	Leases          *leases.Service
-	Scopes          func(ctx context.Context, tables string) (_ []lease.Scope, exists bool, _ error)
+	Holds           *holds.Service
+	Scopes          func(ctx context.Context, tables string) (_ []hold.Scope, exists bool, _ error)
 	Webhook         func() webhook.Fault
 	Heartbeats      func(id job.BackendID) (backends.Status, bool)
 	AskBackend      func(id job.BackendID) // for a heartbeat at once

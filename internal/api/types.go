@@ -202,7 +202,7 @@ type Node struct {
 	ReportAddress   string          `json:"report_address"`
 	RaftAddress     string          `json:"raft_address"`
 
-	Hold job.DeletionHold `json:"deletion_hold,omitzero" doc:"after a restore, until the rules are confirmed"`
+	DeletionPause job.DeletionPause `json:"deletion_hold,omitzero" doc:"after a restore, until the rules are confirmed"`
 }
 
 // Cluster is the cluster as the master that answers sees it.

@@ -72,8 +72,8 @@ type RulesBody struct {
 	// Expected keeps two people who change one rule from losing a change.
 	Expected *times.Millis `json:"if_updated_at,omitzero" doc:"refuse if a given rule was last changed at another time; empty: if there is one"`
 
-	// stillHolds reports whether the edit that the leader has merged into Rules would give the same with the present ones.
-	stillHolds func(now []rule.Rule) bool
+	// stillValid reports whether the edit that the leader has merged into Rules would give the same with the present ones.
+	stillValid func(now []rule.Rule) bool
 }
 
 func (s *Server) changeRules(ctx context.Context, in *struct{ Body RulesBody }) (Rules, error) {
@@ -90,7 +90,7 @@ func (s *Server) changeRules(ctx context.Context, in *struct{ Body RulesBody }) 
 	}
 	defer s.changingRules.Release(1)
 	stored, _ := s.listRules(ctx, nil) // it cannot fail
-	if in.Body.stillHolds != nil && !in.Body.stillHolds(stored.Rules) {
+	if in.Body.stillValid != nil && !in.Body.stillValid(stored.Rules) {
 		return Rules{}, rule.ChangedMeanwhile(c.Put[0].Tables)
 	}
 	s.cfg.State.Read(func(l *job.Live) { c, _, _ = transition.PrepareRules(c, l) }) // only the journal's refusal counts

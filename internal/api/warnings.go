@@ -20,25 +20,25 @@ import (
 
 // Codes of warnings about what the masters look after. Those about the masters themselves are in package members.
 const (
-	WarnQuarantined   members.WarningCode = "QUARANTINED"      // after a restore or a recovery
-	WarnNotRestarted  members.WarningCode = "NOT_RESTARTED"    // a backend may work for masters of before the quarantine
-	WarnDeletionsHeld members.WarningCode = "DELETIONS_HELD"   // the rules of a restored journal are not confirmed
-	WarnHoldLasts     members.WarningCode = "HOLD_LASTS"       // a batch job has held tables for long
-	WarnGateClosed    members.WarningCode = "GATE_CLOSED"      // new jobs are refused
-	WarnPaused        members.WarningCode = "PAUSED"           // no job is sent
-	WarnNoBackend     members.WarningCode = "NO_BACKEND"       // no backend takes jobs
-	WarnBackend       members.WarningCode = "BACKEND"          // a backend does not answer, or cannot report
-	WarnWorkerRefused members.WarningCode = "WORKER_REFUSED"   // workers try to register with a credential that is refused
-	WarnSlots         members.WarningCode = "SLOTS_HELD"       // jobs of which nothing is heard hold a backend's slots
-	WarnUnconfirmed   members.WarningCode = "UNCONFIRMED_JOBS" // RUNNING jobs that no backend may have
-	WarnMemory        members.WarningCode = "MEMORY"           // a worker cannot limit what its builds use
-	WarnUnknown       members.WarningCode = "UNKNOWN_JOBS"     // jobs wait for an operator
-	WarnRefresh       members.WarningCode = "REFRESH"          // jobs wait for a refresh that fails
-	WarnPending       members.WarningCode = "PENDING_JOBS"     // a job has waited long to be sent
-	WarnUpkeep        members.WarningCode = "UPKEEP"           // tables are not kept as their rules say
-	WarnCertificate   members.WarningCode = "CERTIFICATE"      // that of a master or a backend expires soon
-	WarnTokenExpiry   members.WarningCode = "TOKEN_EXPIRY"     // a token that is still needed expires soon
-	WarnWebhook       members.WarningCode = "WEBHOOK"          // the webhook does not accept what it is told
+	WarnQuarantined     members.WarningCode = "QUARANTINED"      // after a restore or a recovery
+	WarnNotRestarted    members.WarningCode = "NOT_RESTARTED"    // a backend may work for masters of before the quarantine
+	WarnDeletionsPaused members.WarningCode = "DELETIONS_HELD"   // the rules of a restored journal are not confirmed
+	WarnHoldLasts       members.WarningCode = "HOLD_LASTS"       // a batch job has held tables for long
+	WarnGateClosed      members.WarningCode = "GATE_CLOSED"      // new jobs are refused
+	WarnPaused          members.WarningCode = "PAUSED"           // no job is sent
+	WarnNoBackend       members.WarningCode = "NO_BACKEND"       // no backend takes jobs
+	WarnBackend         members.WarningCode = "BACKEND"          // a backend does not answer, or cannot report
+	WarnWorkerRefused   members.WarningCode = "WORKER_REFUSED"   // workers try to register with a credential that is refused
+	WarnSlots           members.WarningCode = "SLOTS_HELD"       // jobs of which nothing is heard hold a backend's slots
+	WarnUnconfirmed     members.WarningCode = "UNCONFIRMED_JOBS" // RUNNING jobs that no backend may have
+	WarnMemory          members.WarningCode = "MEMORY"           // a worker cannot limit what its builds use
+	WarnUnknown         members.WarningCode = "UNKNOWN_JOBS"     // jobs wait for an operator
+	WarnRefresh         members.WarningCode = "REFRESH"          // jobs wait for a refresh that fails
+	WarnPending         members.WarningCode = "PENDING_JOBS"     // a job has waited long to be sent
+	WarnUpkeep          members.WarningCode = "UPKEEP"           // tables are not kept as their rules say
+	WarnCertificate     members.WarningCode = "CERTIFICATE"      // that of a master or a backend expires soon
+	WarnTokenExpiry     members.WarningCode = "TOKEN_EXPIRY"     // a token that is still needed expires soon
+	WarnWebhook         members.WarningCode = "WEBHOOK"          // the webhook does not accept what it is told
 )
 
 // longPending is how long a job may wait before it is worth a warning, and upkeep may stand still.
@@ -81,9 +81,9 @@ func (s *Server) warnings(ctx context.Context, out []members.Warning) []members.
 			warn(alert.Minor, WarnPaused, run("", "settings", "set", "dispatch.paused=false"), "no job is sent to a worker: dispatch is paused")
 		}
 	}
-	if cluster.Hold.Active() {
-		why := cluster.Hold.Why()
-		warn(alert.DeletionsHeld, WarnDeletionsHeld, why.Step, "%s", why.Detail)
+	if cluster.DeletionPause.Active() {
+		why := cluster.DeletionPause.Why()
+		warn(alert.DeletionsHeld, WarnDeletionsPaused, why.Step, "%s", why.Detail)
 	}
 	s.warnOfJobs(jobs, warn)
 	s.warnOfRefusedWorkers(warn)

@@ -20,8 +20,8 @@ func (s *Server) registerWorker(ctx context.Context, in *struct{ Body job.Addres
 	var old *job.Backend
 	var restoredAt times.Millis // 0 once a person has confirmed the restored state
 	s.cfg.State.Read(func(l *job.Live) {
-		if hold := l.Cluster().Hold; !hold.Found {
-			restoredAt = hold.Since
+		if pause := l.Cluster().DeletionPause; !pause.Found {
+			restoredAt = pause.Since
 		}
 		if id, taken := l.BackendAt(in.Body); taken {
 			old = l.Backend(id)

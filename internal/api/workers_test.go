@@ -137,7 +137,7 @@ func TestANewTokenTakesTheAddressOfARestoredWorker(t *testing.T) {
 		t.Errorf("before the restore: %v, with the warnings %+v, %v", refused, cluster.Warnings, err)
 	}
 
-	restore := job.HoldDeletions{Header: head(m, job.ActorSystem), Cause: "restored"}
+	restore := job.PauseDeletions{Header: head(m, job.ActorSystem), Cause: "restored"}
 	restore.At++
 	m.Must(t, restore)
 	if b, err := next.RegisterWorker(ctx, at); err != nil || b.ID != 2 {

@@ -34,7 +34,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
-	"github.com/lancemaster/lancemaster/internal/leader/leases"
+	"github.com/lancemaster/lancemaster/internal/leader/holds"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 	"github.com/lancemaster/lancemaster/internal/leader/release"
@@ -103,7 +103,7 @@ type App struct {
 	dispatcher *dispatch.Dispatcher
 	monitor    *backends.Monitor
 	retention  *retention.Service
-	leases     *leases.Service
+	holds      *holds.Service
 	admission  *admission.Service
 	upkeep     *upkeep.Service
 	webhook    *webhook.Service
@@ -256,13 +256,13 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		State: a.machine, Journal: servingJournal{leading{a}, a.journal}, Open: a.tables.Open, Refresh: refreshOnce(registry),
 		Sending: sends.Active, Now: time.Now, WallOffset: a.wallOffset, ClockAgrees: a.members.AgreesWithMajority, Logger: a.log.With("part", "release"),
 	})
-	a.leases = leases.New(leases.Config{Read: a.machine.Read, Propose: a.journal.Propose, Now: a.now, Logger: a.log.With("part", "leases")})
+	a.holds = holds.New(holds.Config{Read: a.machine.Read, Propose: a.journal.Propose, Now: a.now, Logger: a.log.With("part", "holds")})
 	a.dispatcher, err = dispatch.New(dispatch.Config{
 		Proposer: a.journal, Reader: a.machine, Sender: sender{client}, Liveness: a.monitor, Term: a.node, Barrier: barrier{a},
 		Membership: a.members, ClockAgreement: a.members, Resolver: references, Unauthorized: a.unauthorized,
 		Refreshers: registry, Sends: sends, Logger: a.log.With("part", "dispatch"), Registerer: a.registry,
 		Clock: a.bootClock(), WallOffset: a.wallOffset, Spare: a.spare, Referenced: guard.Referenced, ForWorker: a.tables.ForWorker,
-		Access: a.tables.Access, Unmarked: a.standsIn, LastHeld: a.leases.LastHeld, Recalls: a.recalls,
+		Access: a.tables.Access, Unmarked: a.standsIn, LastHeld: a.holds.LastHeld, Recalls: a.recalls,
 	})
 	if err != nil {
 		return err
@@ -287,7 +287,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 	a.upkeep, err = upkeep.New(upkeep.Config{
 		State: a.machine, Tables: a.tables, Submit: a.admission.Submit, Heartbeats: a.monitor.Status, Now: a.now,
 		Propose: a.journal.Propose, Forecaster: guard.Forecaster, Space: guard.Space, OnDemand: a.onDemand,
-		PauseDeletionsIfBehind: a.admission.HoldIfBehind, Logger: a.log.With("part", "upkeep"), Registerer: a.registry,
+		PauseDeletionsIfBehind: a.admission.PauseDeletionsIfBehind, Logger: a.log.With("part", "upkeep"), Registerer: a.registry,
 	})
 	if err != nil {
 		return err
@@ -325,7 +325,7 @@ func splitAddress(address string) (host string, port int32, err error) {
 }
 
 func (a *App) startLeading(context.Context) error {
-	services := []term.Service{a.monitor, a.dispatcher, a.retention, a.leases, a.upkeep, a.webhook, a.members.Tender()}
+	services := []term.Service{a.monitor, a.dispatcher, a.retention, a.holds, a.upkeep, a.webhook, a.members.Tender()}
 	if a.idle {
 		services = []term.Service{a.upkeep}
 	}

@@ -22,13 +22,13 @@ func TestOnlyAHoldThatRestsOnFileTimesEndsByItself(t *testing.T) {
 			}
 		}
 		session(func(a *App) {
-			if _, err := a.journal.Propose(t.Context(), job.HoldDeletions{Header: a.header(), Cause: cause}); err != nil {
+			if _, err := a.journal.Propose(t.Context(), job.PauseDeletions{Header: a.header(), Cause: cause}); err != nil {
 				t.Error(err)
 			}
 		})
 
 		session(func(a *App) {
-			if cluster := a.formed(); cluster.Hold.Active() != stays || cluster.ConfirmedAt != 0 {
+			if cluster := a.formed(); cluster.DeletionPause.Active() != stays || cluster.ConfirmedAt != 0 {
 				t.Errorf("after a start, the journal that was %s has %+v", cause, cluster)
 			}
 		})

@@ -191,7 +191,7 @@ func (c certificates) betweenMasters(cfg *peer.Config) {
 	if source == nil {
 		return
 	}
-	cfg.Hold, cfg.Holder = source.Hold, tlsconf.NodeOf
+	cfg.Track, cfg.Holder = source.Track, tlsconf.NodeOf
 	cfg.ServerTLS = func() (*tls.Config, error) {
 		return source.Server(tlsconf.ServerOptions{Clients: tlsconf.ClientsRequired, Role: tlsconf.RoleMaster})
 	}

@@ -47,7 +47,7 @@ func (a *App) startReports(ctx context.Context, sends *dispatch.Sends) error {
 	}
 	reports := rpc.NewReports(rpc.ReportConfig{
 		Journal: servingJournal{leading{a}, a.journal}, State: a.machine, Leadership: leading{a}, Latches: latches{sends},
-		Lent: a.lent, Renew: a.renewKey, HoldIfBehind: a.holdIfBehind,
+		Lent: a.lent, Renew: a.renewKey, PauseDeletionsIfBehind: a.pauseDeletionsIfBehind,
 		Forward: a.forwardReport, Now: a.now, Logger: a.log.With("part", "report"), Metrics: m,
 	})
 	a.reports.Store(reports)
@@ -87,7 +87,7 @@ func (a *App) startAPI(ctx context.Context) error {
 	}
 	server := api.New(api.Config{
 		State: a.machine, Journal: journal, Leadership: leading{a}, Cluster: a.members, Auth: a.auth,
-		Submit: a.admission.Submit, Retry: a.admission.Retry, Writes: a.tables.Writes, Leases: a.leases, Scopes: a.tables.Scopes,
+		Submit: a.admission.Submit, Retry: a.admission.Retry, Writes: a.tables.Writes, Holds: a.holds, Scopes: a.tables.Scopes,
 		Upkeep: a.upkeep, Webhook: a.webhook.Fault, List: a.tables.List, ForceRelease: a.releaser.ForceRelease, Explain: a.explainer().Explain, Open: a.tables.Open,
 		Find: a.tables.Find, TryCatalog: a.tables.Try, CompleteCatalog: a.tables.Complete, Heartbeats: a.monitor.Status, AskBackend: a.monitor.Ask,
 		Node: a.status, Snapshot: snapshots.Make, Leader: a.endpoint,

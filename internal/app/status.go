@@ -25,7 +25,7 @@ func (a *App) status() api.Node {
 		RaftState: stats.State, RaftTerm: stats.Term, AppliedIndex: a.machine.Applied().Index, CommitIndex: stats.CommitIndex,
 		SnapshotIndex: stats.LastSnapshotIndex, Voters: a.members.Voters(),
 		ClusterID: self.ClusterID, Incarnation: self.Incarnation, Level: formed.Level, MaxLevel: journal.MaxLevel,
-		Quarantined: formed.Quarantined, QuarantineCause: formed.QuarantineCause, QuarantinedAt: formed.QuarantinedAt, Hold: formed.Hold,
+		Quarantined: formed.Quarantined, QuarantineCause: formed.QuarantineCause, QuarantinedAt: formed.QuarantinedAt, DeletionPause: formed.DeletionPause,
 		Address: addrs.HTTP, ReportAddress: a.reportAddress(), RaftAddress: addrs.Raft,
 	}
 	if leader, ok := a.whoLeads(); ok && !a.members.Removed() { // else whoever it followed last leads a cluster that it is not in

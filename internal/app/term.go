@@ -11,7 +11,7 @@ import (
 )
 
 // startTerm journals what a new leader must write first. That is the formation of a new cluster, a Quarantine that this
-// node owes, its own registration and the feature level if outdated, a hold on deletions, and the start of its term.
+// node owes, its own registration and the feature level if outdated, a pause of deletions, and the start of its term.
 func (a *App) startTerm(ctx context.Context, term uint64) error {
 	a.releaser.TermBegan(a.members.Members() > 1) // what others journaled is applied
 	if err := a.members.AwaitClocks(ctx); err != nil {
@@ -29,11 +29,11 @@ func (a *App) startTerm(ctx context.Context, term uint64) error {
 	if err := a.members.RaiseLevel(ctx); err != nil {
 		return fmt.Errorf("cannot raise the feature level: %w", err)
 	}
-	if err := a.holdDeletions(ctx); err != nil {
+	if err := a.pauseDeletions(ctx); err != nil {
 		return err
 	}
 	if a.onDemand {
-		if err := a.leases.EndAll(ctx); err != nil {
+		if err := a.holds.EndAll(ctx); err != nil {
 			return err
 		}
 	}

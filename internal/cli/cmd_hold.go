@@ -16,9 +16,9 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
-	"github.com/lancemaster/lancemaster/internal/cli/hold"
+	"github.com/lancemaster/lancemaster/internal/cli/holder"
 	"github.com/lancemaster/lancemaster/internal/cli/watch"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
@@ -53,10 +53,10 @@ Exit status: 0 or whatever COMMAND has ended with. If it was not started: 1 fail
 		}
 		command := args[cmd.ArgsLenAtDash():]
 		request := api.NewHold{ID: api.NewHoldID(), Holder: cmp.Or(holder, holderOf(command[0])), Tables: args[:cmd.ArgsLenAtDash()]}
-		if refusal := lease.CheckHolder(request.Holder); refusal != nil {
+		if refusal := hold.CheckHolder(request.Holder); refusal != nil {
 			return exit.Usagef("--holder: %s", refusal.Message)
 		}
-		h, err := hold.New(ctx, a.Host, a.remote(), request)
+		h, err := holder.New(ctx, a.Host, a.remote(), request)
 		if err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ Exit status: 0 or whatever COMMAND has ended with. If it was not started: 1 fail
 func holderOf(program string) string {
 	program, _, _ = strings.Cut(program, " ")
 	host, _ := os.Hostname()
-	const part = lease.MaxHolder / 3
+	const part = hold.MaxHolder / 3
 	clean := func(s string) string { return safetext.Cut(safetext.WithoutControls(s), part) }
 	if strings.Contains(program, "=") {
 		program = "a program"
@@ -89,7 +89,7 @@ func holderOf(program string) string {
 func (a *cli) ownHolds() []string { return strings.Fields(a.Getenv(holdVariable, "")) }
 
 // runHeld runs a command between the grant and the release of a hold.
-func (a *cli) runHeld(ctx context.Context, h *hold.Hold, id string, limit time.Duration, command []string) error {
+func (a *cli) runHeld(ctx context.Context, h *holder.Hold, id string, limit time.Duration, command []string) error {
 	stops := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}
 	waiting, end := signal.NotifyContext(ctx, slices.DeleteFunc(stops, signal.Ignored)...)
 	defer end() // only after the release, which no signal is to cut short

@@ -5,8 +5,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -413,22 +413,22 @@ func (NoteTable) Name() string            { return "NOTE_TABLE" }
 func (Observe) Name() string              { return "OBSERVE" }
 func (Told) Name() string                 { return "TOLD" }
 
-// TakeLease begins a batch job's hold, or adds tables to it.
-type TakeLease struct {
+// TakeHold begins a batch job's hold, or adds tables to it.
+type TakeHold struct {
 	Header `level:"7"`
-	Lease  string        `cbor:"3,keyasint"`
-	Holder string        `cbor:"4,keyasint"`
-	Scopes []lease.Scope `cbor:"5,keyasint"`
+	Hold   string       `cbor:"3,keyasint"`
+	Holder string       `cbor:"4,keyasint"`
+	Scopes []hold.Scope `cbor:"5,keyasint"`
 }
 
 // Name is the journal's name of the command.
-func (TakeLease) Name() string { return "TAKE_LEASE" }
+func (TakeHold) Name() string { return "TAKE_LEASE" }
 
-// EndLease ends a hold that was released, or has expired.
-type EndLease struct {
+// EndHold ends a hold that was released, or has expired.
+type EndHold struct {
 	Header `level:"7"`
-	Lease  string `cbor:"3,keyasint"`
+	Hold   string `cbor:"3,keyasint"`
 }
 
 // Name is the journal's name of the command.
-func (EndLease) Name() string { return "END_LEASE" }
+func (EndHold) Name() string { return "END_LEASE" }

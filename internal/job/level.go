@@ -28,8 +28,6 @@ const (
 	NextLevel = CurrentLevel + 1
 	// RoutineLevel is the first with Spec.Routine and Quality.ChosenRows.
 	RoutineLevel int32 = 4
-	// BulkMergeLevel is the first at which a compaction may have Routine.MergeRoom.
-	BulkMergeLevel int32 = 5
 	// BusyLevel is the first at which a status says what compactions have lost to other writers, and at which an erasure has
 	// its own backoff and no charge.
 	BusyLevel int32 = 6

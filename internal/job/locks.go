@@ -24,8 +24,8 @@ func FenceName(m mutation.Kind, index string) string {
 // IsIndexKey reports whether what FenceName has returned is the name of an index.
 func IsIndexKey(key string) bool { return key != WholeTable && !Target{IndexKey: key}.LocksOwnKind() }
 
-// Holds says for people what a job with this target keeps to itself.
-func (t Target) Holds() string {
+// Locks says for people what a job with this target keeps to itself.
+func (t Target) Locks() string {
 	switch {
 	case t.IndexKey == WholeTable:
 		return "the whole table"

@@ -151,15 +151,6 @@ func (m Measurement) Bounded() Measurement {
 	return m
 }
 
-// ScaleAsWarning makes a wrong scale the first warning, as reports carry it. Stored takes that back.
-func (m Measurement) ScaleAsWarning() Measurement {
-	if m.DistanceScale != 0 && m.Wrong != "" {
-		m.Warnings = append([]string{m.Wrong}, m.Warnings...)
-		m.Wrong = ""
-	}
-	return m
-}
-
 // Stored returns a reported measurement as the journal keeps it: with either remarks or warnings.
 func (m Measurement) Stored() Measurement {
 	if m.DistanceScale != 0 && m.Wrong == "" && len(m.Warnings) > 0 {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -24,22 +24,22 @@ func (r *Record) MayHaveActed() bool {
 	return !r.Spec.Mutation.Def().ReadOnly && (r.Permitted || neverAsks || lostInRestore)
 }
 
-// WaitsForLeases reports whether a hold on the job's table would keep it from starting, committing and deleting.
-func (r *Record) WaitsForLeases() bool {
-	return lease.Blocks(r.Spec.Mutation) && !r.State.Terminal() && r.Settling == ""
+// WaitsForHolds reports whether a hold on the job's table would keep it from starting, committing and deleting.
+func (r *Record) WaitsForHolds() bool {
+	return hold.Blocks(r.Spec.Mutation) && !r.State.Terminal() && r.Settling == ""
 }
 
-// LeasesAgainst is [Rulebook.LeasesAgainst] in the present state.
-func (l *Live) LeasesAgainst(r *Record) lease.Leases {
-	if len(l.cluster.Leases) == 0 {
+// HoldsAgainst is [Rulebook.LeasesAgainst] in the present state.
+func (l *Live) HoldsAgainst(r *Record) hold.List {
+	if len(l.cluster.Holds) == 0 {
 		return nil
 	}
-	return Rulebook{Catalogs: l.Catalogs(), Leases: l.cluster.Leases}.LeasesAgainst(r)
+	return Rulebook{Catalogs: l.Catalogs(), Holds: l.cluster.Holds}.HoldsAgainst(r)
 }
 
-// MayCommitUnderLease reports whether an attempt runs that a new hold would come too late for.
-func (r *Record) MayCommitUnderLease() bool {
-	return r.WaitsForLeases() && !r.Waiting() && (r.Permitted || !r.Dispatch.AsksForPermits)
+// MayCommitUnderHold reports whether an attempt runs that a new hold would come too late for.
+func (r *Record) MayCommitUnderHold() bool {
+	return r.WaitsForHolds() && !r.Waiting() && (r.Permitted || !r.Dispatch.AsksForPermits)
 }
 
 // Stray is an attempt that was given up without its worker's word, and may still commit for a while.
@@ -50,11 +50,11 @@ type Stray struct {
 	Until   times.Millis `cbor:"4,keyasint"`
 }
 
-// GrantAwaits says what could still commit on the tables of a lease. If nothing does, the hold is granted.
-func (l *Live) GrantAwaits(held lease.Lease, now times.Millis) string {
+// GrantAwaits says what could still commit on the tables of a hold. If nothing does, the hold is granted.
+func (l *Live) GrantAwaits(held hold.Hold, now times.Millis) string {
 	catalogs := l.Catalogs()
 	for _, r := range l.Running() {
-		if r.MayCommitUnderLease() && held.Covers(PlacesOf(catalogs, r.Target.Locator, r.Target.Name)...) {
+		if r.MayCommitUnderHold() && held.Covers(PlacesOf(catalogs, r.Target.Locator, r.Target.Name)...) {
 			return fmt.Sprintf("job %d (%s of %s) may be committing", r.ID, r.Spec.Mutation, r.Target.DisplayName())
 		}
 	}

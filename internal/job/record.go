@@ -107,7 +107,7 @@ type Spec struct {
 	// result takes their place.
 	Queries string `cbor:"17,keyasint,omitzero" json:"-" level:"2" max:"393216"`
 
-	Extended bool `cbor:"18,keyasint,omitzero" json:"extended,omitzero" level:"2" doc:"the index has a type, column type or parameter that other backends and older workers do not build, or the compaction must spare an index"`
+	Extended bool `cbor:"18,keyasint,omitzero" json:"extended,omitzero" level:"2" doc:"the index has a type, column type or parameter that other backends do not build, or the compaction must spare an index"`
 
 	Undoes Undone `cbor:"21,keyasint,omitzero" json:"undoes,omitzero" level:"3" doc:"UNDO: the job that it takes back"`
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -23,7 +23,7 @@ type Rulebook struct {
 	Rules    []*rule.Rule
 	Catalogs []*catalog.Catalog
 	Observed usage.Tables
-	Leases   lease.Leases
+	Holds    hold.List
 	// ClosedHours are the rules' hours in which no work may begin now. Masters may know different time zones, so only the
 	// leader works them out.
 	ClosedHours []string
@@ -32,7 +32,7 @@ type Rulebook struct {
 // RulebookAt returns the leader's Rulebook at some time.
 func RulebookAt(l *Live, now time.Time) Rulebook {
 	rules := l.Rules()
-	return Rulebook{Rules: rules, Catalogs: l.Catalogs(), Observed: l.Observed(), Leases: l.cluster.Leases, ClosedHours: ClosedHours(rules, now)}
+	return Rulebook{Rules: rules, Catalogs: l.Catalogs(), Observed: l.Observed(), Holds: l.cluster.Holds, ClosedHours: ClosedHours(rules, now)}
 }
 
 // ClosedHours returns the hours of rules that do not include a time, each once.
@@ -50,7 +50,7 @@ func ClosedHours(rules []*rule.Rule, now time.Time) (closed []string) {
 // Same reports whether nothing has changed since another Rulebook was taken from the same state.
 func (b Rulebook) Same(other Rulebook) bool {
 	return slices.Equal(b.Rules, other.Rules) && slices.Equal(b.Catalogs, other.Catalogs) && slices.Equal(b.Observed, other.Observed) &&
-		slices.Equal(b.ClosedHours, other.ClosedHours) && b.Leases.Equal(other.Leases)
+		slices.Equal(b.ClosedHours, other.ClosedHours) && b.Holds.Equal(other.Holds)
 }
 
 // RuleFor returns the rule that a job keeps to, or nil.
@@ -80,12 +80,12 @@ func (b Rulebook) ruleInService(m *Mandate) *rule.Rule {
 	return nil
 }
 
-// LeasesAgainst returns the holds under which a job must not be sent, commit or delete, whoever has submitted it.
-func (b Rulebook) LeasesAgainst(r *Record) lease.Leases {
-	if len(b.Leases) == 0 || !r.WaitsForLeases() {
+// HoldsAgainst returns the holds under which a job must not be sent, commit or delete, whoever has submitted it.
+func (b Rulebook) HoldsAgainst(r *Record) hold.List {
+	if len(b.Holds) == 0 || !r.WaitsForHolds() {
 		return nil
 	}
-	return b.Leases.On(PlacesOf(b.Catalogs, r.Target.Locator, r.Target.Name)...)
+	return b.Holds.On(PlacesOf(b.Catalogs, r.Target.Locator, r.Target.Name)...)
 }
 
 // Forbids says why a job must not be admitted, be sent, commit or delete; or nothing. A person's job only waits for a hold.
@@ -93,7 +93,7 @@ func (b Rulebook) Forbids(r *Record) string {
 	if !r.bound() {
 		return ""
 	}
-	if held := b.LeasesAgainst(r); len(held) > 0 && r.Spec.OfRule() {
+	if held := b.HoldsAgainst(r); len(held) > 0 && r.Spec.OfRule() {
 		return held.Why().Detail
 	}
 	now := b.RuleFor(r)

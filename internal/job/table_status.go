@@ -45,8 +45,8 @@ type PlannerStatus struct {
 	ReadsPaidAt times.Millis `cbor:"9,keyasint,omitzero" json:"-"`
 
 	Integrity IntegrityStatus `cbor:"10,keyasint,omitzero" json:"-" level:"3"`
-	// Holds are what people have undone, the oldest first. The list is replaced, never changed.
-	Holds []Hold `cbor:"11,keyasint,omitzero" json:"-" level:"3"`
+	// Vetoes are what people have undone, the oldest first. The list is replaced, never changed.
+	Vetoes []Veto `cbor:"11,keyasint,omitzero" json:"-" level:"3"`
 
 	Seen LastSeen `cbor:"12,keyasint,omitzero" json:"-" level:"4"`
 
@@ -287,7 +287,7 @@ func (s *PlannerStatus) Next() *PlannerStatus {
 	s.Indexes = nilIfEmpty(s.Indexes)
 	s.Backoffs = nilIfEmpty(s.Backoffs)
 	s.Charges = nilIfEmpty(s.Charges)
-	s.Holds = nilIfEmpty(s.Holds)
+	s.Vetoes = nilIfEmpty(s.Vetoes)
 	return s
 }
 

@@ -3,7 +3,7 @@ package job
 import (
 	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -175,14 +175,14 @@ type Cluster struct {
 	// Told is the Raft index up to which the webhook was told what happened.
 	Told uint64 `cbor:"14,keyasint,omitzero" json:"told,omitzero"`
 
-	Hold DeletionHold `cbor:"15,keyasint,omitzero" json:"deletion_hold,omitzero" level:"6"`
+	DeletionPause DeletionPause `cbor:"15,keyasint,omitzero" json:"deletion_hold,omitzero" level:"6"`
 	// ConfirmedAt is when a person last confirmed the rules. That covers all that the journal had lost until then.
 	ConfirmedAt times.Millis `cbor:"16,keyasint,omitzero" json:"-" level:"7"`
 	// Terms are the newest ones with jobs, the oldest first. The list is replaced, never changed.
 	Terms []Term `cbor:"17,keyasint,omitzero" json:"-" level:"7"`
-	// Leases are the holds of batch jobs, and Strays the lost attempts that a new one must wait for. Both are replaced, never changed.
-	Leases lease.Leases `cbor:"18,keyasint,omitzero" json:"-" level:"7"`
-	Strays []Stray      `cbor:"19,keyasint,omitzero" json:"-" level:"7"`
+	// Holds are the holds of batch jobs, and Strays the lost attempts that a new one must wait for. Both are replaced, never changed.
+	Holds  hold.List `cbor:"18,keyasint,omitzero" json:"-" level:"7"`
+	Strays []Stray   `cbor:"19,keyasint,omitzero" json:"-" level:"7"`
 }
 
 // Bounds on the registry of members.

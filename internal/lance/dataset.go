@@ -167,8 +167,8 @@ func (d *Dataset) Column(path string) (Column, error) {
 	return column, nil
 }
 
-// HoldsVectors reports whether the column has vectors or multivectors.
-func (c Column) HoldsVectors() bool {
+// HasVectors reports whether the column has vectors or multivectors.
+func (c Column) HasVectors() bool {
 	return c.Type().Kind == VectorKind || ParseLogicalType(c.Items).Kind == VectorKind
 }
 

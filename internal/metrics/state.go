@@ -120,7 +120,7 @@ func (s state) Collect(ch chan<- prometheus.Metric) {
 	gauge(s.admission, truth(v.settings.AdmissionEnabled))
 	gauge(s.paused, truth(v.settings.DispatchPaused))
 	gauge(s.quarantined, truth(v.cluster.Quarantined))
-	gauge(s.held, truth(v.cluster.Hold.Active()))
+	gauge(s.held, truth(v.cluster.DeletionPause.Active()))
 	gauge(s.level, float64(v.cluster.Level))
 	gauge(s.incarnation, float64(v.cluster.Incarnation))
 	gauge(s.applied, float64(s.from.Applied().Index))

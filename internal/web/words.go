@@ -51,7 +51,7 @@ func (s *site) words() template.FuncMap {
 		"indexText": indexText,
 		"choice":    choiceLabel,
 		"limits":    limits,
-		"memWAL":    text.MemWAL, "held": text.Held,
+		"memWAL":    text.MemWAL, "held": text.KeptForHandles,
 		"expiry": text.Expiry,
 
 		"selfCleaning": text.SelfCleaning,

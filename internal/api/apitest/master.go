@@ -36,7 +36,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
-	"github.com/lancemaster/lancemaster/internal/leader/leases"
+	"github.com/lancemaster/lancemaster/internal/leader/holds"
 	"github.com/lancemaster/lancemaster/internal/leader/spare"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
@@ -105,14 +105,14 @@ func NewAt(t testing.TB, level int32) *Master {
 	if err != nil {
 		t.Fatal(err)
 	}
-	terms := leases.New(leases.Config{Read: state.Read, Propose: m.Propose, Now: m.Now, Logger: slog.New(slog.DiscardHandler)})
+	terms := holds.New(holds.Config{Read: state.Read, Propose: m.Propose, Now: m.Now, Logger: slog.New(slog.DiscardHandler)})
 	stopped, stop := context.WithCancel(t.Context())
 	stop() // it renews, and lets no lease expire, however slow the machine is
 	if err := terms.Start(stopped, 1); err != nil {
 		t.Fatal(err)
 	}
 	m.Config = api.Config{
-		Leases: terms, Scopes: datasets.Scopes,
+		Holds: terms, Scopes: datasets.Scopes,
 		Upkeep: stored, Webhook: func() webhook.Fault { return webhook.Fault{} }, State: state, Journal: m, Leadership: m, Cluster: m, Auth: auth.New(auth.Config{Now: m.Now, Anonymous: authz.RoleAdmin, Registry: func() (all []*job.Token) {
 			state.Read(func(l *job.Live) { all = l.Tokens() })
 			return all

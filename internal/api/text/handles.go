@@ -13,8 +13,8 @@ Restart the application, connect with read_consistency_interval, or call table.c
 After a compaction, a handle must be refreshed before it can add a column or build an index.
 Cleanup keeps the last version that the application wrote. If your handles refresh by themselves, say so with --fresh-handles, which frees that space.`
 
-// Held says what cleanup keeps for a table's open handles, and how to release it.
-func Held(t report.TableHealth) reason.Reason {
+// KeptForHandles says what cleanup keeps for a table's open handles, and how to release it.
+func KeptForHandles(t report.TableHealth) reason.Reason {
 	command := remedy.Lancemaster("table", "cleanup", rule.OnlyTable(t.Name))
 	if t.Rule != "" {
 		command = remedy.Lancemaster("keep", t.Rule)

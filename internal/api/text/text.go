@@ -86,7 +86,7 @@ func Standing(j api.Job) string {
 	case j.State == job.StateUnknown:
 		return "UNKNOWN: the table may or may not have been changed"
 	case j.FenceHeld:
-		return outcome(j) + "; " + j.Target.Holds() + " stays locked until the catalog's metadata is refreshed"
+		return outcome(j) + "; " + j.Target.Locks() + " stays locked until the catalog's metadata is refreshed"
 	}
 	return outcome(j)
 }

@@ -8,10 +8,10 @@ import (
 
 // A node makes and ends many connections between two loads.
 func TestAClosedConnectionIsForgotten(t *testing.T) {
-	s := &Source{held: map[*held]struct{}{}}
+	s := &Source{tracked: map[*tracked]struct{}{}}
 	near, far := net.Pipe()
-	for _, c := range []net.Conn{s.Hold(near), s.Hold(far)} {
-		h, ok := c.(*held)
+	for _, c := range []net.Conn{s.Track(near), s.Track(far)} {
+		h, ok := c.(*tracked)
 		if !ok {
 			t.Fatalf("held as a %T", c)
 		}
@@ -24,7 +24,7 @@ func TestAClosedConnectionIsForgotten(t *testing.T) {
 		}
 		h.expire(time.Now())
 	}
-	if len(s.held) != 0 {
-		t.Errorf("%d are known", len(s.held))
+	if len(s.tracked) != 0 {
+		t.Errorf("%d are known", len(s.tracked))
 	}
 }

@@ -47,8 +47,8 @@ type Source struct {
 	nearing  nearness          // how near the certificate's end was when that was told
 	keyOpen  bool              // whether others could read the key when it was last looked at
 
-	holding sync.Mutex // guards held and the timers in it
-	held    map[*held]struct{}
+	tracking sync.Mutex // guards tracked and the timers in it
+	tracked  map[*tracked]struct{}
 
 	stop chan struct{}
 	once sync.Once
@@ -81,7 +81,7 @@ func Open(cfg Config) (*Source, error) {
 	if err := cfg.Files.check(); err != nil {
 		return nil, fmt.Errorf("TLS of the %s connections: %w", cfg.uses(), err)
 	}
-	s := &Source{cfg: cfg, held: map[*held]struct{}{}, stop: make(chan struct{}), done: make(chan struct{})}
+	s := &Source{cfg: cfg, tracked: map[*tracked]struct{}{}, stop: make(chan struct{}), done: make(chan struct{})}
 	c, err := cfg.Files.read()
 	if err == nil {
 		err = s.take(c)

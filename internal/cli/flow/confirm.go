@@ -22,11 +22,11 @@ type ConfirmResult struct {
 	Confirmed bool `json:"confirmed"`
 }
 
-// ConfirmRules ends the hold on deletions that follows a restore, in the journal of a folder if one is given.
+// ConfirmRules ends the pause of deletions that follows a restore, in the journal of a folder if one is given.
 func ConfirmRules(ctx context.Context, s *Session, folder []string, o ConfirmOptions) (ConfirmResult, error) {
 	confirmed, err := withJournal(ctx, s, folder, func(ctx context.Context) (res ConfirmResult, err error) {
 		res.DeletionPreview, err = s.Master.PreviewDeletions(ctx)
-		if err != nil || o.DryRun || !res.Hold.Active() {
+		if err != nil || o.DryRun || !res.DeletionPause.Active() {
 			return res, err
 		}
 		if err := o.Confirm(ctx, res.DeletionPreview); err != nil {
@@ -45,16 +45,16 @@ func ConfirmRules(ctx context.Context, s *Session, folder []string, o ConfirmOpt
 	return confirmed, err
 }
 
-// checkHold ends a reclaim before its question while deletions are held, if only the stored rules say what it keeps.
-func (r *reclaimer) checkHold(ctx context.Context) error {
+// checkDeletionPause ends a reclaim before its question while deletions are paused, if only the stored rules say what it keeps.
+func (r *reclaimer) checkDeletionPause(ctx context.Context) error {
 	if r.IgnoreRules || r.OlderThan > 0 || r.Erase {
 		return nil
 	}
 	cluster, err := r.Master.Cluster(ctx)
-	if err != nil || !cluster.Node.Hold.Active() {
+	if err != nil || !cluster.Node.DeletionPause.Active() {
 		return err
 	}
-	failure := &exit.Error{Status: exit.NeedsAttention, Why: r.Locate(cluster.Node.Hold.Why(), "", "")}
+	failure := &exit.Error{Status: exit.NeedsAttention, Why: r.Locate(cluster.Node.DeletionPause.Why(), "", "")}
 	if r.Copied {
 		return failure.Next("the journal has no room for a confirmation, so first reclaim a table that needs no protection, with --ignore-rules")
 	}

@@ -128,7 +128,7 @@ func readDeadTables(ctx context.Context, place scanned, now time.Time, suspects 
 	}
 	reader := inspect.Reader{Whole: true}
 	keeps := new(rule.Rule).Keeps()
-	holds := liveness.Holds{At: now, Keep: time.Duration(keeps), OrphanAge: time.Duration(DefaultOrphanAge), Clones: place.clones(ctx)}
+	holds := liveness.Keep{At: now, Keep: time.Duration(keeps), OrphanAge: time.Duration(DefaultOrphanAge), Clones: place.clones(ctx)}
 	tables := make([]DeadTable, len(suspects))
 	inParallel(len(tables), readsAtOnce, func(i int) {
 		found := suspects[i]

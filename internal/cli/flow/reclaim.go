@@ -102,7 +102,7 @@ func (r *reclaimer) free(ctx context.Context) (err error) {
 	if r.DryRun || len(planned) == 0 {
 		return nil
 	}
-	if err := r.checkHold(ctx); err != nil {
+	if err := r.checkDeletionPause(ctx); err != nil {
 		return err
 	}
 	if err := r.Confirm(ctx, &r.result); err != nil {

@@ -136,7 +136,7 @@ func (r *runner) catchUp(ctx context.Context) error {
 			return err
 		}
 		if b.Work && (b.Paused || b.Halted != "" && r.Now().Sub(moving) > workerPatience) {
-			why := b.HaltedWhy.Or(reason.Reason{Detail: b.Halted})
+			why := b.HaltedWhy
 			why.Detail = "no work begins: " + why.Text()
 			return &exit.Error{Status: exit.Failed, Why: why}
 		}

@@ -15,7 +15,7 @@ import (
 func (t *Table) known(conditions []predicate.Condition) (list []predicate.Condition) {
 	for _, c := range conditions {
 		c.Column = t.path(c.Column)
-		if c.Column != "" && !t.holdsVectors(c.Column) && !slices.Contains(list, c) {
+		if c.Column != "" && !t.hasVectors(c.Column) && !slices.Contains(list, c) {
 			list = append(list, c)
 		}
 	}
@@ -39,7 +39,7 @@ func (t *Table) searched(q planlog.Query) string {
 		path := t.path(t.schema.PathOf(f.ID))
 		// A plan names a whole struct where it reads all of its fields.
 		isRead := slices.ContainsFunc(candidates, func(column string) bool { return strings.HasPrefix(path+".", t.path(column)+".") })
-		if isRead && t.holdsVectors(path) && !slices.Contains(read, path) {
+		if isRead && t.hasVectors(path) && !slices.Contains(read, path) {
 			read = append(read, path)
 		}
 	}
@@ -66,9 +66,9 @@ func (t *Table) path(column string) string {
 	return c.Path
 }
 
-func (t *Table) holdsVectors(path string) bool {
+func (t *Table) hasVectors(path string) bool {
 	column, err := t.schema.Column(path)
-	return err == nil && column.HoldsVectors()
+	return err == nil && column.HasVectors()
 }
 
 func (t *Table) indexNamed(name string) (api.Index, bool) {

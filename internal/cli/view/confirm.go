@@ -35,11 +35,11 @@ func (c *Confirmation) Result(res flow.ConfirmResult) error {
 		case c.Session.NoJournal:
 			out.Line("found no journal, so nothing waits for a confirmation")
 			out.Step(remedy.Do("if there is one, name it with --data"))
-		case !res.Hold.Active():
+		case !res.DeletionPause.Active():
 			out.Line("nothing waits for a confirmation")
 		default:
 			deletionsText(out, res.DeletionPreview)
-			command := c.Session.ByPath(res.Hold.Why().Command, "", "")
+			command := c.Session.ByPath(res.DeletionPause.Why().Command, "", "")
 			out.Step(remedy.Run("if that is right", command.With("--preview", res.ID)))
 		}
 	})
@@ -47,7 +47,7 @@ func (c *Confirmation) Result(res flow.ConfirmResult) error {
 
 // deletionsText lists every table, however many there are: the smallest may be the one that was protected.
 func deletionsText(out *output.Page, p api.DeletionPreview) {
-	out.Printf("The journal was %s.\nLater changes of rules and catalogs are lost. Repeat them before you confirm.\n\n", p.Hold.Cause)
+	out.Printf("The journal was %s.\nLater changes of rules and catalogs are lost. Repeat them before you confirm.\n\n", p.DeletionPause.Cause)
 	if len(p.Rules) == 0 {
 		out.Line("There is no rule, so none protects a table.")
 		return

@@ -36,7 +36,7 @@ func Jobs(out *output.Page, list api.Jobs) {
 			result = text.Result(j.Result)
 		}
 		t.Row(j.ID, j.Spec.Mutation, text.State(j), out.Age(j.CreatedAt), took, text.TableName(j.Target), j.Target.IndexName,
-			text.IndexType(j), j.Spec.Column, refresh, holds(j), backend, result, j.Creator, j.Target.Locator, text.Why(j), happened(j))
+			text.IndexType(j), j.Spec.Column, refresh, locks(j), backend, result, j.Creator, j.Target.Locator, text.Why(j), happened(j))
 	}
 	t.End()
 	if list.Next != "" {
@@ -56,8 +56,8 @@ func happened(j api.Job) string {
 	return line
 }
 
-// holds says what a job keeps others from.
-func holds(j api.Job) string {
+// locks says what a job keeps others from.
+func locks(j api.Job) string {
 	return strings.Trim(map[bool]string{true: "name"}[j.FenceHeld]+","+map[bool]string{true: "slot"}[j.SlotHeld], ",")
 }
 
@@ -273,7 +273,7 @@ func jobProtocol(out *output.Page, c *output.Card, j api.Job) {
 		c.Add("late code", r.Code)
 	}
 	c.Add("refresh state", j.Refresh.State)
-	c.Add("holds", holds(j))
+	c.Add("holds", locks(j))
 	if r := j.SlotRelease; r != nil {
 		c.Addf("slot released", "by %s at %s: %s", r.Actor, out.At(r.At), r.Note)
 	}

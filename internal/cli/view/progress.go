@@ -65,7 +65,7 @@ func (p Progress) Waits(id job.ID, why reason.Reason) {
 
 // Behind implements [flow.Observer].
 func (p Progress) Behind(holder api.Job) {
-	p.Note("waiting for job %d, which locks %s: %s", holder.ID, holder.Target.Holds(), text.Change(holder))
+	p.Note("waiting for job %d, which locks %s: %s", holder.ID, holder.Target.Locks(), text.Change(holder))
 }
 
 // Offline implements [flow.Observer].

@@ -91,7 +91,7 @@ func (r *Run) Finished(j api.Job) error {
 }
 
 func failureNotice(j api.Job) output.Notice {
-	return output.Notice{Label: output.Failed, Subject: fmt.Sprintf("job %d, %s", j.ID, subjectOf(j)), Reason: j.Why.Or(j.Record.Why())}
+	return output.Notice{Label: output.Failed, Subject: fmt.Sprintf("job %d, %s", j.ID, subjectOf(j)), Reason: j.Why}
 }
 
 // repairCost says what a repair has cost, since nobody was asked, or what one would cost that is left to a person.

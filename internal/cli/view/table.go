@@ -38,7 +38,7 @@ func Table(out *output.Page, d api.Table) {
 		t.Row(f.ID, parent, output.YesNo(f.Nullable), f.Type, f.Name)
 	}
 	t.End()
-	if len(d.Indexes)+len(d.Held) > 0 {
+	if len(d.Indexes)+len(d.Locks) > 0 {
 		out.Blank()
 		Indexes(out, d)
 	}
@@ -47,7 +47,7 @@ func Table(out *output.Page, d api.Table) {
 // Indexes lists indexes and, below them, names that are held without being there.
 func Indexes(out *output.Page, table api.Table) {
 	held := map[string]job.ID{}
-	for _, h := range table.Held {
+	for _, h := range table.Locks {
 		held[h.IndexKey] = h.Job
 	}
 	t := out.Table("INDEX", "TYPE", "COLUMNS", "AGE", "HELD-BY", "RECALL", "EARLIER", "PARAMETERS").Wide("VERSION", "UUID")
@@ -61,15 +61,15 @@ func Indexes(out *output.Page, table api.Table) {
 			text.IndexRecall(q), text.EarlierRecall(q), parameters(x), x.DatasetVersion, x.UUID)
 		delete(held, key)
 	}
-	for _, h := range table.Held {
+	for _, h := range table.Locks {
 		if held[h.IndexKey] != 0 && job.IsIndexKey(h.IndexKey) {
 			t.Row(h.IndexKey, "", "", "", holder(h.Job), "", "", "", "", "")
 		}
 	}
 	t.End()
-	for _, h := range table.Held {
+	for _, h := range table.Locks {
 		if !job.IsIndexKey(h.IndexKey) {
-			out.Printf("job %d locks %s\n", h.Job, job.Target{IndexKey: h.IndexKey}.Holds())
+			out.Printf("job %d locks %s\n", h.Job, job.Target{IndexKey: h.IndexKey}.Locks())
 		}
 	}
 	for _, q := range table.Quality {
@@ -210,7 +210,7 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 		c.Add("MemWAL", text.MemWAL(v.MemWAL))
 	}
 	if v.Handles != nil {
-		c.Reason("open handles", text.Held(v))
+		c.Reason("open handles", text.KeptForHandles(v))
 	}
 	for _, x := range v.Health.Indexes {
 		switch {
@@ -316,6 +316,6 @@ func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 	case len(v.Next) == 0:
 		c.Add("next", "nothing: the table is healthy")
 	case v.Halted != "":
-		c.Reason("halted", v.HaltedWhy.Or(reason.Reason{Detail: v.Halted}))
+		c.Reason("halted", v.HaltedWhy)
 	}
 }

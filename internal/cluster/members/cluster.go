@@ -40,7 +40,7 @@ type Standing struct {
 	// Instances are the members' disks, by node id, as of the formation or of joining.
 	Instances map[string]string `json:"instances,omitempty"`
 	// Disks are what the other members' disks held when they were last seen, by instance id.
-	Disks map[string]Held `json:"disks,omitempty"`
+	Disks map[string]DiskReach `json:"disks,omitempty"`
 }
 
 // Disk keeps the standing.

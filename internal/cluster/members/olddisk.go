@@ -8,14 +8,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
-// Held is the most that a disk was seen to hold, and the start of the process that said so last.
-type Held struct {
+// DiskReach is the most that a disk was seen to hold, and the start of the process that said so last.
+type DiskReach struct {
 	Start string `json:"start"`
 	raftnode.Reach
 }
 
 // outdates says whether a disk held less when its process started than it was seen to hold before.
-func (h Held) outdates(disk peer.Identity) bool {
+func (h DiskReach) outdates(disk peer.Identity) bool {
 	return disk.Start != "" && disk.Start != h.Start && (disk.Term < h.Term || disk.LastEntry < h.Entry)
 }
 
@@ -27,7 +27,7 @@ func (p *peers) noteLocked(s status) {
 	if was.outdates(s.Identity) {
 		return // a late answer of a process that has ended
 	}
-	p.disks[disk] = Held{s.Identity.Start, raftnode.Reach{Term: max(was.Term, s.Term), Entry: max(was.Entry, s.Commit, s.Applied)}}
+	p.disks[disk] = DiskReach{s.Identity.Start, raftnode.Reach{Term: max(was.Term, s.Term), Entry: max(was.Entry, s.Commit, s.Applied)}}
 }
 
 // checkDisk refuses an old copy of a disk: it has forgotten votes or acknowledged entries.
@@ -45,14 +45,14 @@ func (p *peers) checkDisk(other peer.Identity) *peer.Refusal {
 // keep stores what the disks of silent members held, or of all when this node stops. So it is known after a restart.
 func (p *peers) keep(registered map[string]string, stopping bool) {
 	standing := p.c.cfg.Disk.Standing()
-	disks := map[string]Held{}
+	disks := map[string]DiskReach{}
 	p.mu.Lock()
 	for id, disk := range registered {
 		held := standing.Disks[disk]
 		if stopping || p.seen[id].err != "" {
 			held = p.disks[disk]
 		}
-		if held != (Held{}) {
+		if held != (DiskReach{}) {
 			disks[disk] = held
 		}
 	}

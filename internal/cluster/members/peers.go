@@ -88,7 +88,7 @@ type peers struct {
 
 	mu      sync.Mutex
 	seen    map[string]sighting
-	disks   map[string]Held // by instance id
+	disks   map[string]DiskReach // by instance id
 	asking  map[string]bool
 	changed chan struct{} // closed at the next answer or failure
 	// soon makes the next round come at once.
@@ -97,7 +97,7 @@ type peers struct {
 }
 
 func newPeers(c *Cluster) *peers {
-	p := &peers{c: c, seen: map[string]sighting{}, disks: map[string]Held{}, asking: map[string]bool{}, changed: make(chan struct{}), soon: make(chan struct{}, 1)}
+	p := &peers{c: c, seen: map[string]sighting{}, disks: map[string]DiskReach{}, asking: map[string]bool{}, changed: make(chan struct{}), soon: make(chan struct{}, 1)}
 	maps.Copy(p.disks, c.cfg.Disk.Standing().Disks)
 	return p
 }

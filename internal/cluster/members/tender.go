@@ -159,7 +159,7 @@ func (c *Cluster) recordAddress(ctx context.Context, s raftnode.Server, address 
 		})
 		return true, err
 	}
-	if c.holdsInRaft(s.ID, address) {
+	if c.isTakenInRaft(s.ID, address) {
 		return false, nil // until that one has moved; the registered address counts before Raft's
 	}
 	set := c.cfg.Raft.AddNonvoter
@@ -173,9 +173,9 @@ func (c *Cluster) recordAddress(ctx context.Context, s raftnode.Server, address 
 	return true, nil
 }
 
-// holdsInRaft says whether another member has an address in the Raft configuration, which takes each
+// isTakenInRaft says whether another member has an address in the Raft configuration, which takes each
 // only once.
-func (c *Cluster) holdsInRaft(id, address string) bool {
+func (c *Cluster) isTakenInRaft(id, address string) bool {
 	return slices.ContainsFunc(c.cfg.Raft.Servers(), func(s raftnode.Server) bool { return s.ID != id && s.Address == address })
 }
 

@@ -40,9 +40,9 @@ type Config struct {
 	// of the address is verified. Both nil: plain TCP.
 	ServerTLS func() (*tls.Config, error)
 	ClientTLS func(conn net.Conn, nodeID string) (*tls.Config, error)
-	// Hold wraps each new connection, in or out, below TLS. The wrapper closes itself when its certificates expire.
+	// Track wraps each new connection, in or out, below TLS. The wrapper closes itself when its certificates expire.
 	// nil: no wrapper.
-	Hold func(net.Conn) net.Conn
+	Track func(net.Conn) net.Conn
 
 	// Holder returns the node id that a dialler's certificate names: it must be the one of its
 	// identity. nil: any certificate that ServerTLS accepts will do.
@@ -114,8 +114,8 @@ func (c Config) withDefaults() Config {
 	if c.AddressOf == nil {
 		c.AddressOf = func(string) (string, bool) { return "", false }
 	}
-	if c.Hold == nil {
-		c.Hold = func(conn net.Conn) net.Conn { return conn }
+	if c.Track == nil {
+		c.Track = func(conn net.Conn) net.Conn { return conn }
 	}
 	if c.Dial == nil {
 		dialer := net.Dialer{KeepAliveConfig: keepAlive}

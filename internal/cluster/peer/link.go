@@ -56,7 +56,7 @@ type link struct {
 
 // track registers a connection, so that Close finds it.
 func (e *Endpoint) track(raw net.Conn, incoming bool) (*link, error) {
-	raw = e.cfg.Hold(raw)
+	raw = e.cfg.Track(raw)
 	l := &link{e: e, incoming: incoming, raw: raw, conn: raw, gone: make(chan struct{}), since: time.Now()}
 	e.mu.Lock()
 	closed := e.closed

@@ -270,7 +270,7 @@ func TestConnectionsThatAreEndedFromOutside(t *testing.T) {
 				return func(c *Config) {
 					authority.secured(t)(c)
 					if which == side {
-						c.Hold = held.hold
+						c.Track = held.hold
 					}
 				}
 			}

@@ -33,7 +33,7 @@ func Check(c *Catalog) *refuse.Refusal {
 	if refusal := refuse.CheckLine("the store identity", c.Store, safetext.MaxName); refusal != nil {
 		return refusal
 	}
-	if safetext.HoldsSecret(c.Store) {
+	if safetext.ContainsSecret(c.Store) {
 		return withSecret("the store identity")
 	}
 	if refusal := checkOptions(c); refusal != nil {
@@ -97,7 +97,7 @@ func checkOption(o Option, store string) *refuse.Refusal {
 		return refusal
 	}
 	secret := soundsSecret(o) && !storage.Harmless(o.Key, o.Value)
-	if secret || safetext.HoldsSecret(o.Value) || isEndpoint(o.Key) && strings.Contains(o.Value, "@") {
+	if secret || safetext.ContainsSecret(o.Value) || isEndpoint(o.Key) && strings.Contains(o.Value, "@") {
 		return withSecret(what)
 	}
 	return nil

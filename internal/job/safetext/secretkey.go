@@ -43,8 +43,8 @@ func SecretKey(key string) bool {
 
 var authorization = regexp.MustCompile(`(?i)\b(?:bearer|basic)\s+\S`)
 
-// HoldsSecret reports whether a value seems to contain a secret, as connection strings and signed addresses do.
-func HoldsSecret(value string) bool {
+// ContainsSecret reports whether a value seems to contain a secret, as connection strings and signed addresses do.
+func ContainsSecret(value string) bool {
 	for _, m := range masks {
 		if m.pattern.MatchString(value) {
 			return true

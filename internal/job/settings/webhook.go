@@ -67,7 +67,7 @@ func webAddress(v string) (canonical, fault string) {
 	switch u, err := ParseWebAddress(v); {
 	case err != nil || len(v) > maxAddress:
 		return "", "it must be an address like https://host/path"
-	case u.User != nil || safetext.HoldsSecret(v):
+	case u.User != nil || safetext.ContainsSecret(v):
 		return "", "the address holds a secret; write it to a file on each master, and give file:/absolute/path"
 	}
 	return v, ""

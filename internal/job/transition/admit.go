@@ -31,7 +31,7 @@ func admit(v job.View, p job.Position, c job.Admit) (job.Change, *refuse.Refusal
 	}
 	for _, check := range []func() *refuse.Refusal{
 		func() *refuse.Refusal { return CheckGate(v) },
-		func() *refuse.Refusal { return v.Cluster().Hold.Check(c.Actor, c.Spec) },
+		func() *refuse.Refusal { return v.Cluster().DeletionPause.Check(c.Actor, c.Spec) },
 		func() *refuse.Refusal { return checkRequestID(c) },
 		func() *refuse.Refusal { return unlessChecked(c.Header, checkTarget(c.Target, c.Spec.Mutation)) },
 		func() *refuse.Refusal { return checkSpec(v.Cluster().Level, v.Settings(), c.Spec) },
@@ -66,7 +66,7 @@ func CheckAdmission(b job.Rulebook, r *job.Record) *refuse.Refusal {
 		return nil
 	}
 	step := remedy.Run("see", remedy.Lancemaster("rule", "list"))
-	if r.Spec.OfRule() && len(b.LeasesAgainst(r)) > 0 {
+	if r.Spec.OfRule() && len(b.HoldsAgainst(r)) > 0 {
 		step = remedy.Do("wait: the rule does the work when the hold has ended")
 	}
 	return refuse.New(refuse.CodeWrongState, "the job was not started: "+why, step)
@@ -343,7 +343,7 @@ func CheckFence(v fences, t job.Target) *refuse.Refusal {
 	}
 	what := fmt.Sprintf("index %q", t.IndexName)
 	if holder := v.Job(owner).Target; holder.IndexKey != t.IndexKey || t.IndexName == "" || t.LocksOwnKind() {
-		what = holder.Holds()
+		what = holder.Locks()
 		if t.IndexKey == job.WholeTable && holder.IndexKey != job.WholeTable {
 			what = "the whole table is needed, and " + what
 		}

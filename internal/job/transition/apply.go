@@ -110,14 +110,14 @@ func applyRegistry(v job.View, p job.Position, c job.Command) (job.Change, *refu
 	switch c := c.(type) {
 	case job.Reopen:
 		return reopen(v, c)
-	case job.HoldDeletions:
-		return holdDeletions(v, p, c)
+	case job.PauseDeletions:
+		return pauseDeletions(v, p, c)
 	case job.ConfirmRules:
 		return confirmRules(v, c)
-	case job.TakeLease:
-		return takeLease(v, p, c)
-	case job.EndLease:
-		return endLease(v, c)
+	case job.TakeHold:
+		return takeHold(v, p, c)
+	case job.EndHold:
+		return endHold(v, c)
 	case job.PutMember:
 		return putMember(v, p, c)
 	case job.RemoveMember:

@@ -9,9 +9,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -43,13 +43,13 @@ func (s *scenario) command(a args) job.Command {
 	case "permit":
 		return job.Permit{Header: s.head(), Identity: s.identity(a)}
 	case "take-lease":
-		take := job.TakeLease{Header: s.head(), Lease: a.word(1), Holder: a.text("holder", "spark")}
+		take := job.TakeHold{Header: s.head(), Hold: a.word(1), Holder: a.text("holder", "spark")}
 		for _, locator := range a.words[2:] {
-			take.Scopes = append(take.Scopes, lease.Scope{Name: locator, Locator: locator, Pattern: a.text("pattern", "")})
+			take.Scopes = append(take.Scopes, hold.Scope{Name: locator, Locator: locator, Pattern: a.text("pattern", "")})
 		}
 		return take
 	case "end-lease":
-		return job.EndLease{Header: s.head(), Lease: a.word(1)}
+		return job.EndHold{Header: s.head(), Hold: a.word(1)}
 	case "terminate":
 		return s.terminate(a)
 	default:
@@ -136,7 +136,7 @@ func (s *scenario) registryCommand(a args) job.Command {
 			MastersStopped: !a.has("masters-run"), BackendsRestarted: !a.has("backends-run"),
 		}
 	case "hold-deletions":
-		return job.HoldDeletions{Header: s.head(), Cause: "restored from a backup"}
+		return job.PauseDeletions{Header: s.head(), Cause: "restored from a backup"}
 	case "confirm-rules":
 		return job.ConfirmRules{Header: s.head(), Preview: a.word(1)}
 	case "member":

@@ -205,8 +205,8 @@ func (s *scenario) cluster() string {
 	if c.QuarantineCause != "" {
 		text += fmt.Sprintf("; quarantine of %d: %s", c.QuarantinedAt, c.QuarantineCause)
 	}
-	if c.Hold.Active() {
-		text += ", deletions held, preview " + c.Hold.Preview()
+	if c.DeletionPause.Active() {
+		text += ", deletions held, preview " + c.DeletionPause.Preview()
 	}
 	if c.Told != 0 {
 		text += fmt.Sprintf(", told up to %d", c.Told)

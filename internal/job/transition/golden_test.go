@@ -311,7 +311,7 @@ func (s *scenario) identity(a args) job.Identity {
 // grants says of each lease whether it is granted.
 func (s *scenario) grants() string {
 	var lines []string
-	for _, l := range s.state.Cluster().Leases {
+	for _, l := range s.state.Cluster().Holds {
 		lines = append(lines, fmt.Sprintf("%s: %s", l, cmp.Or(s.state.GrantAwaits(l, s.now), "granted")))
 	}
 	return strings.Join(lines, "\n")

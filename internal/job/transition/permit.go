@@ -12,8 +12,8 @@ func CheckPermit(b job.Rulebook, r *job.Record) *refuse.Refusal {
 	why := b.Forbids(r)
 	switch {
 	case why != "":
-	case len(b.LeasesAgainst(r)) > 0:
-		why = b.LeasesAgainst(r).Why().Detail
+	case len(b.HoldsAgainst(r)) > 0:
+		why = b.HoldsAgainst(r).Why().Detail
 	case r.Cancelled != nil:
 		why = "it was cancelled"
 	case r.State != job.StateRunning || r.Waiting():
@@ -40,5 +40,5 @@ func permit(v job.View, p job.Position, c job.Permit) (job.Change, *refuse.Refus
 
 // rulebook is that of the state machine, which knows no hours.
 func rulebook(v job.View) job.Rulebook {
-	return job.Rulebook{Rules: v.Rules(), Catalogs: v.Catalogs(), Observed: v.Observed(), Leases: v.Cluster().Leases}
+	return job.Rulebook{Rules: v.Rules(), Catalogs: v.Catalogs(), Observed: v.Observed(), Holds: v.Cluster().Holds}
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -32,8 +32,8 @@ func markRunning(v job.View, p job.Position, c job.MarkRunning) (job.Change, *re
 			fmt.Sprintf("job %d was not marked running: the setting dispatch.paused is true", c.Job),
 			"it stays PENDING; set dispatch.paused=false to go on")
 	}
-	if len(v.Cluster().Leases) > 0 {
-		if why := rulebook(v).LeasesAgainst(r).Why(); why.Code != "" {
+	if len(v.Cluster().Holds) > 0 {
+		if why := rulebook(v).HoldsAgainst(r).Why(); why.Code != "" {
 			return job.Change{}, wrongState(fmt.Sprintf("job %d was not marked running: %s", r.ID, why.Detail), "it starts when the hold has ended")
 		}
 	}
@@ -53,7 +53,7 @@ func markRunning(v job.View, p job.Position, c job.MarkRunning) (job.Change, *re
 			InvocationID: c.InvocationID, SecretHash: c.SecretHash,
 			StartedAt: c.At, DeadlineAt: c.DeadlineAt, SlotHeld: true, Proof: job.ProofNone,
 			Settles: worker, Settle: r.Settling != "",
-			AsksForPermits: c.AsksForPermits && r.WaitsForLeases() && v.Cluster().Level >= lease.Level,
+			AsksForPermits: c.AsksForPermits && r.WaitsForHolds() && v.Cluster().Level >= hold.Level,
 		}
 	})
 	if v.Cluster().Level >= reason.PartsLevel {

@@ -63,7 +63,7 @@ func (f *Finder) ClonesAgain(ctx context.Context, locator string, options map[st
 	s := &search{Effort: Effort{Trust: remote}, follow: eachFolderOnce()}
 	s.skip = func(p place) bool {
 		known, ok := earlier.plain[p.locator]
-		if !ok || !known.holds(p.Folder) {
+		if !ok || !known.isValid(p.Folder) {
 			return false
 		}
 		mu.Lock()

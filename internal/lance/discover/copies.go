@@ -37,7 +37,7 @@ func (f *Finder) FindCopy(ctx context.Context, root, table, backup string, optio
 			return candidate, nil
 		}
 	}
-	if f.holdsTables(ctx, backup, options) {
+	if f.hasTables(ctx, backup, options) {
 		return "", nil
 	}
 	return backup, nil
@@ -69,8 +69,8 @@ func (f *Finder) isTable(ctx context.Context, locator string, options map[string
 	}
 }
 
-// holdsTables searches a folder up to its first table.
-func (f *Finder) holdsTables(ctx context.Context, locator string, options map[string]string) bool {
+// hasTables searches a folder up to its first table.
+func (f *Finder) hasTables(ctx context.Context, locator string, options map[string]string) bool {
 	ctx, cancel := context.WithTimeout(ctx, tablefs.StoreTime)
 	defer cancel()
 	var found atomic.Bool

@@ -57,7 +57,7 @@ func prove(in tablefs.Folder, manifest string, began time.Time) (p proof, ok boo
 	return p, true
 }
 
-func (p proof) holds(in tablefs.Folder) bool {
+func (p proof) isValid(in tablefs.Folder) bool {
 	local, onDisk := in.(tablefs.Dir)
 	return onDisk && stampsOf(local, p.manifest) == p.stamps
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
@@ -44,7 +44,7 @@ func (e Entry) ID() string { return strings.TrimSuffix(path.Base(e.Path), path.E
 func (e Entry) IsHold() bool { return path.Ext(e.Path) == holdSuffix }
 
 // Expired reports whether the lease has ended at a time of the store.
-func (e Entry) Expired(now time.Time) bool { return now.Sub(e.Modified) > lease.Term }
+func (e Entry) Expired(now time.Time) bool { return now.Sub(e.Modified) > hold.Term }
 
 // List returns the lease files of a table, also the expired ones.
 func List(ctx context.Context, table tablefs.Folder) (files []Entry, _ error) {
@@ -60,21 +60,21 @@ func List(ctx context.Context, table tablefs.Folder) (files []Entry, _ error) {
 
 // Standing returns the holds of a table, for a reader that cannot write and so does not know the store's time. A file counts
 // if its time is near the given one. With a wrong clock none does, which leaves the decision to a worker.
-func Standing(ctx context.Context, table tablefs.Folder, scope lease.Scope, now time.Time) (holds lease.Leases, _ error) {
+func Standing(ctx context.Context, table tablefs.Folder, scope hold.Scope, now time.Time) (holds hold.List, _ error) {
 	files, err := List(ctx, table)
 	for _, e := range files {
-		if !e.IsHold() || now.Sub(e.Modified).Abs() > lease.Term || len(holds) == lease.MaxScopes {
+		if !e.IsHold() || now.Sub(e.Modified).Abs() > hold.Term || len(holds) == hold.MaxScopes {
 			continue
 		}
 		c := read(ctx, table, e)
-		if lease.CheckHolder(c.Holder) != nil {
+		if hold.CheckHolder(c.Holder) != nil {
 			c.Holder = "an unknown holder"
 		}
 		since := times.MillisOf(e.Modified)
-		if c.SinceMS > 0 && times.Millis(c.SinceMS) < times.MillisOf(now.Add(lease.Term)) {
+		if c.SinceMS > 0 && times.Millis(c.SinceMS) < times.MillisOf(now.Add(hold.Term)) {
 			since = times.Millis(c.SinceMS)
 		}
-		holds = append(holds, lease.Lease{ID: safetext.Printable(e.ID()), Holder: c.Holder, Since: since, Scopes: []lease.Scope{scope}})
+		holds = append(holds, hold.Hold{ID: safetext.Printable(e.ID()), Holder: c.Holder, Since: since, Scopes: []hold.Scope{scope}})
 	}
 	return holds, err
 }

@@ -39,8 +39,8 @@ func (a *account) readDates(ctx context.Context) error {
 		d := date{index: i, at: stamp}
 		switch {
 		case stamp.Before(earliest):
-			d.at = times.Later(earliest, times.Earlier(m.Arrived, a.holds.At))
-		case stamp.After(a.holds.At):
+			d.at = times.Later(earliest, times.Earlier(m.Arrived, a.keep.At))
+		case stamp.After(a.keep.At):
 			earliest = times.Later(earliest, times.Earlier(stamp, m.Arrived))
 		default:
 			earliest = stamp

@@ -30,7 +30,7 @@ const (
 // Expiring says what a cleanup at some time would remove, if it keeps versions for so long.
 func Expiring(ctx context.Context, files *tablefs.FS, locator string, options map[string]string, at time.Time, keep time.Duration, spared job.Spared) (Expiry, error) {
 	return tablefs.InDataset(ctx, files, locator, options, func(ctx context.Context, in tablefs.Folder) (Expiry, error) {
-		a, err := count(ctx, in, locator, Holds{At: at, Keep: keep, FreshHandles: true, JobsFrom: max(spared.From, 1), lent: spared.Versions})
+		a, err := count(ctx, in, locator, Keep{At: at, Keep: keep, FreshHandles: true, JobsFrom: max(spared.From, 1), lent: spared.Versions})
 		if err != nil {
 			return Expiry{}, err
 		}

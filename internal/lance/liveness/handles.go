@@ -39,8 +39,8 @@ func lastWritten(ctx context.Context, in tablefs.Folder, list []inspect.Manifest
 	return Handles{Version: o.Version, WrittenAt: o.Millis()}, nil
 }
 
-// Held is LastWritten with the bytes that a cleanup could free without open handles.
-func Held(ctx context.Context, files *tablefs.FS, locator string, options map[string]string) (Handles, error) {
+// MeasureHandles is LastWritten with the bytes that a cleanup could free without open handles.
+func MeasureHandles(ctx context.Context, files *tablefs.FS, locator string, options map[string]string) (Handles, error) {
 	return tablefs.InDataset(ctx, files, locator, options, func(ctx context.Context, in tablefs.Folder) (Handles, error) {
 		list, err := inspect.ListManifests(ctx, in, lance.MaxVersionFiles)
 		if err != nil {
@@ -50,12 +50,12 @@ func Held(ctx context.Context, files *tablefs.FS, locator string, options map[st
 		if err != nil || h.Version == 0 || h.Version == list[len(list)-1].Version {
 			return h, err
 		}
-		h.Bytes, err = heldFrom(ctx, in, list, h.Version)
+		h.Bytes, err = bytesFrom(ctx, in, list, h.Version)
 		return h, err
 	})
 }
 
-func heldFrom(ctx context.Context, in tablefs.Folder, manifests []inspect.Manifest, version int64) (bytes int64, _ error) {
+func bytesFrom(ctx context.Context, in tablefs.Folder, manifests []inspect.Manifest, version int64) (bytes int64, _ error) {
 	files, there, err := contents(ctx, in)
 	if err != nil {
 		return 0, err

@@ -14,7 +14,7 @@ func TestWhatOpenHandlesHold(t *testing.T) {
 	s.PutFolder(folder)
 	for _, root := range []string{"file://" + folder + "/", "s3://lake/"} {
 		for table, want := range map[string]int64{"idle": 2, "repacked": 3, "cleaned": 4, "replaced": 15} {
-			h, err := Held(t.Context(), new(tablefs.FS), root+table, s.Options())
+			h, err := MeasureHandles(t.Context(), new(tablefs.FS), root+table, s.Options())
 			if err != nil || h.Version != want || (h.Bytes > 0) != (table != "replaced") {
 				t.Errorf("%s holds %+v, want version %d: %v", root+table, h, want, err)
 			}

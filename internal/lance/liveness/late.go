@@ -64,7 +64,7 @@ func (a *account) overtaken() (files []string) {
 			replaced[id] = c.At
 		}
 	}
-	young := a.holds.At.Add(-min(awaited, cmp.Or(a.holds.OrphanAge, awaited)))
+	young := a.keep.At.Add(-min(awaited, cmp.Or(a.keep.OrphanAge, awaited)))
 	for _, f := range a.files {
 		if name := deletionFile.FindStringSubmatch(f.Path); name != nil && f.Arrived.After(young) {
 			id, _ := strconv.ParseUint(name[1], 10, 64) // too large a number is that of no fragment

@@ -19,7 +19,7 @@ import (
 // TestTheForecastIsWhatACleanupRemoves compares the two.
 type account struct {
 	inventory
-	holds    Holds
+	keep     Keep
 	locator  string
 	space    Space
 	sizes    map[string]int64     // by unit
@@ -77,8 +77,8 @@ func isRoot(path string) bool {
 }
 
 // count lists all files of a table, and counts each for the first thing that holds it.
-func count(ctx context.Context, in tablefs.Folder, locator string, h Holds) (*account, error) {
-	a := &account{holds: h, locator: locator, sizes: map[string]int64{}, left: map[string]time.Time{}, alive: map[string]bool{}}
+func count(ctx context.Context, in tablefs.Folder, locator string, h Keep) (*account, error) {
+	a := &account{keep: h, locator: locator, sizes: map[string]int64{}, left: map[string]time.Time{}, alive: map[string]bool{}}
 	if err := a.list(ctx, in); err != nil {
 		return nil, err
 	}
@@ -195,7 +195,7 @@ func (a *account) lacks(version int64) bool {
 
 // kinds sorts the versions by what holds them, the strongest first.
 func (a *account) kinds(ctx context.Context) ([]kind, error) {
-	h, s := a.holds, &a.space
+	h, s := a.keep, &a.space
 	tagged, err1 := referenced(ctx, a.Folder, "tags/")
 	forks, err2 := referenced(ctx, a.Folder, "branches/")
 	all := a.inventory
@@ -378,8 +378,8 @@ func (a *account) addUnnamed(doubt bool) {
 			a.take(lance.IndicesDir+id, &a.space.Jobs)
 		}
 	}
-	limit := a.holds.At.Add(-max(a.holds.Keep, OrphanAge))
-	quiet, writing := a.holds.At.Add(-a.holds.OrphanAge), a.holds.OrphanAge == 0
+	limit := a.keep.At.Add(-max(a.keep.Keep, OrphanAge))
+	quiet, writing := a.keep.At.Add(-a.keep.OrphanAge), a.keep.OrphanAge == 0
 	for u, arrived := range a.left {
 		writing = writing || lance.FolderOf(u) != lance.TransactionsDir && arrived.After(quiet)
 	}

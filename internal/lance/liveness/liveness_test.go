@@ -113,7 +113,7 @@ func TestNoOrphanIsPromisedThatACleanupKeeps(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		space, err := Measure(t.Context(), new(inspect.Reader), "file://"+table, nil, Holds{At: time.Now().Add(2 * OrphanAge)})
+		space, err := Measure(t.Context(), new(inspect.Reader), "file://"+table, nil, Keep{At: time.Now().Add(2 * OrphanAge)})
 
 		if err != nil || (space.Orphans > 0) != c.removes {
 			t.Errorf("%s: %d bytes of orphans would go: %v", name, space.Orphans, err)

@@ -38,7 +38,7 @@ func (a *account) recoverable(ctx context.Context, records []repairRecord) (reco
 		for _, f := range files {
 			found.files = append(found.files, f.Path)
 			found.versions = append(found.versions, before)
-			if !a.lacks(before) && f.Arrived.After(a.holds.At.Add(-undoable)) {
+			if !a.lacks(before) && f.Arrived.After(a.keep.At.Add(-undoable)) {
 				found.from = min(found.from, before)
 			}
 		}

@@ -66,8 +66,8 @@ func (s Space) Compactable() int64 {
 	return max(s.Rewritable()-s.Pinned, 0)
 }
 
-// Holds are what keeps the old files of a table, beside its tags and branches.
-type Holds struct {
+// Keep are what keeps the old files of a table, beside its tags and branches.
+type Keep struct {
 	At           time.Time
 	Keep         time.Duration
 	FreshHandles bool
@@ -78,7 +78,7 @@ type Holds struct {
 }
 
 // Measure lists all files of a table, and says what holds them. health.CompactionSaves fills in that field.
-func Measure(ctx context.Context, r *inspect.Reader, locator string, options map[string]string, h Holds) (Space, error) {
+func Measure(ctx context.Context, r *inspect.Reader, locator string, options map[string]string, h Keep) (Space, error) {
 	return tablefs.InDataset(ctx, &r.FS, locator, options, func(ctx context.Context, in tablefs.Folder) (Space, error) {
 		a, err := count(ctx, in, locator, h)
 		if err != nil {

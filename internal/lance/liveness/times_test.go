@@ -41,7 +41,7 @@ for number in range(600): lance.write_dataset(pa.table({"id": [number]}), sys.ar
 	}
 
 	for _, in := range []tablefs.Folder{tablefs.Dir(table), sampled{tablefs.Dir(table)}} {
-		a, err := count(t.Context(), in, "file://"+table, Holds{At: time.Now(), FreshHandles: true})
+		a, err := count(t.Context(), in, "file://"+table, Keep{At: time.Now(), FreshHandles: true})
 		if err != nil {
 			t.Fatal(err)
 		}

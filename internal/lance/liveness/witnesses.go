@@ -92,7 +92,7 @@ func (a *account) readTransaction(ctx context.Context, c *lance.Commit, keyed bo
 // lastReplacement returns the last commit that fails appends if the columns were replaced lately, or else 0.
 func (a *account) lastReplacement(ctx context.Context, commits []lance.Commit) (int64, error) {
 	replacing := slices.DeleteFunc(slices.Clone(commits), func(c lance.Commit) bool { return !replaces(c) && !c.RequiresValues })
-	recent := a.holds.At.Add(-newColumns)
+	recent := a.keep.At.Add(-newColumns)
 	for _, c := range replacing {
 		if a.columnsReplaced.After(recent) {
 			return replacing[0].Version, nil

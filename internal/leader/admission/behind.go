@@ -12,10 +12,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// HoldIfBehind journals a hold on deletions if a table has the mark of a job that this journal has lost. Each job that
+// PauseDeletionsIfBehind journals a pause of deletions if a table has the mark of a job that this journal has lost. Each job that
 // changes the table replaces that mark, so it is read at the job's admission, and again before it acts.
-func (s *Service) HoldIfBehind(ctx context.Context, table job.Target) error {
-	if s.cluster().Hold.Active() {
+func (s *Service) PauseDeletionsIfBehind(ctx context.Context, table job.Target) error {
+	if s.cluster().DeletionPause.Active() {
 		return nil
 	}
 	marks, err := s.tables.Marks(ctx, table)
@@ -27,13 +27,13 @@ func (s *Service) HoldIfBehind(ctx context.Context, table job.Target) error {
 	}
 	cluster := s.cluster() // after the read, or a job that has ended meanwhile would be unknown
 	i := slices.IndexFunc(marks, cluster.Lacks)
-	if i < 0 || cluster.Hold.Active() {
+	if i < 0 || cluster.DeletionPause.Active() {
 		return nil
 	}
 	cause := fmt.Sprintf("put back to an earlier state, or is used in two places: it does not know job %d of %s, which has changed %s",
 		marks[i].Job, times.Millis(marks[i].At).Time().UTC().Format(time.RFC3339), table.Locator)
 	header := job.Header{At: times.MillisOf(s.now()), Actor: job.ActorSystem}
-	_, err = s.journal.Propose(ctx, job.HoldDeletions{Header: header, Cause: safetext.SanitizeMessage(cause), InTerm: true})
+	_, err = s.journal.Propose(ctx, job.PauseDeletions{Header: header, Cause: safetext.SanitizeMessage(cause), InTerm: true})
 	return err
 }
 
@@ -42,14 +42,14 @@ func (s *Service) cluster() (c job.Cluster) {
 	return c
 }
 
-// noteHold reads the marks before anything depends on the hold. A dry run does so, too, as it must foresee the hold.
-func (s *Service) noteHold(ctx context.Context, p *plan) error {
+// noteDeletionPause reads the marks before anything depends on the pause. A dry run does so, too, as it must foresee the pause.
+func (s *Service) noteDeletionPause(ctx context.Context, p *plan) error {
 	if p.described() || p.sub.Mutation.Def().ReadOnly {
 		return nil
 	}
-	err := s.HoldIfBehind(ctx, p.target)
-	p.hold = s.cluster().Hold
-	if job.MayBeHeld(p.sub.Actor, p.sub.Mutation, p.sub.Erase) && !p.isAsked() { // any other job goes on whatever the marks say
+	err := s.PauseDeletionsIfBehind(ctx, p.target)
+	p.deletionPause = s.cluster().DeletionPause
+	if job.MayBePaused(p.sub.Actor, p.sub.Mutation, p.sub.Erase) && !p.isAsked() { // any other job goes on whatever the marks say
 		return err
 	}
 	return nil

@@ -170,7 +170,7 @@ ds.update_config({"lance.auto_cleanup.interval": "20", "lance.auto_cleanup.older
 		t.Fatal(err)
 	}
 
-	c.must(job.HoldDeletions{Header: job.Header{At: 1, Actor: job.ActorSystem}, Cause: "restored"})
+	c.must(job.PauseDeletions{Header: job.Header{At: 1, Actor: job.ActorSystem}, Cause: "restored"})
 
 	out, err := c.service.Submit(t.Context(), compaction) // the first one was cancelled, or it would have the lock
 	if err != nil || out.Job.Spec.KeepSince != job.KeepAll {

@@ -28,7 +28,7 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 	if p.onlyOthers && !p.spec.Mutation.Upkeep() {
 		return nil
 	}
-	if err := s.noteHold(ctx, p); err != nil {
+	if err := s.noteDeletionPause(ctx, p); err != nil {
 		return err
 	}
 	rule := s.ruleOf(p)
@@ -127,7 +127,7 @@ func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, d *lance.Datase
 	if lastWrite != 0 && (rule == nil || !rule.FreshHandles) { // an open handle may be at that version
 		p.spec.KeepSince = min(cmp.Or(p.spec.KeepSince, lastWrite), lastWrite)
 	}
-	if p.hold.Active() && !p.sub.Asked {
+	if p.deletionPause.Active() && !p.sub.Asked {
 		p.spec.KeepSince = job.KeepAll
 	}
 	err := s.clones.CheckCommit(ctx, p.target, p.spec.Mutation != mutation.Create)

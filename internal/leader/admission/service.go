@@ -155,7 +155,7 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (intake.
 	s.state.Read(func(l *job.Live) {
 		p.settings, gate = l.Settings(), transition.CheckGate(l)
 		p.rules = job.RulebookAt(l, now)
-		p.hold = l.Cluster().Hold
+		p.deletionPause = l.Cluster().DeletionPause
 		backends := l.Backends()
 		p.workers = len(backends) == 0 || slices.ContainsFunc(backends, func(b *job.Backend) bool { return b.Worker })
 		p.onlyOthers = !p.workers
@@ -232,20 +232,20 @@ type request struct {
 // plan is a submission on its way to becoming an Admit.
 type plan struct {
 	request
-	settings   settings.Settings
-	workers    bool // there are some, or the job waits for the first; they build more than every backend does
-	onlyOthers bool // backends are registered, and none is a worker
-	hold       job.DeletionHold
-	target     job.Target
-	given      job.Target // the table as the caller has spelled it, if that is another locator
-	aside      string     // why rules leave the table alone
-	protection *rule.Rule // that binds the caller; nil: none does
-	spec       job.Spec
-	snapshot   job.Snapshot
-	column     indextype.Column // of a build
-	choices    []indextype.Type // that a worker can build if it has the choice
-	detail     string           // what the caller may not expect
-	notices    reason.Notices   // what applications will notice
+	settings      settings.Settings
+	workers       bool // there are some, or the job waits for the first; they build more than every backend does
+	onlyOthers    bool // backends are registered, and none is a worker
+	deletionPause job.DeletionPause
+	target        job.Target
+	given         job.Target // the table as the caller has spelled it, if that is another locator
+	aside         string     // why rules leave the table alone
+	protection    *rule.Rule // that binds the caller; nil: none does
+	spec          job.Spec
+	snapshot      job.Snapshot
+	column        indextype.Column // of a build
+	choices       []indextype.Type // that a worker can build if it has the choice
+	detail        string           // what the caller may not expect
+	notices       reason.Notices   // what applications will notice
 
 	// For its mandate.
 	rules       job.Rulebook // before any check
@@ -272,7 +272,7 @@ func (s *Service) prepare(ctx context.Context, p *plan) (noop string, err error)
 func (s *Service) limits(p *plan) []*refuse.Refusal {
 	var out []*refuse.Refusal
 	s.state.Read(func(l *job.Live) {
-		out = append(out, p.hold.Check(p.sub.Actor, p.spec), transition.CheckFence(l, p.target), transition.CheckQuotas(l, p.sub.Actor, p.target))
+		out = append(out, p.deletionPause.Check(p.sub.Actor, p.spec), transition.CheckFence(l, p.target), transition.CheckQuotas(l, p.sub.Actor, p.target))
 		for _, other := range p.otherSpellings(l) {
 			other.IndexName, other.IndexKey = p.target.IndexName, p.target.IndexKey
 			out = append(out, transition.CheckFence(l, other))

@@ -143,7 +143,7 @@ func (r *run) enter(a *attempt, invocation *backendapi.Invocation) (*send, bool)
 // certainly applied and the record shows exactly this dispatch.
 func (a *attempt) markRunning(e *send, invocation *backendapi.Invocation) bool {
 	r := a.run
-	if err := a.hold(); err != nil {
+	if err := a.begin(); err != nil {
 		a.withdraw(e, err)
 		return false
 	}
@@ -173,9 +173,9 @@ func (a *attempt) markRunning(e *send, invocation *backendapi.Invocation) bool {
 	return true
 }
 
-// hold says why the attempt must not begin after all, and starts the clock that
+// begin says why the attempt must not begin after all, and starts the clock that
 // its send window runs on.
-func (a *attempt) hold() error {
+func (a *attempt) begin() error {
 	if !a.run.leads() {
 		return errors.New("the leader's term ended")
 	}

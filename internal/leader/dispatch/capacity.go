@@ -59,7 +59,7 @@ func (r *run) release(id job.ID, spent bool) {
 	if !spent {
 		return
 	}
-	r.justHeld = append(r.justHeld, res)
+	r.justReserved = append(r.justReserved, res)
 	if res.token {
 		r.tokens.spend(time.Now())
 	}
@@ -100,15 +100,15 @@ func (r *run) capacity(s *state, now time.Time) *capacity {
 		})
 	}
 	r.candidates = c.backends
-	for _, rec := range s.holding {
+	for _, rec := range s.inSlots {
 		c.count(rec.Dispatch.BackendID, rec.Short(), 1)
 	}
 	countUnseen := func(res *reservation) {
-		if !s.holds(res.job) {
+		if !s.hasSlot(res.job) {
 			c.count(res.backend, res.short, 1)
 		}
 	}
-	for _, res := range r.justHeld {
+	for _, res := range r.justReserved {
 		countUnseen(res)
 	}
 	c.tokens, c.nextToken = r.tokens.left(now, s.settings)
@@ -166,12 +166,12 @@ func (c *capacity) free(b *candidate, short bool) bool {
 
 // take chooses a backend and counts the job on it, or says why there is none. The job keeps the slot that it has
 // reserved, if any. last has just failed at the job.
-func (c *capacity) take(n needs, last job.BackendID, reserved *reservation) (*candidate, hold) {
+func (c *capacity) take(n needs, last job.BackendID, reserved *reservation) (*candidate, wait) {
 	b := c.reclaim(&n, reserved)
 	if b == nil {
 		q := c.queue(n)
 		if b = q.best(c, last); b == nil {
-			if q.why == (hold{}) {
+			if q.why == (wait{}) {
 				q.why = c.nobody(&n)
 			}
 			return nil, q.why
@@ -181,7 +181,7 @@ func (c *capacity) take(n needs, last job.BackendID, reserved *reservation) (*ca
 	if !b.backend.Worker {
 		c.tokens--
 	}
-	return b, hold{}
+	return b, wait{}
 }
 
 // reclaim takes back what was counted for a reservation, and returns its backend if that is still a good choice.
@@ -203,12 +203,12 @@ func (c *capacity) reclaim(n *needs, res *reservation) *candidate {
 const explained = 8
 
 // nobody says, backend by backend, why there is no eligible one.
-func (c *capacity) nobody(n *needs) hold {
+func (c *capacity) nobody(n *needs) wait {
 	if len(c.backends) == 0 {
-		return hold{HoldBackend, "no worker is registered; start one with: lancemaster worker"}
+		return wait{WaitBackend, "no worker is registered; start one with: lancemaster worker"}
 	}
 	if c.tokens <= 0 && slices.ContainsFunc(c.backends, func(b candidate) bool { return !b.backend.Worker && c.able(&b, n) }) {
-		return hold{HoldRate, "dispatch.max_per_round jobs were sent within the last dispatch.interval"}
+		return wait{WaitRate, "dispatch.max_per_round jobs were sent within the last dispatch.interval"}
 	}
 	var why []string
 	for i, b := range c.backends {
@@ -222,5 +222,5 @@ func (c *capacity) nobody(n *needs) hold {
 			fmt.Sprintf("has %d of %d slots held or reserved", held, limit),
 		)))
 	}
-	return hold{HoldBackend, "no worker can take it: " + strings.Join(why, "; ")}
+	return wait{WaitBackend, "no worker can take it: " + strings.Join(why, "; ")}
 }

@@ -94,7 +94,7 @@ func TestTakeInOrder(t *testing.T) {
 			said[id] = status
 			load := rnd.IntN(limit + 1)
 			for range load {
-				s.holding = append(s.holding, &job.Record{Dispatch: job.Dispatch{BackendID: id, SlotHeld: true}})
+				s.inSlots = append(s.inSlots, &job.Record{Dispatch: job.Dispatch{BackendID: id, SlotHeld: true}})
 			}
 			failed := now.Add(-time.Duration(rnd.IntN(3)) * time.Second)
 			doubt := status.LastError != ""

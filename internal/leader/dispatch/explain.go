@@ -10,8 +10,8 @@ import (
 // with the leader's term.
 type Explanation struct {
 	Job job.ID
-	// Hold and Reason say why a PENDING job is not sent; empty for others.
-	Hold   Hold
+	// Wait and Reason say why a PENDING job is not sent; empty for others.
+	Wait   WaitCode
 	Reason string
 	// LastError is the newest error of preparing, marking or refreshing it.
 	LastError string
@@ -76,7 +76,7 @@ func (r *run) remembers(id job.ID) (Explanation, bool) {
 	x := Explanation{Job: id}
 	now := time.Now()
 	if st != nil {
-		x.Hold, x.Reason, x.LastError = st.reason.code, st.reason.text, st.lastError
+		x.Wait, x.Reason, x.LastError = st.reason.code, st.reason.text, st.lastError
 		if st.notBefore.After(now) {
 			x.NextTry = st.notBefore
 		}

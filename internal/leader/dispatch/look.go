@@ -13,11 +13,11 @@ import (
 // state is what one round looks at. The records are immutable; all lists but waiting are in ascending order of their ids.
 type state struct {
 	settings   settings.Settings
-	leased     job.Rulebook // has only the holds on tables
+	holds      job.Rulebook // has only the holds on tables
 	open       []*job.Record
 	waiting    []*job.Record // to be sent, in this order
 	running    []*job.Record
-	holding    []*job.Record // a slot, in any state
+	inSlots    []*job.Record // a slot, in any state
 	refreshing []*job.Record
 	backends   []*job.Backend
 	catalogs   map[string]*catalog.Catalog // of the waiting and refreshing
@@ -26,16 +26,16 @@ type state struct {
 // look reads the open jobs, and no history.
 func (r *run) look() *state {
 	r.mu.Lock()
-	r.justHeld = nil
+	r.justReserved = nil
 	maps.DeleteFunc(r.attempting, func(_ job.ID, atWork bool) bool { return !atWork })
 	r.mu.Unlock()
 	s := &state{catalogs: make(map[string]*catalog.Catalog)}
 	r.d.cfg.Reader.Read(func(live *job.Live) {
 		s.settings, s.backends, s.open = live.Settings(), live.Backends(), live.Jobs()
-		if leases := live.Cluster().Leases; len(leases) > 0 {
-			s.leased = job.Rulebook{Catalogs: live.Catalogs(), Leases: leases}
+		if leases := live.Cluster().Holds; len(leases) > 0 {
+			s.holds = job.Rulebook{Catalogs: live.Catalogs(), Holds: leases}
 		}
-		s.running, s.holding = make([]*job.Record, 0, len(s.open)), make([]*job.Record, 0, len(s.open))
+		s.running, s.inSlots = make([]*job.Record, 0, len(s.open)), make([]*job.Record, 0, len(s.open))
 		for _, rec := range s.open {
 			s.sort(rec, live)
 		}
@@ -62,7 +62,7 @@ func rank(rec *job.Record) (n int) {
 // sort puts a record into the lists it belongs to.
 func (s *state) sort(rec *job.Record, live *job.Live) {
 	if rec.HoldsSlot() {
-		s.holding = append(s.holding, rec)
+		s.inSlots = append(s.inSlots, rec)
 	}
 	if rec.State == job.StateRunning {
 		s.running = append(s.running, rec)
@@ -81,8 +81,8 @@ func (s *state) sort(rec *job.Record, live *job.Live) {
 	}
 }
 
-// holds reports whether a job is seen to hold a slot.
-func (s *state) holds(id job.ID) bool { return find(s.holding, id) != nil }
+// hasSlot reports whether a job is seen to hold a slot.
+func (s *state) hasSlot(id job.ID) bool { return find(s.inSlots, id) != nil }
 
 // find returns a job from a list in ascending order, or nil.
 func find(list []*job.Record, id job.ID) *job.Record {

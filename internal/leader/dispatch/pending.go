@@ -47,36 +47,36 @@ func (r *run) startDispatches(s *state) time.Time {
 // retried begins what is said of a job that waits after an error.
 const retried = "it is tried again after an error: "
 
-func preparing(rec *job.Record) hold {
+func preparing(rec *job.Record) wait {
 	if searchesClones(rec) {
-		return hold{HoldPreparing, "the catalogs are being searched for clones of its table"}
+		return wait{WaitPreparing, "the catalogs are being searched for clones of its table"}
 	}
-	return hold{HoldPreparing, "its secrets are being resolved"}
+	return wait{WaitPreparing, "its secrets are being resolved"}
 }
 
 // consider decides about one waiting job: an attempt to start, or why not and
 // when that may change by itself. r.mu is held.
 func (r *run) consider(
 	s *state, free *capacity, rec *job.Record, members int, now time.Time,
-) (*attempt, hold, time.Time) {
+) (*attempt, wait, time.Time) {
 	st := r.remembered(rec.ID)
 	st.noteEnd(rec, now)
 	catalog := s.catalogs[rec.Target.Catalog]
 	_, attempted := r.attempting[rec.ID]
 	switch {
 	case attempted || r.d.cfg.Sends.has(rec.ID):
-		return nil, hold{HoldSending, "an attempt to send it is under way"}, time.Time{}
+		return nil, wait{WaitSending, "an attempt to send it is under way"}, time.Time{}
 	case s.settings.DispatchPaused:
-		return nil, hold{HoldPaused, "the setting dispatch.paused is true"}, time.Time{}
-	case len(s.leased.LeasesAgainst(rec)) > 0:
-		return nil, hold{HoldTable, s.leased.LeasesAgainst(rec).Why().Detail}, time.Time{}
+		return nil, wait{WaitPaused, "the setting dispatch.paused is true"}, time.Time{}
+	case len(s.holds.HoldsAgainst(rec)) > 0:
+		return nil, wait{WaitTableHeld, s.holds.HoldsAgainst(rec).Why().Detail}, time.Time{}
 	case now.Before(st.notBefore):
-		return nil, hold{HoldRetry, retried + st.lastError}, st.notBefore
+		return nil, wait{WaitRetry, retried + st.lastError}, st.notBefore
 	case catalog == nil:
-		return nil, hold{HoldCatalog, fmt.Sprintf("its catalog %q does not exist", rec.Target.Catalog)}, time.Time{}
+		return nil, wait{WaitCatalog, fmt.Sprintf("its catalog %q does not exist", rec.Target.Catalog)}, time.Time{}
 	}
 	if rule := LocalRule(rec.Target.Locator, s.settings, members); rule != "" {
-		return nil, hold{HoldLocal, rule}, time.Time{}
+		return nil, wait{WaitLocal, rule}, time.Time{}
 	}
 	ready := st.prep.ready(catalog, now)
 	if st.prep != nil && !st.prep.done {
@@ -87,7 +87,7 @@ func (r *run) consider(
 	}
 	prepares := !ready && needsPreparing(rec, catalog)
 	if prepares && r.preparing[laneOf(rec)] >= maxPreparing {
-		return nil, hold{HoldPreparing, "other jobs of its catalog are being prepared"}, time.Time{}
+		return nil, wait{WaitPreparing, "other jobs of its catalog are being prepared"}, time.Time{}
 	}
 	to, reason := free.take(st.needsNow(rec), rec.Dispatch.BackendID, r.reservations[rec.ID])
 	if to == nil {
@@ -111,10 +111,10 @@ func (r *run) consider(
 	st.prep = nil
 	if to.backend.Worker {
 		a.slots = int32(to.limits.Total()) //nolint:gosec // as the worker told it
-		a.asks = to.worker != nil && (rec.NeedsPermits() || rec.WaitsForLeases())
+		a.asks = to.worker != nil && (rec.NeedsPermits() || rec.WaitsForHolds())
 	}
 	return a,
-		hold{HoldSending, "it is being sent"}, time.Time{}
+		wait{WaitSending, "it is being sent"}, time.Time{}
 }
 
 // needsNow works them out once for each revision of the job.
@@ -153,5 +153,5 @@ func (r *run) setBack(id job.ID, err error) {
 	st.failures++
 	st.lastError = err.Error()
 	st.notBefore = time.Now().Add(backoff(st.failures, limit))
-	st.reason = hold{HoldRetry, retried + st.lastError}
+	st.reason = wait{WaitRetry, retried + st.lastError}
 }

@@ -11,7 +11,7 @@ import (
 type queue struct {
 	short   bool
 	entries []entry
-	why     hold // none is free; worked out once
+	why     wait // none is free; worked out once
 }
 
 // entry is a backend with the load that it was ordered by. Its true load may have grown since.

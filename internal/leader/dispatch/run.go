@@ -46,13 +46,13 @@ type run struct {
 	// round's look, whose record of the job may then be out of date.
 	attempting   map[job.ID]bool
 	reservations map[job.ID]*reservation
-	// justHeld are the reservations that became slots since the round's look, which may not show them.
-	justHeld    []*reservation
-	candidates  []candidate // the newest round's, for their memory
-	tokens      bucket
-	preparing   map[lane]int
-	refreshes   refreshes
-	refreshTurn int64
+	// justReserved are the reservations that became slots since the round's look, which may not show them.
+	justReserved []*reservation
+	candidates   []candidate // the newest round's, for their memory
+	tokens       bucket
+	preparing    map[lane]int
+	refreshes    refreshes
+	refreshTurn  int64
 	// unreached is when a connection to a registered backend last could not be made in
 	// this term.
 	unreached map[job.BackendID]time.Time
@@ -66,7 +66,7 @@ type run struct {
 // jobState is what a term's dispatcher remembers of one open job. Guarded by
 // run.mu.
 type jobState struct {
-	reason    hold   // why the job is not sent, as of the newest round
+	reason    wait   // why the job is not sent, as of the newest round
 	failures  int    // of preparing it, in a row
 	lastError string // of preparing it, or of the newest proposal about it
 	notBefore time.Time
@@ -249,7 +249,7 @@ func (r *run) forget(s *state) {
 			continue
 		}
 		if !rec.Waiting() {
-			st.reason, st.prep, st.notBefore, st.needsOf = hold{}, nil, time.Time{}, nil
+			st.reason, st.prep, st.notBefore, st.needsOf = wait{}, nil, time.Time{}, nil
 		}
 		if rec.State != job.StateRunning {
 			st.deadline = nil

@@ -114,7 +114,7 @@ func remaining(until times.Millis, full time.Duration, now time.Time) time.Durat
 // took the job. It returns when a proposal that failed is due again.
 func (r *run) sweepPossibleLive(s *state) time.Time {
 	var due []proposal
-	for _, rec := range s.holding {
+	for _, rec := range s.inSlots {
 		if rec.Dispatch.Settles {
 			continue // see sweepLost
 		}

@@ -37,7 +37,7 @@ func (x *explanation) attempts() {
 	if until := x.memory.Deadline; x.rec.Settling == "" && !until.IsZero() {
 		x.say(Deadline, nothing, "%s are left of its %s, until %s", span(until.Sub(x.now)), x.rec.Spec.ExecuteDeadline, clock(until))
 	}
-	x.say(FenceHeld, x.giveUp(), "it locks %s until it has ended", x.rec.Target.Holds())
+	x.say(FenceHeld, x.giveUp(), "it locks %s until it has ended", x.rec.Target.Locks())
 }
 
 func (x *explanation) giveUp() remedy.Step {

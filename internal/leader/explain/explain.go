@@ -8,7 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -86,7 +86,7 @@ type explanation struct {
 	quarantined bool
 	catalog     *catalog.Catalog
 	backends    []*job.Backend
-	leases      lease.Leases                    // that it waits for
+	holds       hold.List                       // that it waits for
 	holders     map[job.BackendID][]*job.Record // the jobs that hold its slots
 	memory      dispatch.Explanation
 	changes     map[string]job.SettingChange
@@ -99,7 +99,7 @@ func (e *Explainer) look(rec *job.Record) *explanation {
 		x.settings, x.quarantined = live.Settings(), live.Cluster().Quarantined
 		x.catalog = live.Catalog(rec.Target.Catalog)
 		x.backends = live.Backends()
-		x.leases = live.LeasesAgainst(rec)
+		x.holds = live.HoldsAgainst(rec)
 		for _, r := range live.Jobs() {
 			if r.HoldsSlot() {
 				x.holders[r.Dispatch.BackendID] = append(x.holders[r.Dispatch.BackendID], r)

@@ -206,7 +206,7 @@ var scenarios = []scenario{
 	}},
 	{"PENDING, an attempt is under way", func(w *world) job.ID {
 		id := w.admit("idx", remote).ID
-		w.memory[id] = dispatch.Explanation{Hold: dispatch.HoldSending, Reason: "an attempt to send it is under way"}
+		w.memory[id] = dispatch.Explanation{Wait: dispatch.WaitSending, Reason: "an attempt to send it is under way"}
 		return id
 	}},
 	{"PENDING, dispatch paused and admission closed", func(w *world) job.ID {
@@ -225,19 +225,19 @@ var scenarios = []scenario{
 	{"PENDING, its secret cannot be resolved", func(w *world) job.ID {
 		id := w.admit("idx", remote).ID
 		w.memory[id] = dispatch.Explanation{
-			Hold: dispatch.HoldRetry, NextTry: w.now.Add(12 * time.Second),
+			Wait: dispatch.WaitRetry, NextTry: w.now.Add(12 * time.Second),
 			LastError: `the storage option aws_secret_access_key of catalog "lake" cannot be resolved: env:LAKE_SECRET is not set`,
 		}
 		return id
 	}},
 	{"PENDING, its secrets are being resolved", func(w *world) job.ID {
 		id := w.admit("idx", remote).ID
-		w.memory[id] = dispatch.Explanation{Hold: dispatch.HoldPreparing, Reason: "its secrets are being resolved"}
+		w.memory[id] = dispatch.Explanation{Wait: dispatch.WaitPreparing, Reason: "its secrets are being resolved"}
 		return id
 	}},
 	{"PENDING, as many were sent as may be", func(w *world) job.ID {
 		id := w.admit("idx", remote).ID
-		w.memory[id] = dispatch.Explanation{Hold: dispatch.HoldRate, Reason: "dispatch.max_per_round jobs were sent within the last dispatch.interval"}
+		w.memory[id] = dispatch.Explanation{Wait: dispatch.WaitRate, Reason: "dispatch.max_per_round jobs were sent within the last dispatch.interval"}
 		return id
 	}},
 	{"PENDING, no backend is registered", func(w *world) job.ID {
@@ -262,7 +262,7 @@ var scenarios = []scenario{
 	}},
 	{"PENDING, the last slot is reserved", func(w *world) job.ID {
 		id := w.admit("idx", remote).ID
-		w.memory[id] = dispatch.Explanation{Hold: dispatch.HoldBackend, Reason: "no worker can take it: backend 1 has 2 of 2 slots held or reserved"}
+		w.memory[id] = dispatch.Explanation{Wait: dispatch.WaitBackend, Reason: "no worker can take it: backend 1 has 2 of 2 slots held or reserved"}
 		return id
 	}},
 	{"PENDING, a local dataset and two masters", func(w *world) job.ID {

@@ -21,24 +21,24 @@ func (x *explanation) pending() {
 		x.say(GateClosed, nothing, "admission is closed (admission.enabled is false%s); that keeps new jobs out and does not hold up this one, which is admitted",
 			x.since("admission.enabled"))
 	}
-	x.say(FenceHeld, remedy.Run("to cancel it", x.rec.ID.Command("cancel")), "it locks %s meanwhile", x.rec.Target.Holds())
+	x.say(FenceHeld, remedy.Run("to cancel it", x.rec.ID.Command("cancel")), "it locks %s meanwhile", x.rec.Target.Locks())
 }
 
 // toBeSent says what keeps a job from being sent: all that does, not only what the dispatcher met first.
 func (x *explanation) toBeSent() {
 	before := len(x.reasons)
-	x.holds()
+	x.waits()
 	free := x.eligible()
-	switch hold := x.memory.Hold; {
-	case hold == dispatch.HoldSending:
+	switch hold := x.memory.Wait; {
+	case hold == dispatch.WaitSending:
 		x.say(Sending, nothing, "an attempt to send it is under way")
-	case hold == dispatch.HoldPreparing:
+	case hold == dispatch.WaitPreparing:
 		x.say(Preparing, nothing, "%s", x.memory.Reason)
-	case hold == dispatch.HoldRate:
+	case hold == dispatch.WaitRate:
 		x.say(RateLimited, remedy.Do("wait, or raise the setting dispatch.max_per_round"),
 			"%d jobs were sent within the last %s, which is as many as the setting dispatch.max_per_round allows",
 			x.settings.MaxPerRound, times.FormatDuration(x.settings.DispatchInterval))
-	case hold == dispatch.HoldBackend && free:
+	case hold == dispatch.WaitBackend && free:
 		// The journal shows a free slot, but it is reserved for jobs that are about to be sent.
 		x.say(NoEligibleBackend, nothing, "%s", x.memory.Reason)
 	}
@@ -48,8 +48,8 @@ func (x *explanation) toBeSent() {
 	}
 }
 
-// holds are the reasons that lie with the job.
-func (x *explanation) holds() {
+// waits are the reasons that lie with the job.
+func (x *explanation) waits() {
 	if x.settings.DispatchPaused {
 		next := remedy.Run("", remedy.Lancemaster("settings", "set", "dispatch.paused=false"))
 		if x.quarantined {
@@ -58,10 +58,10 @@ func (x *explanation) holds() {
 		x.say(DispatchPaused, next,
 			"dispatch is paused (dispatch.paused is true%s)", x.since("dispatch.paused"))
 	}
-	for _, l := range x.leases {
+	for _, l := range x.holds {
 		x.say(TableHeld, remedy.Do("wait: the job starts when the hold has ended"), "its table is under %s, since %s", l, at(l.Since))
 	}
-	if x.memory.Hold == dispatch.HoldRetry {
+	if x.memory.Wait == dispatch.WaitRetry {
 		when := "at the next chance"
 		if !x.memory.NextTry.IsZero() {
 			when = fmt.Sprintf("in %s, at %s", span(x.memory.NextTry.Sub(x.now)), clock(x.memory.NextTry))

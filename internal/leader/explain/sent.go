@@ -29,7 +29,7 @@ func (x *explanation) running() {
 	}
 	x.backend()
 	x.slot()
-	x.say(FenceHeld, nothing, "it locks %s until its outcome is known and the catalog's metadata is refreshed", x.rec.Target.Holds())
+	x.say(FenceHeld, nothing, "it locks %s until its outcome is known and the catalog's metadata is refreshed", x.rec.Target.Locks())
 }
 
 // called says how long a backend has to answer that it takes the job.
@@ -140,7 +140,7 @@ func (x *explanation) unknown() {
 		}
 		x.say(FenceHeld, remedy.Run(next, x.forceRelease()),
 			"it locks %s, and counts against the quotas of its table, its catalog and the cluster, until an operator releases it",
-			rec.Target.Holds())
+			rec.Target.Locks())
 		if wait := x.e.cfg.ReleasableIn(rec); wait > 0 {
 			x.say(TooEarly, nothing, "it can be force released in %s at the earliest, and until then that is refused as TOO_EARLY: the master that sent it may still have been writing", span(wait+time.Second))
 		}
@@ -215,7 +215,7 @@ func (x *explanation) lateRefresh() {
 func (x *explanation) known() {
 	if x.rec.HoldsFence() {
 		x.refresh()
-		x.say(FenceHeld, nothing, "it locks %s until the refresh is done", x.rec.Target.Holds())
+		x.say(FenceHeld, nothing, "it locks %s until the refresh is done", x.rec.Target.Locks())
 	}
 	x.slotReleased()
 	x.slot()

@@ -27,7 +27,7 @@ const (
 // Recalls returns what a job must keep of a table's vector indexes. The rule and the status may be nil.
 func Recalls(r *rule.Rule, status *job.PlannerStatus, ofRule bool) *backendapi.Recalls {
 	status = status.Clone()
-	undone := slices.ContainsFunc(status.Indexes, func(st job.IndexStatus) bool { return status.HoldOn(st.Name) != nil })
+	undone := slices.ContainsFunc(status.Indexes, func(st job.IndexStatus) bool { return status.VetoOn(st.Name) != nil })
 	found := backendapi.Recalls{
 		Indexes:      map[string]backendapi.KnownRecall{},
 		NeverRebuild: ofRule && (undone || r != nil && !r.Allows(mutation.Replace)),

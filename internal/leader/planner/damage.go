@@ -23,7 +23,7 @@ func KnownDamage(status *job.PlannerStatus, table string) reason.Reason {
 		return reason.TableDamaged.With(found.Text).Then(repairStep(table))
 	case st.Doubt.ReadAll:
 		return reason.TableDamaged.With(st.Doubt.Reason).Then(remedy.Run("find the damage with", remedy.Lancemaster("verify", table, "--read-data")))
-	case status.HoldOn("") != nil && st.Doubt.Reason != "": // a repair was undone
+	case status.VetoOn("") != nil && st.Doubt.Reason != "": // a repair was undone
 		return reason.TableDamaged.With(st.Doubt.Reason).Then(repairStep(table))
 	}
 	return reason.Reason{}
@@ -49,7 +49,7 @@ func (p *planner) damage() reason.Reason {
 		return reason.Reason{}
 	}
 	why := KnownDamage(p.status, p.Table)
-	undone := p.status.HoldOn("")
+	undone := p.status.VetoOn("")
 	switch {
 	case !p.Rule.Repair, mayBeWhole(p.status.Integrity), found.LateDeletes != "":
 	case undone != nil:

@@ -24,7 +24,7 @@ var suffixes = map[indextype.Type]string{indextype.Inverted: "_learned_fts", ind
 func learnedName(x rule.Index, r *rule.Rule, status *job.PlannerStatus) string {
 	suffix, isForText := suffixes[x.Type]
 	name := x.Column + suffix
-	if !isForText || indextype.CheckName(name) != nil || !r.Allows(mutation.Replace) || status.HoldOn(x.IndexName()) != nil {
+	if !isForText || indextype.CheckName(name) != nil || !r.Allows(mutation.Replace) || status.VetoOn(x.IndexName()) != nil {
 		return ""
 	}
 	return name

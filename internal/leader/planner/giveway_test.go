@@ -26,7 +26,7 @@ func TestLearnedIndexesGiveWayToTheApplicationsOwn(t *testing.T) {
 	ngram := on("text_learned_ngram", indextype.NGram)
 	untrained := theirs
 	untrained.Covers = roaring.New()
-	undone := &job.PlannerStatus{Holds: []job.Hold{{Mutation: mutation.Create, Index: "text_idx", Column: "text"}}}
+	undone := &job.PlannerStatus{Vetoes: []job.Veto{{Mutation: mutation.Create, Index: "text_idx", Column: "text"}}}
 	for name, c := range map[string]struct {
 		use    rule.Use
 		has    []lance.Index

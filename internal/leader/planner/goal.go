@@ -27,7 +27,7 @@ func forColumn(x rule.Index, d *lance.Dataset) rule.Index {
 
 func hasVectors(d *lance.Dataset, path string) bool {
 	column, err := d.Column(path)
-	return err == nil && column.HoldsVectors()
+	return err == nil && column.HasVectors()
 }
 
 func isMetric(pair string) bool { return sets([]string{pair}, "metric") }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
@@ -15,7 +15,7 @@ func (c *Task) AwaitsHold() bool { return c.Why.Code == reason.TableHeld }
 // all that will start when the holds have ended.
 func (p *planner) awaitHolds(tasks []Task) []Task {
 	for i := range tasks {
-		if c := &tasks[i]; len(p.Holds) > 0 && lease.Blocks(c.Mutation) && c.Due(p.Now) {
+		if c := &tasks[i]; len(p.Holds) > 0 && hold.Blocks(c.Mutation) && c.Due(p.Now) {
 			c.State = c.State.stop()
 			c.waitUnlessRefused(p.Holds.Why())
 		}
@@ -27,6 +27,6 @@ func (p *planner) awaitHolds(tasks []Task) []Task {
 // and its end is the time for them in any case.
 func (t *table) observeHolds() {
 	if len(t.Holds) > 0 {
-		t.status.Backoffs = slices.DeleteFunc(t.status.Backoffs, func(b job.Backoff) bool { return b.Code == reason.TableBusy && lease.Blocks(b.Mutation) })
+		t.status.Backoffs = slices.DeleteFunc(t.status.Backoffs, func(b job.Backoff) bool { return b.Code == reason.TableBusy && hold.Blocks(b.Mutation) })
 	}
 }

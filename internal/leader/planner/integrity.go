@@ -78,7 +78,7 @@ func (p *planner) againstDamage() []Task {
 		c.Text = "apply a late delete"
 		c.Reason = found.Text
 		c.Options.Integrity.LateDeletes = p.appliesLateDeletes(found)
-	case found != nil && found.Automatic && p.Rule.Repair && p.status.HoldOn("") == nil:
+	case found != nil && found.Automatic && p.Rule.Repair && p.status.VetoOn("") == nil:
 		c.Mutation = mutation.Repair
 		c.Text = "repair the table"
 		c.Reason = found.Text

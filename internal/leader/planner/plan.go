@@ -7,7 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/application"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -30,8 +30,8 @@ type Input struct {
 	Status   *job.PlannerStatus // may be nil
 	Evidence
 	Settings      settings.Settings
-	DeletionPause job.DeletionHold
-	Holds         lease.Leases // of batch jobs on the table
+	DeletionPause job.DeletionPause
+	Holds         hold.List // of batch jobs on the table
 	Now           time.Time
 	// SettingsChanged ends the backoffs of tasks that admission has refused, since a setting may have been the cause.
 	SettingsChanged times.Millis
@@ -77,7 +77,7 @@ type Evidence struct {
 // Plan is how a table is, and what it needs.
 type Plan struct {
 	Usage    *usage.Table // that of the input
-	Holds    lease.Leases // likewise
+	Holds    hold.List    // likewise
 	Report   health.Report
 	Problems []health.Problem // the worst first
 	Quality  []IndexQuality

@@ -10,18 +10,18 @@ import (
 
 // observeUndos lets the rule redo an undone job once it says something new about that.
 func (t *table) observeUndos() {
-	t.status.EndHolds(func(h job.Hold) bool { return !h.Stands(t.Rule) })
+	t.status.EndVetoes(func(h job.Veto) bool { return !h.Stands(t.Rule) })
 }
 
 // RespectUndo stops a task that builds or drops an index, if a person has undone such a job. The status may be nil.
 func (c *Task) RespectUndo(status *job.PlannerStatus) {
-	if h := status.HoldOn(c.Index); h != nil {
+	if h := status.VetoOn(c.Index); h != nil {
 		c.Suspend(reason.JobUndone.With(UndoText(*h)))
 	}
 }
 
 // UndoText says what a rule does not do because of an undo, and how that ends.
-func UndoText(h job.Hold) string {
+func UndoText(h job.Veto) string {
 	if h.Mutation == mutation.Repair {
 		return fmt.Sprintf("the repair of job %d was undone, so the rule repairs nothing until you repair the table yourself or change the rule's --repair", h.Job)
 	}

@@ -24,7 +24,7 @@ type CatchUp struct {
 	Since  times.Millis `json:"since,omitzero" doc:"of the first answer; missing: the catch-up begins now"`
 	Seen   []job.ID     `json:"seen,omitzero" doc:"the ended jobs of the last answer, which are then not sent again"`
 	Last   bool         `json:"last,omitzero" doc:"end it, also if it is not done"`
-	Asked  []rule.Asked `json:"asked,omitzero" doc:"the deletions that the caller itself asks for, which wait for no confirmation; from feature level 7 on"`
+	Asked  []rule.Asked `json:"asked,omitzero" doc:"the deletions that the caller itself asks for, which wait for no confirmation"`
 }
 
 // Backlog is how far a catch-up is.

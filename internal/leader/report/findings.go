@@ -206,7 +206,7 @@ func (c *collector) addNotes(d Details, now time.Time) {
 		c.addRemark(newerWriter(t.Outlook.NewerWriter), fromNote)
 	}
 	if t.Rule != nil && d.Status != nil {
-		for _, h := range d.Status.Holds {
+		for _, h := range d.Status.Vetoes {
 			if !t.explains(h) {
 				c.addRemark(reason.JobUndone.With(planner.UndoText(h)).Then(remedy.Step{}), fromNote)
 			}
@@ -225,7 +225,7 @@ func (c *collector) addNotes(d Details, now time.Time) {
 }
 
 // explains reports whether a task or the damage already tells of an undo.
-func (t *Table) explains(h job.Hold) bool {
+func (t *Table) explains(h job.Veto) bool {
 	if h.Mutation == mutation.Repair {
 		return t.Outlook.Damage.Code != "" && t.Rule.Repair
 	}

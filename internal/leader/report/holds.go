@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -18,13 +18,13 @@ type TableHold struct {
 }
 
 // HoldOf returns a hold as reports show it.
-func HoldOf(l lease.Lease, now time.Time) TableHold {
+func HoldOf(l hold.Hold, now time.Time) TableHold {
 	age := max(now.Sub(l.Since.Time()), 0).Truncate(time.Second)
 	return TableHold{ID: l.ID, Holder: l.Holder, Tables: l.Tables(), Since: l.Since, Age: times.Duration(age)}
 }
 
 // HoldsOf is HoldOf for a list.
-func HoldsOf(all lease.Leases, now time.Time) (holds []TableHold) {
+func HoldsOf(all hold.List, now time.Time) (holds []TableHold) {
 	for _, l := range all {
 		holds = append(holds, HoldOf(l, now))
 	}

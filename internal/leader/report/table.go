@@ -6,7 +6,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/application"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -39,7 +39,7 @@ type Table struct {
 // Outlook is what is kept of the last plan.
 type Outlook struct {
 	Usage        *usage.Table
-	Holds        lease.Leases
+	Holds        hold.List
 	Report       health.Report
 	Problems     []health.Problem
 	Quality      []planner.IndexQuality

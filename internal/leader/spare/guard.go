@@ -85,7 +85,7 @@ func (g *Guard) Space(ctx context.Context, cleanup *job.Record) (liveness.Space,
 	if err != nil {
 		return liveness.Space{}, err
 	}
-	keepers := liveness.Holds{At: now, Keep: time.Duration(cleanup.Spec.OlderThan), JobsFrom: spared.From}
+	keepers := liveness.Keep{At: now, Keep: time.Duration(cleanup.Spec.OlderThan), JobsFrom: spared.From}
 	if !spared.Busy {
 		keepers.OrphanAge = time.Duration(cleanup.Spec.OrphanAge)
 	}

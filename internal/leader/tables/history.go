@@ -87,7 +87,7 @@ func (r *Reader) LastWritten(ctx context.Context, table job.Target) (liveness.Ha
 // OpenHandles says what is kept for open handles; see [liveness.Held].
 func (r *Reader) OpenHandles(ctx context.Context, table job.Target) (liveness.Handles, error) {
 	return read(ctx, r, table, func(options storage.Options) (liveness.Handles, error) {
-		return liveness.Held(ctx, &r.whole.FS, table.Locator, options)
+		return liveness.MeasureHandles(ctx, &r.whole.FS, table.Locator, options)
 	})
 }
 
@@ -146,7 +146,7 @@ func (r *Reader) Expiring(ctx context.Context, table job.Target, at time.Time, k
 }
 
 // Space says what keeps the files of a table; see [liveness.Measure].
-func (r *Reader) Space(ctx context.Context, table job.Target, keepers liveness.Holds) (liveness.Space, error) {
+func (r *Reader) Space(ctx context.Context, table job.Target, keepers liveness.Keep) (liveness.Space, error) {
 	return read(ctx, r, table, func(options storage.Options) (liveness.Space, error) {
 		return liveness.Measure(ctx, &r.whole, table.Locator, options, keepers)
 	})

@@ -9,7 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
@@ -21,10 +21,10 @@ import (
 )
 
 // HoldFiles returns the holds that have a file in a table; see [holdfile.Standing].
-func (r *Reader) HoldFiles(ctx context.Context, table job.Target, now time.Time) (lease.Leases, error) {
-	scope := lease.Scope{Name: table.FullName(r.catalogs()), Locator: table.Locator}
-	return read(ctx, r, table, func(options storage.Options) (lease.Leases, error) {
-		return tablefs.InTime(ctx, tablefs.StoreTime, table.Locator, func(ctx context.Context) (lease.Leases, error) {
+func (r *Reader) HoldFiles(ctx context.Context, table job.Target, now time.Time) (hold.List, error) {
+	scope := hold.Scope{Name: table.FullName(r.catalogs()), Locator: table.Locator}
+	return read(ctx, r, table, func(options storage.Options) (hold.List, error) {
+		return tablefs.InTime(ctx, tablefs.StoreTime, table.Locator, func(ctx context.Context) (hold.List, error) {
 			in, err := r.whole.FS.Open(ctx, table.Locator, options)
 			if err != nil {
 				return nil, err
@@ -39,12 +39,12 @@ const adviceTime = time.Second
 
 // Scopes returns what a hold on a table, a folder or a pattern is about: that place, and the tables elsewhere to which its
 // names lead. It also says whether any table is there now.
-func (r *Reader) Scopes(ctx context.Context, tables string) (scopes []lease.Scope, exists bool, _ error) {
+func (r *Reader) Scopes(ctx context.Context, tables string) (scopes []hold.Scope, exists bool, _ error) {
 	place, refusal := r.scopeOf(tables)
 	if refusal != nil {
 		return nil, false, refusal
 	}
-	scopes = []lease.Scope{place}
+	scopes = []hold.Scope{place}
 	if place.Pattern == "" && strings.Contains(strings.TrimSuffix(tables, "/"), "/") {
 		found, err := r.Find(ctx, tables, "")
 		if _, refused := refuse.As(err); err != nil && !refused && lance.CodeOf(err) != lance.DatasetMissing {
@@ -61,15 +61,15 @@ func (r *Reader) Scopes(ctx context.Context, tables string) (scopes []lease.Scop
 }
 
 // withTable adds a table to which a name in the first scope leads.
-func withTable(scopes []lease.Scope, home Found) []lease.Scope {
-	if (lease.Lease{Scopes: scopes}).Covers(home.Locator) {
+func withTable(scopes []hold.Scope, home Found) []hold.Scope {
+	if (hold.Hold{Scopes: scopes}).Covers(home.Locator) {
 		return scopes
 	}
-	return append(scopes, lease.Scope{Name: scopes[0].Name, Locator: home.Locator})
+	return append(scopes, hold.Scope{Name: scopes[0].Name, Locator: home.Locator})
 }
 
 // withTablesBelow is Scopes for a folder or a pattern, which is the first of some scopes.
-func (r *Reader) withTablesBelow(ctx context.Context, scopes []lease.Scope) (_ []lease.Scope, exists bool, _ error) {
+func (r *Reader) withTablesBelow(ctx context.Context, scopes []hold.Scope) (_ []hold.Scope, exists bool, _ error) {
 	place := scopes[0]
 	all := r.catalogs()
 	c := catalog.Above(all, place.Locator+"/")
@@ -106,12 +106,12 @@ func (r *Reader) withTablesBelow(ctx context.Context, scopes []lease.Scope) (_ [
 }
 
 // scopeOf reads a name, a catalog, an address or a pattern. An address need not be in a catalog, as one may follow.
-func (r *Reader) scopeOf(tables string) (s lease.Scope, refusal *refuse.Refusal) {
+func (r *Reader) scopeOf(tables string) (s hold.Scope, refusal *refuse.Refusal) {
 	if refusal := refuse.CheckName("the table", tables); refusal != nil {
 		return s, refusal
 	}
 	var folder string
-	if folder, s.Pattern, refusal = lease.SplitPattern(tables); refusal != nil {
+	if folder, s.Pattern, refusal = hold.SplitPattern(tables); refusal != nil {
 		return s, refusal
 	}
 	r.state.Read(func(l *job.Live) {

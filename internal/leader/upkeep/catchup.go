@@ -305,7 +305,7 @@ func (r *run) reportDeletionPause(c *catchUp, out *report.Remainder) {
 	out.Attention = append(out.Attention, report.Unread(report.FirstNames(delayed), "", pause.Why()))
 }
 
-func deletionPauseWarning(pause job.DeletionHold, asked []rule.Asked) reason.Reason {
+func deletionPauseWarning(pause job.DeletionPause, asked []rule.Asked) reason.Reason {
 	if len(asked) > 0 {
 		return pause.WhyOthersWait()
 	}

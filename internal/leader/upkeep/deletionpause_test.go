@@ -11,12 +11,12 @@ import (
 )
 
 func (w *world) pauseDeletions() {
-	w.must(job.HoldDeletions{Header: w.head(job.ActorSystem), Cause: "restored"})
+	w.must(job.PauseDeletions{Header: w.head(job.ActorSystem), Cause: "restored"})
 }
 
 func (w *world) confirmRules() {
 	confirm := job.ConfirmRules{Header: w.head("ann")}
-	w.Read(func(l *job.Live) { confirm.Preview = l.Cluster().Hold.Preview() })
+	w.Read(func(l *job.Live) { confirm.Preview = l.Cluster().DeletionPause.Preview() })
 	w.must(confirm)
 }
 

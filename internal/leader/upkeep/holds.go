@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -15,7 +15,7 @@ import (
 // that it orders no job in vain, and names the hold.
 
 // holdsOn returns the journal's holds on a table.
-func (p places) holdsOn(t job.Target) lease.Leases {
+func (p places) holdsOn(t job.Target) hold.List {
 	if len(p.holds) == 0 {
 		return nil
 	}
@@ -24,14 +24,14 @@ func (p places) holdsOn(t job.Target) lease.Leases {
 
 // holdFilesMatter saves the listing in an object store, unless somebody asks, or a task would have to wait.
 func (v *visit) holdFilesMatter(due []planner.Task) bool {
-	blocked := slices.ContainsFunc(due, func(c planner.Task) bool { return lease.Blocks(c.Mutation) })
+	blocked := slices.ContainsFunc(due, func(c planner.Task) bool { return hold.Blocks(c.Mutation) })
 	return blocked || local(v.target.Locator) || v.run == nil || v.cfg.OnDemand || len(v.holdFiles) > 0
 }
 
 // readHoldFiles reports whether they are others than before. If they cannot be read, a job's worker finds out.
 func (v *visit) readHoldFiles() (changed bool) {
 	before := v.holdFiles
-	v.holdFiles, _ = paid(v, func(ctx context.Context) (lease.Leases, error) {
+	v.holdFiles, _ = paid(v, func(ctx context.Context) (hold.List, error) {
 		return v.cfg.Tables.HoldFiles(ctx, v.target, v.cfg.Now())
 	})
 	return !v.holdFiles.Equal(before)
@@ -59,11 +59,11 @@ func (r *run) adoptHolds(was places) {
 }
 
 // holds returns all that are known. A caller who is limited to some tables learns only of those tables.
-func (r *run) holds(scope rule.Scope) (all lease.Leases) {
+func (r *run) holds(scope rule.Scope) (all hold.List) {
 	if scope == "" {
 		all = r.placesNow().holds
 	}
-	var others lease.Leases
+	var others hold.List
 	for _, t := range r.tables {
 		if t.absent || !scope.Has(t.Name) {
 			continue
@@ -78,13 +78,13 @@ func (r *run) holds(scope rule.Scope) (all lease.Leases) {
 				l.Scopes = nil
 				others = append(others, l)
 			}
-			others[i].Scopes = append(others[i].Scopes, lease.Scope{Name: t.Name, Locator: t.Locator})
+			others[i].Scopes = append(others[i].Scopes, hold.Scope{Name: t.Name, Locator: t.Locator})
 		}
 	}
 	for i, l := range others {
-		slices.SortFunc(l.Scopes, func(a, b lease.Scope) int { return cmp.Compare(a.Name, b.Name) })
-		others[i].Scopes = l.Scopes[:min(len(l.Scopes), lease.MaxScopes)]
+		slices.SortFunc(l.Scopes, func(a, b hold.Scope) int { return cmp.Compare(a.Name, b.Name) })
+		others[i].Scopes = l.Scopes[:min(len(l.Scopes), hold.MaxScopes)]
 	}
-	slices.SortFunc(others, func(a, b lease.Lease) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(others, func(a, b hold.Hold) int { return cmp.Compare(a.ID, b.ID) })
 	return all.With(others)
 }

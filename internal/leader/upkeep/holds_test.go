@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -17,10 +17,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
-var tableT = []lease.Scope{{Name: "lake/t", Locator: "s3://lake/t.lance"}}
+var tableT = []hold.Scope{{Name: "lake/t", Locator: "s3://lake/t.lance"}}
 
 // HoldFiles are those of all tables.
-func (w *world) HoldFiles(ctx context.Context, t job.Target, _ time.Time) (held lease.Leases, _ error) {
+func (w *world) HoldFiles(ctx context.Context, t job.Target, _ time.Time) (held hold.List, _ error) {
 	w.locked(func() { held = w.holdFiles })
 	return held, w.request(ctx, t.Locator, objectstore.List)
 }
@@ -28,12 +28,12 @@ func (w *world) HoldFiles(ctx context.Context, t job.Target, _ time.Time) (held 
 // forms are the two ways to hold table t. Each returns the release.
 var forms = map[string]func(*world) func(){
 	"journal": func(w *world) func() {
-		w.must(job.TakeLease{Header: w.head("ann"), Lease: "h", Holder: "spark", Scopes: tableT})
-		return func() { w.must(job.EndLease{Header: w.head("ann"), Lease: "h"}) }
+		w.must(job.TakeHold{Header: w.head("ann"), Hold: "h", Holder: "spark", Scopes: tableT})
+		return func() { w.must(job.EndHold{Header: w.head("ann"), Hold: "h"}) }
 	},
 	"file": func(w *world) func() {
 		w.locked(func() {
-			w.holdFiles = lease.Leases{{ID: "h", Holder: "spark", Since: times.MillisOf(time.Now()), Scopes: tableT}}
+			w.holdFiles = hold.List{{ID: "h", Holder: "spark", Since: times.MillisOf(time.Now()), Scopes: tableT}}
 		})
 		return func() { w.locked(func() { w.holdFiles = nil }) }
 	},
@@ -70,7 +70,7 @@ func TestAHoldDefersCompactionsAndCleanupsButNoIndexing(t *testing.T) {
 
 		release()
 
-		w.expect(lease.Renewal+w.took+time.Second, "compact t", 1)
+		w.expect(hold.Renewal+w.took+time.Second, "compact t", 1)
 		if holds := w.service.Summary().Holds; len(holds) > 0 {
 			t.Errorf("%v are left", holds)
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -19,12 +19,12 @@ type places struct {
 	rules         []*rule.Rule
 	catalogs      []*catalog.Catalog
 	settings      settings.Settings
-	deletionPause job.DeletionHold
-	holds         lease.Leases
+	deletionPause job.DeletionPause
+	holds         hold.List
 }
 
 func placesOf(l *job.Live) places {
-	return places{l.Rules(), l.Catalogs(), l.Settings(), l.Cluster().Hold, l.Cluster().Leases}
+	return places{l.Rules(), l.Catalogs(), l.Settings(), l.Cluster().DeletionPause, l.Cluster().Holds}
 }
 
 // ruled returns a table's name and the rule that counts for it, or nil. For the alias, see [discover.Table].

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -168,7 +168,7 @@ func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 			next = next.Round(soonestPoll / 2)
 		}
 		if len(v.holdFiles) > 0 { // nobody may tell of their end
-			next = times.Earlier(next, now.Add(lease.Renewal))
+			next = times.Earlier(next, now.Add(hold.Renewal))
 		}
 		r.pollBy(t, times.Earlier(next, nextTask(&t.Outlook, v.read)))
 		r.offer(t)

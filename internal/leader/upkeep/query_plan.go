@@ -89,7 +89,7 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 		if err := s.readMarks(ctx, p, found); err != nil {
 			return out, err
 		}
-		s.cfg.State.Read(func(l *job.Live) { p.deletionPause = l.Cluster().Hold })
+		s.cfg.State.Read(func(l *job.Live) { p.deletionPause = l.Cluster().DeletionPause })
 	}
 	columns := s.foresee(ctx, p, found, ask, &out)
 	for _, rule := range given {

@@ -124,7 +124,7 @@ func (r *run) applied(c job.Change) {
 func (r *run) holdsOrPauseDiffer(c *job.Cluster) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.places.deletionPause != c.Hold || !r.places.holds.Equal(c.Leases)
+	return r.places.deletionPause != c.DeletionPause || !r.places.holds.Equal(c.Holds)
 }
 
 // released follows a job that has ended, or has given up its lock or its slot.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -66,7 +66,7 @@ type cache struct {
 	planner.Evidence
 	spared time.Time // what the next reading takes for SparedSince at the latest
 	mismatch
-	holdFiles lease.Leases
+	holdFiles hold.List
 	segments  map[string]segment   // by UUID
 	others    map[string]time.Time // what somebody else did, and when it was seen
 }

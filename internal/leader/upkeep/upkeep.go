@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/transition"
@@ -47,7 +47,7 @@ type Tables interface {
 	LateDelete(ctx context.Context, table job.Target, d *lance.Dataset, since inspect.Since) (string, error)
 	Missing(ctx context.Context, table job.Target) (inspect.Loss, error)
 	OpenHandles(ctx context.Context, table job.Target) (liveness.Handles, error)
-	HoldFiles(ctx context.Context, table job.Target, now time.Time) (lease.Leases, error)
+	HoldFiles(ctx context.Context, table job.Target, now time.Time) (hold.List, error)
 	MemWAL(ctx context.Context, table job.Target, d *lance.Dataset) *inspect.MemWAL
 }
 

@@ -14,9 +14,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -76,7 +76,7 @@ type world struct {
 	parameters []string               // of vector indexes, besides the metric
 	stored     map[string][]time.Time // when each version was written
 	cloned     bool
-	holdFiles  lease.Leases
+	holdFiles  hold.List
 	registry   map[string]discover.Table // what a namespace says of tables, by locator
 	requests   map[objectstore.Request]int64
 	notes      int

@@ -21,14 +21,14 @@ type snapshot struct {
 
 // Snapshot holds the state as it is now. It is quick; Persist does the work.
 func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
-	s, err := m.hold()
+	s, err := m.capture()
 	if err != nil {
 		return nil, err // not a nil *snapshot, which would be an FSMSnapshot
 	}
 	return s, nil
 }
 
-func (m *Machine) hold() (s *snapshot, err error) {
+func (m *Machine) capture() (s *snapshot, err error) {
 	err = m.flushed(func() error {
 		s, err = m.begin()
 		return err

@@ -18,7 +18,7 @@ type Export struct {
 // Export holds the state as it is now. It is quick; Write does the work. The caller
 // must Release it.
 func (m *Machine) Export() (*Export, error) {
-	s, err := m.hold()
+	s, err := m.capture()
 	if err != nil {
 		return nil, err
 	}

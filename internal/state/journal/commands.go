@@ -39,11 +39,11 @@ var commands = append([]job.Command{
 	job.Told{},
 	job.NoteTable{},
 	job.Permit{},
-	job.HoldDeletions{},
+	job.PauseDeletions{},
 	job.ConfirmRules{},
 	job.Observe{},
-	job.TakeLease{},
-	job.EndLease{},
+	job.TakeHold{},
+	job.EndHold{},
 }, laterCommands...)
 
 // laterFrom is the number of the first of laterCommands. It is far off, so that a new command does not renumber them.

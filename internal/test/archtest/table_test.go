@@ -45,7 +45,7 @@ var rooms = map[string][]string{
 	"cli/output":  {"cli/exit"},
 	"cli/inbox":   {},
 	"cli/local":   {"cli/exit", "cli/inbox"},
-	"cli/hold":    {"cli/exit", "cli/local"},
+	"cli/holder":  {"cli/exit", "cli/local"},
 	"cli/flow":    {"cli/exit", "cli/inbox", "cli/learn", "cli/local"}, // it prints nothing
 	"cli/view":    {"cli/exit", "cli/learn", "cli/local", "cli/output", "cli/flow"},
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -46,7 +46,7 @@ func storeWithTable(t *testing.T) {
 func renewFor(t *testing.T, masters *client.Client, d time.Duration) (last api.HoldState) {
 	t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); {
-		await.Pass(lease.Renewal)
+		await.Pass(hold.Renewal)
 		state, err := masters.RenewHold(t.Context(), "h")
 		if p, _ := errors.AsType[*api.Problem](err); p != nil && p.Code == refuse.CodeNotFound {
 			t.Fatal(err)
@@ -87,7 +87,7 @@ func TestAHoldAwaitsACommitSurvivesItsLeaderAndEndsWithItsHolder(t *testing.T) {
 		if state.Granted || !strings.Contains(state.WaitsFor, "job 1") {
 			t.Fatalf("beside a compaction, the hold is %+v", state)
 		}
-		await.Pass(lease.Term - 2*time.Second) // the new leader gives it a full term
+		await.Pass(hold.Term - 2*time.Second) // the new leader gives it a full term
 		check(t, leader.Crash())
 		if state = renewFor(t, masters, time.Minute); state.Granted || state.ID != "h" {
 			t.Fatalf("after the failover, the hold is %+v", state)
@@ -105,7 +105,7 @@ func TestAHoldAwaitsACommitSurvivesItsLeaderAndEndsWithItsHolder(t *testing.T) {
 		if entries := after.Node.AppliedIndex - before.Node.AppliedIndex; entries > 10 {
 			t.Errorf("60 renewals have made %d entries", entries)
 		}
-		await.Pass(lease.Term - 2*time.Second)
+		await.Pass(hold.Term - 2*time.Second)
 		waiting, err := masters.Job(ctx, 2)
 		check(t, err)
 		if started.Load() != 1 || waiting.Why.Code != reason.TableHeld || !strings.Contains(waiting.Why.Detail, "spark") {

@@ -248,7 +248,7 @@ func newBench(t testing.TB) *bench {
 		t.Fatal(err)
 	}
 	b.reports = NewReports(ReportConfig{
-		Journal: b, State: b, Leadership: b, Latches: b, Now: b.Now, Metrics: metrics, Hold: 100 * time.Millisecond,
+		Journal: b, State: b, Leadership: b, Latches: b, Now: b.Now, Metrics: metrics, LeaderWait: 100 * time.Millisecond,
 		Logger:  slog.New(slog.NewJSONHandler(b.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		Forward: func(context.Context, string, Report) (Verdict, error) { return Verdict{}, errLost },
 	})

@@ -67,7 +67,7 @@ func lost(int) error   { return errors.New("connection reset") }
 func TestReportsAreForwardedOnce(t *testing.T) {
 	p := newPair(t)
 	r := p.leader.running(t, "a")
-	p.follower.reports.cfg.Hold = bound
+	p.follower.reports.cfg.LeaderWait = bound
 	known, looking := make(chan struct{}), make(chan struct{}, 1)
 	p.follower.leader = func(ctx context.Context) (string, error) {
 		looking <- struct{}{}
@@ -122,7 +122,7 @@ func TestReportsAreForwardedOnce(t *testing.T) {
 func TestReportsThatGetNoAnswer(t *testing.T) {
 	p := newPair(t)
 	r := p.leader.running(t, "a")
-	p.follower.reports.cfg.Hold = bound
+	p.follower.reports.cfg.LeaderWait = bound
 	calls := map[string]func() error{
 		"result": func() error {
 			_, err := p.follower.reports.ReportLanceIndexJobResult_(t.Context(), reportOf(r, nativeOK))
@@ -155,7 +155,7 @@ func TestReportsThatGetNoAnswer(t *testing.T) {
 			t.Errorf("%s: %v after %d messages", name, err, len(p.messages)-first+1)
 		}
 	}
-	p.before, p.follower.reports.cfg.Hold = unsent, 10*time.Millisecond
+	p.before, p.follower.reports.cfg.LeaderWait = unsent, 10*time.Millisecond
 	if err := calls["result"](); !errors.Is(err, errNotRecorded) {
 		t.Errorf("a leader out of reach: %v", err)
 	}

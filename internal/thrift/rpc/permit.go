@@ -59,10 +59,10 @@ func (s *Reports) rulebook() (book job.Rulebook) {
 // cannot read the table, only a job waits that deletes on the strength of the stored rules.
 func (s *Reports) checkMarks(ctx context.Context, rec *job.Record) error {
 	deletes := rec.Spec.Destructive()
-	if s.cfg.HoldIfBehind == nil || rec.Spec.Mandate == nil || rec.Snapshot.Source != job.SnapshotManifest || rec.Permitted && !deletes {
+	if s.cfg.PauseDeletionsIfBehind == nil || rec.Spec.Mandate == nil || rec.Snapshot.Source != job.SnapshotManifest || rec.Permitted && !deletes {
 		return nil
 	}
-	if err := s.cfg.HoldIfBehind(ctx, rec.Target); deletes && !rec.Spec.Asked {
+	if err := s.cfg.PauseDeletionsIfBehind(ctx, rec.Target); deletes && !rec.Spec.Asked {
 		return err
 	}
 	return nil

@@ -43,8 +43,8 @@ var fates = []fate{
 	fateApplied, fateLate, fateStale, fateMalformed, fateDuplicate, fateUnauthenticated, fateForwarded, fateUnavailable,
 }
 
-// holdTime is how long a report waits for a leader.
-const holdTime = 10 * time.Second
+// leaderWait is how long a report waits for a leader.
+const leaderWait = 10 * time.Second
 
 // ReportConfig is what the report service stands on.
 type ReportConfig struct {
@@ -56,14 +56,14 @@ type ReportConfig struct {
 	Lent func(context.Context, *job.Record, job.Retired) job.Lent
 	// Renew has a table's catalog vend a new key.
 	Renew func(context.Context, job.Target) (storage.Options, error)
-	// HoldIfBehind stops the jobs that delete if a table shows that the journal is behind; nil: no table is read.
-	HoldIfBehind func(context.Context, job.Target) error
+	// PauseDeletionsIfBehind stops the jobs that delete if a table shows that the journal is behind; nil: no table is read.
+	PauseDeletionsIfBehind func(context.Context, job.Target) error
 	// Forward hands a report to the leader, once. The error wraps ErrUnsent where it certainly did not arrive.
-	Forward func(ctx context.Context, leader string, r Report) (Verdict, error)
-	Now     func() time.Time
-	Logger  *slog.Logger
-	Metrics *Metrics
-	Hold    time.Duration // how long to wait for a leader; default 10 s
+	Forward    func(ctx context.Context, leader string, r Report) (Verdict, error)
+	Now        func() time.Time
+	Logger     *slog.Logger
+	Metrics    *Metrics
+	LeaderWait time.Duration // how long to wait for a leader; default 10 s
 }
 
 // Reports serves the report service.
@@ -84,8 +84,8 @@ var _ report.ReportService = (*Reports)(nil)
 
 // NewReports makes the handler of the report service.
 func NewReports(cfg ReportConfig) *Reports {
-	if cfg.Hold <= 0 {
-		cfg.Hold = holdTime
+	if cfg.LeaderWait <= 0 {
+		cfg.LeaderWait = leaderWait
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -185,10 +185,10 @@ func (s *Reports) handle(ctx context.Context, r Report, mayForward bool) (v Verd
 	if v, forged := s.forged(r); forged {
 		return v, false, nil
 	}
-	hold, end := untilDraining(ctx, s.cfg.Hold)
+	waiting, end := untilDraining(ctx, s.cfg.LeaderWait)
 	defer end()
 	for pause := leadPause; ; pause = min(2*pause, maxLeadPause) {
-		leader, err := s.lead(hold)
+		leader, err := s.lead(waiting)
 		switch {
 		case err == nil && leader == "":
 			v, err := s.settled(ctx, r)
@@ -200,7 +200,7 @@ func (s *Reports) handle(ctx context.Context, r Report, mayForward bool) (v Verd
 				return v, true, nil
 			}
 			s.cfg.Logger.Warn("a report could not be forwarded", "job", int64(r.ID.Job), "leader", leader, "error", err.Error())
-			if errors.Is(err, ErrUnsent) && rest(hold, pause) {
+			if errors.Is(err, ErrUnsent) && rest(waiting, pause) {
 				continue // it may go to the next leader
 			}
 			err = errNotRecorded

@@ -392,7 +392,7 @@ func TestReportsThatCannotBeJournaledFail(t *testing.T) {
 						t.Errorf("the backend is told %q", err)
 					}
 				}
-				if time.Since(began) > 2*b.reports.cfg.Hold {
+				if time.Since(began) > 2*b.reports.cfg.LeaderWait {
 					t.Error("the hold is not bounded")
 				}
 				if got := testutil.ToFloat64(b.reports.cfg.Metrics.reports.WithLabelValues(kindResult, string(fateUnavailable))); got != 1 {
@@ -417,7 +417,7 @@ func TestReportIsHeldForALeader(t *testing.T) {
 			return "", ctx.Err()
 		}
 	}
-	b.reports.cfg.Hold = bound
+	b.reports.cfg.LeaderWait = bound
 	done := make(chan error, 1)
 	go func() {
 		_, err := b.reports.ReportLanceIndexJobResult_(context.Background(), reportOf(r, nativeOK))

@@ -105,7 +105,7 @@ func TestHeldReportsAreAnsweredAtAStop(t *testing.T) {
 		<-ctx.Done()
 		return "", ctx.Err()
 	}
-	b.reports.cfg.Hold = time.Minute
+	b.reports.cfg.LeaderWait = time.Minute
 	server := serve(t, b)
 	reporter, reported := connect(t, server.Addr()), make(chan error, 1)
 	go func() {

@@ -1,8 +1,8 @@
-// Package leases ends the holds whose holders are silent. It is a service of the leader.
+// Package holds ends the holds whose holders are silent. It is a service of the leader.
 //
-// The journal has only the beginning and the end of a lease. Renewals stay in this leader's memory, so a new leader gives
-// each lease a full term.
-package leases
+// The journal has only the beginning and the end of a hold. Renewals stay in this leader's memory, so a new leader gives
+// each hold a full term.
+package holds
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -31,7 +31,7 @@ type Config struct {
 	Logger  *slog.Logger
 }
 
-// Service counts down the terms of leases while its node leads.
+// Service counts down the terms of holds while its node leads.
 type Service struct {
 	cfg     Config
 	running sync.WaitGroup
@@ -42,9 +42,9 @@ type Service struct {
 	past   []span                   // the holds that were released last, the oldest first
 }
 
-// span is a lease that its holder has released.
+// span is a hold that its holder has released.
 type span struct {
-	lease.Lease
+	hold.Hold
 	ended times.Millis
 }
 
@@ -55,9 +55,9 @@ const mostPast = 1024
 func New(cfg Config) *Service { return &Service{cfg: cfg} }
 
 // Name names the service.
-func (s *Service) Name() string { return "leases" }
+func (s *Service) Name() string { return "holds" }
 
-// Start begins a full term for each lease.
+// Start begins a full term for each hold.
 func (s *Service) Start(ctx context.Context, _ uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,7 +70,7 @@ func (s *Service) Start(ctx context.Context, _ uint64) error {
 	return nil
 }
 
-// Stop leaves the leases to the next leader.
+// Stop leaves the holds to the next leader.
 func (s *Service) Stop() {
 	s.mu.Lock()
 	if s.silent != nil {
@@ -81,25 +81,25 @@ func (s *Service) Stop() {
 	s.running.Wait()
 }
 
-// Renew gives a lease a full term, and returns it. It is false if the lease has ended, or is about to.
-func (s *Service) Renew(id string) (_ lease.Lease, stands bool, _ error) {
+// Renew gives a hold a full term, and returns it. It is false if the hold has ended, or is about to.
+func (s *Service) Renew(id string) (_ hold.Hold, stands bool, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.silent == nil {
-		return lease.Lease{}, false, fmt.Errorf("%w: this master does not lead", job.ErrNotAppended)
+		return hold.Hold{}, false, fmt.Errorf("%w: this master does not lead", job.ErrNotAppended)
 	}
-	all := s.leases()
+	all := s.standing()
 	i := all.Index(id)
-	if i < 0 || s.silent[id] > lease.Term {
-		return lease.Lease{}, false, nil
+	if i < 0 || s.silent[id] > hold.Term {
+		return hold.Hold{}, false, nil
 	}
 	s.silent[id] = 0
 	return all[i], true, nil
 }
 
-// Release ends a lease for its holder, if it still stands.
+// Release ends a hold for its holder, if it still stands.
 func (s *Service) Release(ctx context.Context, by job.Header, id string) error {
-	all := s.leases()
+	all := s.standing()
 	i := all.Index(id)
 	if i < 0 {
 		return nil
@@ -107,7 +107,7 @@ func (s *Service) Release(ctx context.Context, by job.Header, id string) error {
 	s.mu.Lock()
 	s.past = append(s.past[max(len(s.past)-mostPast+1, 0):], span{all[i], by.At}) // before the work starts that has waited
 	s.mu.Unlock()
-	_, err := s.cfg.Propose(ctx, job.EndLease{Header: by, Lease: id})
+	_, err := s.cfg.Propose(ctx, job.EndHold{Header: by, Hold: id})
 	return err
 }
 
@@ -124,8 +124,8 @@ func (s *Service) LastHeld(locators ...string) [2]times.Millis {
 	return [2]times.Millis{}
 }
 
-func (s *Service) leases() (all lease.Leases) {
-	s.cfg.Read(func(l *job.Live) { all = l.Cluster().Leases })
+func (s *Service) standing() (all hold.List) {
+	s.cfg.Read(func(l *job.Live) { all = l.Cluster().Holds })
 	return all
 }
 
@@ -147,26 +147,26 @@ func (s *Service) run(ctx context.Context) {
 	}
 }
 
-// countDown takes one step, and returns the leases that have expired.
-func (s *Service) countDown() (expired lease.Leases) {
+// countDown takes one step, and returns the holds that have expired.
+func (s *Service) countDown() (expired hold.List) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.silent == nil {
 		return nil
 	}
-	all := s.leases()
+	all := s.standing()
 	maps.DeleteFunc(s.silent, func(id string, _ time.Duration) bool { return all.Index(id) < 0 })
 	for _, l := range all {
 		s.silent[l.ID] += tick
-		if s.silent[l.ID] > lease.Term {
+		if s.silent[l.ID] > hold.Term {
 			expired = append(expired, l)
 		}
 	}
 	return expired
 }
 
-func (s *Service) end(ctx context.Context, l lease.Lease) error {
-	_, err := s.cfg.Propose(ctx, job.EndLease{Header: job.Header{At: times.MillisOf(s.cfg.Now()), Actor: job.ActorSystem}, Lease: l.ID})
+func (s *Service) end(ctx context.Context, l hold.Hold) error {
+	_, err := s.cfg.Propose(ctx, job.EndHold{Header: job.Header{At: times.MillisOf(s.cfg.Now()), Actor: job.ActorSystem}, Hold: l.ID})
 	if err == nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -175,10 +175,10 @@ func (s *Service) end(ctx context.Context, l lease.Lease) error {
 	return err
 }
 
-// EndAll is for a master that no holder can reach, such as that of a run. Each short run would give the leases that an
+// EndAll is for a master that no holder can reach, such as that of a run. Each short run would give the holds that an
 // earlier master has left a new term, and so never end them.
 func (s *Service) EndAll(ctx context.Context) error {
-	for _, l := range s.leases() {
+	for _, l := range s.standing() {
 		if err := s.end(ctx, l); err != nil {
 			return fmt.Errorf("cannot end %s: %w", l, err)
 		}

@@ -5,14 +5,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
-// holdDeletions also cancels the unfinished jobs that take something away, whoever has asked for them. They may have been
+// pauseDeletions also cancels the unfinished jobs that take something away, whoever has asked for them. They may have been
 // done or cancelled in the lost part of the journal, and would now meet another table.
-func holdDeletions(v job.View, p job.Position, c job.HoldDeletions) (job.Change, *refuse.Refusal) {
+func pauseDeletions(v job.View, p job.Position, c job.PauseDeletions) (job.Change, *refuse.Refusal) {
 	if refusal := refuse.CheckNote("the cause", c.Cause); refusal != nil {
 		return job.Change{}, refusal
 	}
 	cluster := v.Cluster()
-	cluster.Hold = job.DeletionHold{Since: c.At, Cause: c.Cause, Found: c.InTerm}
+	cluster.DeletionPause = job.DeletionPause{Since: c.At, Cause: c.Cause, Found: c.InTerm}
 	change := job.Change{Cluster: &cluster}
 	for _, id := range v.OpenJobs() {
 		r := v.Job(id)
@@ -32,27 +32,27 @@ func holdDeletions(v job.View, p job.Position, c job.HoldDeletions) (job.Change,
 
 func confirmRules(v job.View, c job.ConfirmRules) (job.Change, *refuse.Refusal) {
 	cluster := v.Cluster()
-	if !cluster.Hold.Active() {
+	if !cluster.DeletionPause.Active() {
 		return job.Change{Answer: job.Answer{Existing: true}}, nil
 	}
-	if c.Preview != cluster.Hold.Preview() {
+	if c.Preview != cluster.DeletionPause.Preview() {
 		return job.Change{}, refuse.New(refuse.CodeRevisionMismatch,
-			"nothing was confirmed: the preview is not that of the present rules and catalogs", cluster.Hold.Why().Step)
+			"nothing was confirmed: the preview is not that of the present rules and catalogs", cluster.DeletionPause.Why().Step)
 	}
-	cluster.Hold = job.DeletionHold{}
+	cluster.DeletionPause = job.DeletionPause{}
 	if cluster.Level >= job.MarkLevel && c.Actor != job.ActorSystem {
 		cluster.ConfirmedAt = c.At
 	}
 	return job.Change{Cluster: &cluster}, nil
 }
 
-// outdatePreviews counts a change of rules or catalogs during a hold.
+// outdatePreviews counts a change of rules or catalogs during a pause.
 func outdatePreviews(c *job.Change, v job.View) {
-	if len(c.Rules) == 0 && c.Catalog == nil || !v.Cluster().Hold.Active() {
+	if len(c.Rules) == 0 && c.Catalog == nil || !v.Cluster().DeletionPause.Active() {
 		return
 	}
 	if c.Cluster == nil {
 		c.Cluster = new(v.Cluster())
 	}
-	c.Cluster.Hold.Changes++
+	c.Cluster.DeletionPause.Changes++
 }

@@ -22,9 +22,9 @@ func between(t *testing.T, client, server *tlsconf.Source, holds ...*tlsconf.Sou
 	out, in := net.Pipe()
 	for _, s := range holds {
 		if s == client {
-			out = s.Hold(out)
+			out = s.Track(out)
 		} else {
-			in = s.Hold(in)
+			in = s.Track(in)
 		}
 	}
 	dial := client.ClientOver(out, tlsconf.Expect{Node: "a"})
@@ -86,7 +86,7 @@ func TestConnectionsEndWithTheFilesOfEitherSide(t *testing.T) {
 		}
 		conn := between(t, client, server, client, server)
 		silent, _ := net.Pipe()
-		silent = loads.Hold(silent)
+		silent = loads.Track(silent)
 		reload(t, loads)
 		if err := echo(conn); err != nil {
 			t.Errorf("the %s has the same files: %v", side, err)

@@ -1,4 +1,4 @@
-package hold
+package holder
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
@@ -24,7 +24,7 @@ type Place struct {
 func parsePlace(arg string) (p Place, _ error) {
 	if !local.IsFolder(arg) {
 		var refusal *refuse.Refusal
-		if arg, p.Pattern, refusal = lease.SplitPattern(arg); refusal != nil {
+		if arg, p.Pattern, refusal = hold.SplitPattern(arg); refusal != nil {
 			return p, exit.Usagef("%s; %s", refusal.Message, refusal.Action)
 		}
 	}
@@ -48,7 +48,7 @@ func (p Place) tables(ctx context.Context, finder *discover.Finder) (locators []
 		err = nil
 	}
 	for _, t := range found {
-		if p.Pattern == "" || (lease.Scope{Locator: folder, Pattern: p.Pattern}).Covers(t.Place()) {
+		if p.Pattern == "" || (hold.Scope{Locator: folder, Pattern: p.Pattern}).Covers(t.Place()) {
 			locators = append(locators, t.Locator)
 		}
 	}

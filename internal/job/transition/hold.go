@@ -5,27 +5,27 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-// takeLease adds a lease, or more tables to one. It stops the jobs of rules that must wait, since their locks would keep
+// takeHold adds a hold, or more tables to one. It stops the jobs of rules that must wait, since their locks would keep
 // index builds from the table.
-func takeLease(v job.View, p job.Position, c job.TakeLease) (job.Change, *refuse.Refusal) {
-	taken := lease.Lease{ID: c.Lease, Holder: c.Holder, Since: c.At, Scopes: c.Scopes}
+func takeHold(v job.View, p job.Position, c job.TakeHold) (job.Change, *refuse.Refusal) {
+	taken := hold.Hold{ID: c.Hold, Holder: c.Holder, Since: c.At, Scopes: c.Scopes}
 	if refusal := taken.Check(); refusal != nil {
 		return job.Change{}, refusal
 	}
 	cluster := v.Cluster()
-	cluster.Leases = slices.Clone(cluster.Leases)
-	i := cluster.Leases.Index(c.Lease)
+	cluster.Holds = slices.Clone(cluster.Holds)
+	i := cluster.Holds.Index(c.Hold)
 	if i < 0 {
-		i = len(cluster.Leases)
+		i = len(cluster.Holds)
 		taken.Scopes = nil
-		cluster.Leases = append(cluster.Leases, taken)
+		cluster.Holds = append(cluster.Holds, taken)
 	}
-	l := &cluster.Leases[i]
+	l := &cluster.Holds[i]
 	if l.Holder != c.Holder {
 		return job.Change{}, wrongState(fmt.Sprintf("the id is that of %s", l), "choose another id, or leave it out")
 	}
@@ -34,20 +34,20 @@ func takeLease(v job.View, p job.Position, c job.TakeLease) (job.Change, *refuse
 			l.Scopes = append(slices.Clip(l.Scopes), s)
 		}
 	}
-	if cluster.Leases.Equal(v.Cluster().Leases) {
+	if cluster.Holds.Equal(v.Cluster().Holds) {
 		return job.Change{Answer: job.Answer{Existing: true}}, nil
 	}
-	if refusal := checkScopes(cluster.Leases); refusal != nil {
+	if refusal := checkScopes(cluster.Holds); refusal != nil {
 		return job.Change{}, refusal
 	}
 	change := job.Change{Cluster: &cluster}
-	book := job.Rulebook{Catalogs: v.Catalogs(), Leases: cluster.Leases}
+	book := job.Rulebook{Catalogs: v.Catalogs(), Holds: cluster.Holds}
 	for _, id := range v.OpenJobs() {
 		r := v.Job(id)
 		if r == nil || !r.Spec.OfRule() || !r.Stoppable() {
 			continue
 		}
-		if why := book.LeasesAgainst(r).Why(); why.Code != "" {
+		if why := book.HoldsAgainst(r).Why(); why.Code != "" {
 			stopped, _ := cancel(v, p, job.Stop(c.Header, r, why.Detail)) // one that cannot be is awaited
 			change.Jobs = append(change.Jobs, stopped.Jobs...)
 		}
@@ -56,27 +56,27 @@ func takeLease(v job.View, p job.Position, c job.TakeLease) (job.Change, *refuse
 }
 
 // checkScopes keeps the cluster's record small, which each admission writes.
-func checkScopes(all lease.Leases) *refuse.Refusal {
+func checkScopes(all hold.List) *refuse.Refusal {
 	scopes := 0
 	for _, l := range all {
 		scopes += len(l.Scopes)
 	}
-	if scopes > lease.MaxScopes {
-		return refuse.With(refuse.CodeQuotaGlobal, fmt.Sprintf("all holds together may name %d tables, folders and patterns", lease.MaxScopes),
+	if scopes > hold.MaxScopes {
+		return refuse.With(refuse.CodeQuotaGlobal, fmt.Sprintf("all holds together may name %d tables, folders and patterns", hold.MaxScopes),
 			"name a folder or a pattern in place of its tables, or wait until other holds have ended")
 	}
 	return nil
 }
 
-func endLease(v job.View, c job.EndLease) (job.Change, *refuse.Refusal) {
+func endHold(v job.View, c job.EndHold) (job.Change, *refuse.Refusal) {
 	cluster := v.Cluster()
-	i := cluster.Leases.Index(c.Lease)
+	i := cluster.Holds.Index(c.Hold)
 	if i < 0 {
 		return job.Change{Answer: job.Answer{Existing: true}}, nil
 	}
-	cluster.Leases = slices.Concat(cluster.Leases[:i], cluster.Leases[i+1:])
-	if len(cluster.Leases) == 0 {
-		cluster.Leases = nil // as it is read from a snapshot
+	cluster.Holds = slices.Concat(cluster.Holds[:i], cluster.Holds[i+1:])
+	if len(cluster.Holds) == 0 {
+		cluster.Holds = nil // as it is read from a snapshot
 	}
 	return job.Change{Cluster: &cluster}, nil
 }
@@ -87,7 +87,7 @@ const maxStrays = 256
 // noteStrays remembers the attempts that a change has given up while they could commit. Their jobs may end before they do.
 func noteStrays(c *job.Change, v job.View) {
 	for _, j := range c.Jobs {
-		if j.Old == nil || j.New == nil || !j.Old.MayCommitUnderLease() || !wasLost(j.New) || v.Cluster().Level < lease.Level {
+		if j.Old == nil || j.New == nil || !j.Old.MayCommitUnderHold() || !wasLost(j.New) || v.Cluster().Level < hold.Level {
 			continue
 		}
 		now := j.New.UpdatedAt
@@ -95,7 +95,7 @@ func noteStrays(c *job.Change, v job.View) {
 		if !j.Old.Dispatch.AsksForPermits && j.New.Dispatch.Proof != job.ProofChildReaped {
 			stray.Until = max(now, j.Old.Dispatch.DeadlineAt)
 		}
-		stray.Until += times.Millis(lease.Term.Milliseconds()) // for its last permit, and a commit on its way
+		stray.Until += times.Millis(hold.Term.Milliseconds()) // for its last permit, and a commit on its way
 		if c.Cluster == nil {
 			c.Cluster = new(v.Cluster())
 		}

@@ -1,4 +1,4 @@
-package hold
+package holder
 
 import (
 	"context"
@@ -9,13 +9,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 const (
 	// renewTime bounds one renewal, so that a master that hangs leaves time to find the next one.
-	renewTime = 2 * lease.Renewal
+	renewTime = 2 * hold.Renewal
 	// noticeTime bounds a call to a master that the hold can do without.
 	noticeTime = 3 * time.Second
 )

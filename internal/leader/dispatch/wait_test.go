@@ -43,11 +43,11 @@ func TestTakeSaysWhatHolds(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		free *capacity
-		want Hold
+		want WaitCode
 	}{
-		{"no token", fleet(0, plain(3)), HoldRate},
-		{"no backend", fleet(1), HoldBackend},
-		{"no slot", fleet(1, plain(2)), HoldBackend},
+		{"no token", fleet(0, plain(3)), WaitRate},
+		{"no backend", fleet(1), WaitBackend},
+		{"no slot", fleet(1, plain(2)), WaitBackend},
 		{"a slot and a token", fleet(1, plain(3)), ""},
 		{"a worker needs no token", fleet(0, plain(3), worker), ""},
 	} {
@@ -64,7 +64,7 @@ func TestExplainHold(t *testing.T) {
 	d := &Dispatcher{run: r}
 	r.setBack(1, errors.New("env:KEY is not set"))
 	x, ok := d.Explain(&job.Record{ID: 1})
-	if !ok || x.Hold != HoldRetry || x.LastError != "env:KEY is not set" || !x.NextTry.After(time.Now().Add(-time.Minute)) || x.NextTry.IsZero() {
+	if !ok || x.Wait != WaitRetry || x.LastError != "env:KEY is not set" || !x.NextTry.After(time.Now().Add(-time.Minute)) || x.NextTry.IsZero() {
 		t.Errorf("explained %+v, %v", x, ok)
 	}
 	if _, ok := d.Explain(&job.Record{ID: 2}); ok {

@@ -1,6 +1,6 @@
-// Package lease describes the holds that batch jobs take on tables. While one stands, the jobs that could harm a running
+// Package hold describes the holds that batch jobs take on tables. While one stands, the jobs that could harm a running
 // statement wait.
-package lease
+package hold
 
 import (
 	"cmp"
@@ -20,19 +20,19 @@ import (
 )
 
 const (
-	// Level is the first feature level with leases.
+	// Level is the first feature level with holds.
 	Level int32 = 7
-	// Renewal is how often a holder renews its lease, and Term how long that lasts. The engine has the same for lease files.
+	// Renewal is how often a holder renews its hold, and Term how long that lasts. The engine has the same for lease files.
 	Renewal, Term = 5 * time.Second, 30 * time.Second
 	// Long is the age from which people are told of a hold.
 	Long = 6 * time.Hour
 
-	// MaxScopes bounds the scopes of all leases together, and MaxHolder the bytes of a holder's text.
+	// MaxScopes bounds the scopes of all holds together, and MaxHolder the bytes of a holder's text.
 	MaxScopes, MaxHolder = 256, 200
 )
 
-// Lease is a hold, as the journal or a table's lease file has it.
-type Lease struct {
+// Hold is a hold, as the journal or a table's lease file has it.
+type Hold struct {
 	ID     string       `cbor:"1,keyasint"`
 	Holder string       `cbor:"2,keyasint"`
 	Since  times.Millis `cbor:"3,keyasint"`
@@ -85,30 +85,30 @@ func CheckHolder(holder string) *refuse.Refusal {
 	return nil
 }
 
-// Check refuses a lease that is malformed.
-func (l Lease) Check() *refuse.Refusal {
-	if !validID.MatchString(l.ID) {
+// Check refuses a hold that is malformed.
+func (h Hold) Check() *refuse.Refusal {
+	if !validID.MatchString(h.ID) {
 		return refuse.With(refuse.CodeInvalid, "the id of a hold has 1 to 64 letters, digits, dashes and underscores", "choose another one, or leave it out")
 	}
-	if len(l.Scopes) == 0 || len(l.Scopes) > MaxScopes {
+	if len(h.Scopes) == 0 || len(h.Scopes) > MaxScopes {
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("a hold names 1 to %d tables, also by links", MaxScopes), "name a table, a folder of tables or a pattern")
 	}
-	return CheckHolder(l.Holder)
+	return CheckHolder(h.Holder)
 }
 
 // Equal reports whether two are the same.
-func (l Lease) Equal(other Lease) bool {
-	return l.ID == other.ID && l.Since == other.Since && slices.Equal(l.Scopes, other.Scopes)
+func (h Hold) Equal(other Hold) bool {
+	return h.ID == other.ID && h.Since == other.Since && slices.Equal(h.Scopes, other.Scopes)
 }
 
-// Covers reports whether the lease is about a table that has any of some locators.
-func (l Lease) Covers(locators ...string) bool {
-	return slices.ContainsFunc(l.Scopes, func(s Scope) bool { return slices.ContainsFunc(locators, s.Covers) })
+// Covers reports whether the hold is about a table that has any of some locators.
+func (h Hold) Covers(locators ...string) bool {
+	return slices.ContainsFunc(h.Scopes, func(s Scope) bool { return slices.ContainsFunc(locators, s.Covers) })
 }
 
 // Tables returns the names of the scopes.
-func (l Lease) Tables() (names []string) {
-	for _, s := range l.Scopes {
+func (h Hold) Tables() (names []string) {
+	for _, s := range h.Scopes {
 		if !slices.Contains(names, s.Name) {
 			names = append(names, s.Name)
 		}
@@ -117,43 +117,43 @@ func (l Lease) Tables() (names []string) {
 }
 
 // String names the hold in a sentence.
-func (l Lease) String() string { return fmt.Sprintf("hold %s of %s", l.ID, l.Holder) }
+func (h Hold) String() string { return fmt.Sprintf("hold %s of %s", h.ID, h.Holder) }
 
-// Leases is a list of them, the oldest first. It is replaced, never changed.
-type Leases []Lease
+// List is a list of them, the oldest first. It is replaced, never changed.
+type List []Hold
 
-// Index returns the place of the lease with an id, or -1.
-func (all Leases) Index(id string) int {
-	return slices.IndexFunc(all, func(l Lease) bool { return l.ID == id })
+// Index returns the place of the hold with an id, or -1.
+func (all List) Index(id string) int {
+	return slices.IndexFunc(all, func(h Hold) bool { return h.ID == id })
 }
 
 // Equal reports whether two lists are the same.
-func (all Leases) Equal(other Leases) bool { return slices.EqualFunc(all, other, Lease.Equal) }
+func (all List) Equal(other List) bool { return slices.EqualFunc(all, other, Hold.Equal) }
 
 // On returns those about a table that has any of some locators.
-func (all Leases) On(locators ...string) (on Leases) {
-	for _, l := range all {
-		if l.Covers(locators...) {
-			on = append(on, l)
+func (all List) On(locators ...string) (on List) {
+	for _, h := range all {
+		if h.Covers(locators...) {
+			on = append(on, h)
 		}
 	}
 	return on
 }
 
 // With adds those that are not in the list. One hold may be both in the journal and in files.
-func (all Leases) With(more Leases) Leases {
+func (all List) With(more List) List {
 	joined := slices.Clone(all)
-	for _, l := range more {
-		if joined.Index(l.ID) < 0 {
-			joined = append(joined, l)
+	for _, h := range more {
+		if joined.Index(h.ID) < 0 {
+			joined = append(joined, h)
 		}
 	}
-	slices.SortStableFunc(joined, func(a, b Lease) int { return cmp.Compare(a.Since, b.Since) })
+	slices.SortStableFunc(joined, func(a, b Hold) int { return cmp.Compare(a.Since, b.Since) })
 	return joined
 }
 
 // Why says what work waits for, or nothing if the list is empty.
-func (all Leases) Why() reason.Reason {
+func (all List) Why() reason.Reason {
 	switch len(all) {
 	case 0:
 		return reason.Reason{}

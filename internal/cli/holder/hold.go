@@ -1,5 +1,5 @@
-// Package hold takes a hold on tables for a batch job, renews it, and releases it.
-package hold
+// Package holder takes a hold on tables for a batch job, renews it, and releases it.
+package holder
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
-	"github.com/lancemaster/lancemaster/internal/job/lease"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -75,7 +75,7 @@ func (h *Hold) await(ctx context.Context, l Lease, began time.Time, limit time.D
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(min(grantPoll+time.Since(began)/10, lease.Renewal)):
+		case <-time.After(min(grantPoll+time.Since(began)/10, hold.Renewal)):
 		}
 	}
 }
@@ -83,7 +83,7 @@ func (h *Hold) await(ctx context.Context, l Lease, began time.Time, limit time.D
 // keep renews a lease until ctx ends. It never gives up, since the job is better off with a late hold than with none.
 func (h *Hold) keep(ctx context.Context, l Lease, renewed time.Time) {
 	var warned time.Time
-	tick := time.NewTicker(lease.Renewal)
+	tick := time.NewTicker(hold.Renewal)
 	defer tick.Stop()
 	for {
 		select {
@@ -96,7 +96,7 @@ func (h *Hold) keep(ctx context.Context, l Lease, renewed time.Time) {
 		// A monotonic clock stands still while the machine is suspended.
 		gap := max(time.Since(renewed), time.Since(renewed.Round(0))).Round(time.Second)
 		switch {
-		case gap < lease.Term && warned.IsZero():
+		case gap < hold.Term && warned.IsZero():
 		case err == nil:
 			warned = time.Time{}
 			h.Note("warning: the hold is renewed, but may have ended during the %s before; if the job fails, or changed rows meanwhile, check its result", times.Duration(gap))
@@ -123,6 +123,6 @@ func (h *Hold) Release(ctx context.Context) {
 		cancel()
 	}
 	if err := errors.Join(failures...); err != nil {
-		h.Note("warning: the hold was not released, and ends by itself within %s: %v", times.Duration(lease.Term), err)
+		h.Note("warning: the hold was not released, and ends by itself within %s: %v", times.Duration(hold.Term), err)
 	}
 }

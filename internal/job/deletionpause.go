@@ -9,9 +9,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-// DeletionHold follows the return of an old journal, whose rules may lack protections that were acknowledged since. Those
+// DeletionPause follows the return of an old journal, whose rules may lack protections that were acknowledged since. Those
 // rules delete nothing until a person has confirmed them. The zero value holds nothing.
-type DeletionHold struct {
+type DeletionPause struct {
 	Since times.Millis `cbor:"1,keyasint" json:"since"`
 	Cause string       `cbor:"2,keyasint" json:"cause"`
 	// Changes counts those of rules and catalogs since. Each outdates all previews.
@@ -21,28 +21,28 @@ type DeletionHold struct {
 }
 
 // Active reports whether deletions wait.
-func (h DeletionHold) Active() bool { return h != DeletionHold{} }
+func (p DeletionPause) Active() bool { return p != DeletionPause{} }
 
 // Preview identifies the rules and catalogs that a person is shown now.
-func (h DeletionHold) Preview() string { return fmt.Sprintf("%x-%d", int64(h.Since), h.Changes) }
+func (p DeletionPause) Preview() string { return fmt.Sprintf("%x-%d", int64(p.Since), p.Changes) }
 
 // Why says what waits, and how that ends.
-func (h DeletionHold) Why() reason.Reason {
-	return reason.DeletionsHeld.With("cleanups, erasures and unattended repairs wait, since the rules may be outdated: the journal was " + h.Cause)
+func (p DeletionPause) Why() reason.Reason {
+	return reason.DeletionsHeld.With("cleanups, erasures and unattended repairs wait, since the rules may be outdated: the journal was " + p.Cause)
 }
 
 // WhyOthersWait is Why for a command that asks for some deletions itself.
-func (h DeletionHold) WhyOthersWait() reason.Reason {
-	return reason.DeletionsHeld.With("only the deletions that this command asks for go on, since the stored rules may be outdated: the journal was " + h.Cause)
+func (p DeletionPause) WhyOthersWait() reason.Reason {
+	return reason.DeletionsHeld.With("only the deletions that this command asks for go on, since the stored rules may be outdated: the journal was " + p.Cause)
 }
 
 // Stops reports whether a new job must wait, unless a command has asked for it.
-func (h DeletionHold) Stops(actor string, kind mutation.Kind, erase bool) bool {
-	return h.Active() && MayBeHeld(actor, kind, erase)
+func (p DeletionPause) Stops(actor string, kind mutation.Kind, erase bool) bool {
+	return p.Active() && MayBePaused(actor, kind, erase)
 }
 
-// MayBeHeld reports whether a hold is about such a job. A person's repair relies on no rule.
-func MayBeHeld(actor string, kind mutation.Kind, erase bool) bool {
+// MayBePaused reports whether a pause is about such a job. A person's repair relies on no rule.
+func MayBePaused(actor string, kind mutation.Kind, erase bool) bool {
 	return kind == mutation.Cleanup || erase || kind == mutation.Repair && actor == ActorSystem
 }
 
@@ -58,16 +58,16 @@ func (s *Spec) Destructive() bool {
 }
 
 // Check refuses a new job that must wait.
-func (h DeletionHold) Check(actor string, spec Spec) *refuse.Refusal {
-	if spec.Asked || !h.Stops(actor, spec.Mutation, spec.Erase) {
+func (p DeletionPause) Check(actor string, spec Spec) *refuse.Refusal {
+	if spec.Asked || !p.Stops(actor, spec.Mutation, spec.Erase) {
 		return nil
 	}
-	why := h.Why()
+	why := p.Why()
 	return refuse.New(refuse.CodeQuarantined, why.Detail, why.Step)
 }
 
-// HoldDeletions begins a DeletionHold. It is no part of Quarantine, which is journaled at the backup's feature level.
-type HoldDeletions struct {
+// PauseDeletions begins a DeletionHold. It is no part of Quarantine, which is journaled at the backup's feature level.
+type PauseDeletions struct {
 	Header `level:"6"`
 	Cause  string `cbor:"3,keyasint"`
 	// InTerm says that the leader has found out by itself. What commands have asked of this leader then goes on.
@@ -75,7 +75,7 @@ type HoldDeletions struct {
 }
 
 // Name is the journal's name of the command.
-func (HoldDeletions) Name() string { return "HOLD_DELETIONS" }
+func (PauseDeletions) Name() string { return "HOLD_DELETIONS" }
 
 // ConfirmRules ends a DeletionHold. The marks that tables have now then begin no other.
 type ConfirmRules struct {
