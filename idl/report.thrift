@@ -40,7 +40,7 @@ struct TLanceIndexJobReport {
   20009: optional map<string, i64> figures
   /**
    * What queries of the index have shown: a JSON list, as result.measurements in the API.
-   * With distance_scale, the text of wrong is the first of the warnings.
+   * With distance_scale, the text of wrong may be the first of the warnings.
    */
   20010: optional string measurements_json
   /** The damage that was found, and its repair: a JSON object, as result.integrity in the API. */

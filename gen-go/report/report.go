@@ -44,7 +44,7 @@ var _ = shared.GoUnusedProtection__
 //   - Figures: What the job has measured: at most 16 numbers, with names of at most 32 bytes.
 //   - MeasurementsJSON: What queries of the index have shown: a JSON list, as result.measurements in the API.
 //
-// With distance_scale, the text of wrong is the first of the warnings.
+// With distance_scale, the text of wrong may be the first of the warnings.
 //   - IntegrityJSON: The damage that was found, and its repair: a JSON object, as result.integrity in the API.
 //   - Reason: Why the job failed: a code of docs/reference/reasons.md. It is empty if the outcome says all.
 //   - SkippedJSON: The indexes that an optimize has left alone: a JSON list, as result.skipped in the API. It is read only beside reason.

@@ -26,7 +26,7 @@ import (
 const holdVariable = "LANCEMASTER_HOLD"
 
 func (a *cli) holdCmd() *cobra.Command {
-	var holder string
+	var name string
 	var limit time.Duration
 	cmd := a.leaf(&cobra.Command{
 		Use:        "hold TABLES... -- COMMAND...",
@@ -52,7 +52,7 @@ Exit status: 0 or whatever COMMAND has ended with. If it was not started: 1 fail
 			return exit.Usagef("--timeout must be more than 0")
 		}
 		command := args[cmd.ArgsLenAtDash():]
-		request := api.NewHold{ID: api.NewHoldID(), Holder: cmp.Or(holder, holderOf(command[0])), Tables: args[:cmd.ArgsLenAtDash()]}
+		request := api.NewHold{ID: api.NewHoldID(), Holder: cmp.Or(name, holderOf(command[0])), Tables: args[:cmd.ArgsLenAtDash()]}
 		if refusal := hold.CheckHolder(request.Holder); refusal != nil {
 			return exit.Usagef("--holder: %s", refusal.Message)
 		}
@@ -68,7 +68,7 @@ Exit status: 0 or whatever COMMAND has ended with. If it was not started: 1 fail
 		}
 		return nil
 	}
-	cmd.Flags().StringVar(&holder, "holder", "", "who holds the tables, as status shows it; default: the program, without its arguments, and this machine")
+	cmd.Flags().StringVar(&name, "holder", "", "who holds the tables, as status shows it; default: the program, without its arguments, and this machine")
 	cmd.Flags().DurationVar(&limit, "timeout", 10*time.Minute, "how long to wait for the hold; COMMAND itself has no time limit")
 	return cmd
 }
