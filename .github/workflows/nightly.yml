@@ -23,7 +23,7 @@ jobs:
     outputs:
       suites: ${{ steps.list.outputs.suites }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - id: list
@@ -46,19 +46,19 @@ jobs:
       image: python:3.14-bookworm # the suites need root on Debian 12
       options: --init --privileged # for mounts, network namespaces, strace and buildah
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # earlier releases are built from the history
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           cache: false # the cache below has Go's folders
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: actions/cache/restore@v4 # the gate's; the paths must be the same
+      - uses: actions/cache/restore@v6 # the gate's; the paths must be the same
         with:
           path: |
             ~/go/pkg/mod

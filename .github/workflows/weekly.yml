@@ -29,18 +29,18 @@ jobs:
       image: python:3.14-bookworm # as in the other workflows, so that their cache fits
       options: --init # reaps the processes that tests kill
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           cache: false # the cache below has Go's folders
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: actions/cache/restore@v4 # the gate's; the paths must be the same
+      - uses: actions/cache/restore@v6 # the gate's; the paths must be the same
         with:
           path: |
             ~/go/pkg/mod
@@ -55,7 +55,7 @@ jobs:
           TARGET: ${{ matrix.target }}
           PYLANCE: ${{ inputs.pylance }}
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.target }}-logs
           path: bin/qualify/*/bin/logs/
