@@ -1,7 +1,7 @@
 ##@ Integration tests
 
 # Each library has an environment of its own, since they need different versions of LanceDB.
-APPLICATIONS := vectordb-0.4.20 $(addprefix node-,0.15.0 0.22.3 0.26.2 $(LANCEDB_NODE))
+APPLICATIONS := vectordb-0.4.20 $(addprefix node-,0.15.0 0.22.3 0.26.2 0.40.0 $(LANCEDB_NODE))
 APPLICATIONS += $(basename $(notdir $(wildcard internal/test/applications/requirements/*)))
 
 .PHONY: applications

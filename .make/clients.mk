@@ -4,7 +4,7 @@
 LANCEDB_RELEASES := $(shell ls internal/test/compatibility/measured | sed -n 's/^lancedb-\(.*\)\.json$$/\1/p' | sort -V)
 # The clients of LanceDB that are tested.
 LANCEDB_PYTHON := $(lastword $(LANCEDB_RELEASES))
-LANCEDB_NODE := 0.40.0
+LANCEDB_NODE := 0.42.1
 
 $(BIN)/twins/lancedb-%/done:
 	@echo 'Installing lancedb $* into $(@D:$(CURDIR)/%=%) (once)'

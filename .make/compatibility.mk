@@ -5,7 +5,7 @@ MEASURED := $(addprefix $(BIN)/twins/lancedb-,$(sort $(LANCEDB_RELEASES) $(LANCE
 TEXT_CLIENTS := $(filter $(BIN)/twins/lancedb-0.3% $(BIN)/twins/lancedb-0.4%,$(MEASURED))
 # The Node clients whose Lance none of those has. The others are only identified, so that users can name them.
 MEASURED += $(addprefix $(BIN)/twins/,vectordb-0.4.20 node-0.15.0)
-IDENTIFIED := 0.18.2 0.21.3 0.22.3 0.23.0 0.26.2 0.27.0 0.27.2 0.29.0 0.30.0 0.31.0 0.33.0 0.37.1 0.38.0 0.39.0 $(LANCEDB_NODE)
+IDENTIFIED := 0.18.2 0.21.3 0.22.3 0.23.0 0.26.2 0.27.0 0.27.2 0.29.0 0.30.0 0.31.0 0.33.0 0.37.1 0.38.0 0.39.0 0.40.0 0.41.0 $(LANCEDB_NODE)
 IDENTIFIED := $(addprefix $(BIN)/twins/node-,$(IDENTIFIED))
 
 .PHONY: compatibility

@@ -59,7 +59,7 @@ def played(name: str, title: str, profile: Profile, client: str, **traits: Any) 
 
 LIBRARIES = [
     Library("lancedb", "LanceDB for Python", profiles.PLAIN, "lancedb", known=False),
-    Library("typescript", "LanceDB for TypeScript", profiles.PLAIN, "node-0.40.0", known=False, rows=FEW),
+    Library("typescript", "LanceDB for TypeScript", profiles.PLAIN, "node-0.42.1", known=False, rows=FEW),
     Library("llama-index", "LlamaIndex", replaces_index=True, flag="--fresh-handles"),
     Library("langchain", "LangChain", stale=False, learned=True),  # it opens the table for each call
     Library("agno", "Agno", replaces_index=True, flag="--fresh-handles", learned=True),
