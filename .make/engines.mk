@@ -4,7 +4,7 @@
 ENGINES_SOURCE := internal/test/robustness/engines
 ENGINES := $(addprefix $(BIN)/engines/,spark/jars/Checkpoints.class daft/done ray/done duckdb/done)
 
-# Spark 3.5 runs on no newer Java.
+# Spark 3.5 does not start on Java 25. docs/contributing/robustness.md says why it is that Spark.
 SPARK_JAVA ?= $(firstword $(wildcard /usr/lib/jvm/java-17-openjdk-*))
 engines catalogs bench-engines: export JAVA_HOME = $(SPARK_JAVA)
 
