@@ -114,15 +114,9 @@ func (s *Server) describe(op operation) huma.Operation {
 const leaderWait = 5 * time.Second
 
 type (
-	passedOnKey  struct{}
-	staleKey     struct{}
-	forwardedKey struct{}
+	passedOnKey struct{}
+	staleKey    struct{}
 )
-
-// WithForwarded has a request within the process tell what became of it, each time that it is forwarded to the leader.
-func WithForwarded(ctx context.Context, tell func(thriftnet.Forwarding)) context.Context {
-	return context.WithValue(ctx, forwardedKey{}, tell)
-}
 
 // callerHeader names the caller that another master has let in by a certificate.
 const callerHeader = "Lancemaster-Caller"
@@ -280,10 +274,6 @@ func (s *Server) passOn(w http.ResponseWriter, r *http.Request, op operation, le
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { late.Reset(leaderWait) }, GotConn: func(httptrace.GotConnInfo) { late.Stop() },
 	})
-	result := thriftnet.Answered
-	if tell, ok := ctx.Value(forwardedKey{}).(func(thriftnet.Forwarding)); ok {
-		defer func() { tell(result) }()
-	}
 	proxy := httputil.ReverseProxy{
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(&url.URL{Scheme: "http", Host: leader})
@@ -294,7 +284,6 @@ func (s *Server) passOn(w http.ResponseWriter, r *http.Request, op operation, le
 		Transport:     s.cfg.Leader,
 		FlushInterval: -1, // events
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			result = forwarding(err)
 			writeProblem(w, s.unanswered(op, leader, err))
 		},
 	}

@@ -125,7 +125,10 @@ func TestAValueThatNoCommandCanHoldIsTheRequestsFault(t *testing.T) {
 
 func follow(ctx context.Context, t *testing.T, c *client.Client, id job.ID) api.Job {
 	t.Helper()
-	j, err := c.Follow(ctx, id, func(j api.Job) bool { return j.State.Terminal() }, nil)
+	j, err := c.Job(ctx, id)
+	for err == nil && !j.State.Terminal() {
+		j, err = c.WaitJob(ctx, id, j.Revision, api.MaxWait/2)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -47,9 +47,7 @@ type SingleOptions struct {
 	Idle bool
 	// Private lets no other process call it.
 	Private bool
-	// Config, if set, is the configuration by key, in place of DataDir, Listen and the free ports.
-	Config map[string]string
-	Logger *slog.Logger
+	Logger  *slog.Logger
 	// LogLevel is that of Logger and of the backend's logger; it may be nil. See Stop.
 	LogLevel *slog.LevelVar
 }
@@ -95,10 +93,6 @@ func (s *Single) label() string { return "lancemaster-" + s.app.cfg.NodeID }
 func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
 	keys := map[string]string{
 		"node_id": "up", "data_dir": o.DataDir, "http.listen": o.Listen, "report.listen": AnyPort, "raft.listen": AnyPort,
-		"http.auth": "none", // says that this is the API's port
-	}
-	if o.Config != nil {
-		keys = o.Config
 	}
 	cfg, err := config.Load("", nil, keys)
 	if err != nil {

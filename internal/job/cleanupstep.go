@@ -8,9 +8,6 @@ import (
 // A cleanup retires versions, has the leader search for clones, and then deletes files. In a large catalog those are two
 // jobs, so that one search serves all tables whose versions were retired before it.
 
-// RecheckLevel is the first feature level at which each master serves that search.
-const RecheckLevel int32 = 6
-
 // FigureRetired counts the versions whose files a cleanup has left to a later one.
 const FigureRetired = "versions_retired"
 

@@ -54,9 +54,6 @@ func (s RefreshState) String() string { return enum.Name(refreshNames, s) }
 // Valid reports whether s is one of the five states.
 func (s RefreshState) Valid() bool { return enum.Has(refreshNames, s) }
 
-// ParseRefreshState reads the name that String returns.
-func ParseRefreshState(name string) (RefreshState, bool) { return enum.Parse(refreshNames, name) }
-
 // ResultCode is the typed outcome of an invocation.
 type ResultCode uint8
 

@@ -67,11 +67,6 @@ func TestParseEnums(t *testing.T) {
 			t.Errorf("%s: terminal %v", s, s.Terminal())
 		}
 	}
-	for s := job.RefreshNotRequired; s <= job.RefreshFailed; s++ {
-		if got, ok := job.ParseRefreshState(s.String()); !ok || got != s {
-			t.Errorf("%s: %s, %v", s, got, ok)
-		}
-	}
 	for m := mutation.Create; m <= mutation.Drop; m++ {
 		if got, ok := mutation.Parse(m.String()); !ok || got != m {
 			t.Errorf("%s: %s, %v", m, got, ok)

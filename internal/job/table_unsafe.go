@@ -12,9 +12,6 @@ import (
 // UnsafeLevel is the first feature level with Quality.Unsafe.
 const UnsafeLevel int32 = 6
 
-// KeyGuardLevel is the first feature level with Spec.GuardsKeys and Quality.Author.
-const KeyGuardLevel int32 = 7
-
 // SafeUpserts is the oldest Lance whose upserts treat NULL keys and primary keys alike with and without an index.
 var SafeUpserts = readers.Lance(15, 0)
 

@@ -63,27 +63,6 @@ func (c *Client) WaitJob(ctx context.Context, id job.ID, after job.Revision, wai
 	})
 }
 
-// Follow waits until a job is as wanted, across changes of the leader. It calls seen for each revision that it gets to
-// see.
-func (c *Client) Follow(ctx context.Context, id job.ID, until func(api.Job) bool, seen func(api.Job)) (api.Job, error) {
-	j, err := c.Job(ctx, id)
-	for last := job.Revision(-1); err == nil; j, err = c.WaitJob(ctx, id, last, api.MaxWait/2) {
-		if j.Revision > last {
-			last = j.Revision
-			if seen != nil {
-				seen(j)
-			}
-		}
-		if until(j) {
-			return j, nil
-		}
-		if ctx.Err() != nil {
-			return j, ctx.Err()
-		}
-	}
-	return j, err
-}
-
 // History returns what happened to a job.
 func (c *Client) History(ctx context.Context, id job.ID) (api.History, error) {
 	return get[api.History](ctx, c, "reading the job's history", nil, "/jobs/%d/history", id)

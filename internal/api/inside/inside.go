@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
@@ -22,64 +21,44 @@ const pause = 250 * time.Millisecond
 
 // Caller is who calls.
 type Caller struct {
-	API      http.Handler
-	Request  *http.Request // that came
-	Token    string        // an access token that it brought in its own way; empty: none
-	Alias    string        // its name in the history if it has no credentials
-	Once     bool          // do not try a change again that may have been made
-	Patience time.Duration // after which no further try begins; zero: no bound but the context
+	API     http.Handler
+	Request *http.Request // that came
+	Token   string        // an access token that it brought in its own way; empty: none
+	Once    bool          // do not try a change again that may have been made
 }
 
 // Call makes a call. While the masters change their leader, it is tried again until ctx ends. So it must be safe to repeat, or
 // the caller says Once.
 // The error is a *api.Problem where the API has answered.
 func Call[T any](ctx context.Context, c Caller, method, path string, query url.Values, body any) (out T, err error) {
-	var got bytes.Buffer
-	if err := c.do(ctx, method, url.URL{Path: path, RawQuery: query.Encode()}, body, &got, got.Reset); err != nil {
-		return out, err
-	}
-	return out, json.Unmarshal(got.Bytes(), &out)
-}
-
-// Stream is Call for an answer that is written while it arrives, and for a target whose path may have escapes. An answer
-// that breaks off is not asked for again.
-func (c Caller) Stream(ctx context.Context, method string, target url.URL, body any, into io.Writer) error {
-	c.Once = true
-	return c.do(ctx, method, target, body, into, func() {})
-}
-
-// do calls again before each further try.
-func (c Caller) do(ctx context.Context, method string, target url.URL, body any, into io.Writer, again func()) (err error) {
 	var sent []byte
 	if body != nil {
 		if sent, err = json.Marshal(body); err != nil {
-			return err
+			return out, err
 		}
 	}
-	for began := time.Now(); ; again() {
-		a := &answer{header: http.Header{}, good: into}
+	for {
+		a := &answer{header: http.Header{}}
 		p := &api.Problem{Status: http.StatusServiceUnavailable, Code: refuse.CodeOutcomeUnknown, Detail: "the leader's answer broke off", Step: remedy.Do("look whether it was done, and try again")}
-		whole := serve(c.API, a, c.request(ctx, method, target, sent))
+		whole := serve(c.API, a, c.request(ctx, method, url.URL{Path: path, RawQuery: query.Encode()}, sent))
 		switch {
 		case whole && a.status < http.StatusMultipleChoices:
-			return nil
+			return out, json.Unmarshal(a.body.Bytes(), &out)
 		case whole && a.status < http.StatusBadRequest: // to a clean path, where there is something else
-			return &api.Problem{Status: http.StatusNotFound, Code: refuse.CodeNotFound, Detail: "there is nothing of this name"}
+			return out, &api.Problem{Status: http.StatusNotFound, Code: refuse.CodeNotFound, Detail: "there is nothing of this name"}
 		case whole:
-			if err := json.Unmarshal(a.bad.Bytes(), p); err != nil {
-				return err
+			if err := json.Unmarshal(a.body.Bytes(), p); err != nil {
+				return out, err
 			}
 		}
 		repeatable := p.Code == refuse.CodeNotLeader || p.Code == refuse.CodeUnavailable || p.Code == refuse.CodeOutcomeUnknown && !c.Once
-		if !repeatable || c.Patience > 0 && time.Since(began) >= c.Patience {
-			return p
+		if !repeatable {
+			return out, p
 		}
-		timer := time.NewTimer(pause)
 		select {
-		case <-timer.C:
+		case <-time.After(pause):
 		case <-ctx.Done():
-			timer.Stop()
-			return p
+			return out, p
 		}
 	}
 }
@@ -107,9 +86,6 @@ func (c Caller) request(ctx context.Context, method string, target url.URL, body
 	if c.Token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.Token)
 	}
-	if c.Alias != "" {
-		r.Header.Set(auth.AliasHeader, url.QueryEscape(c.Alias))
-	}
 	if c.Request.Header.Get("Sec-Fetch-Mode") != "navigate" || c.Request.Method != http.MethodGet { // people may follow links from other sites
 		for _, name := range []string{"Origin", "Sec-Fetch-Site"} {
 			if v := c.Request.Header.Get(name); v != "" {
@@ -124,20 +100,14 @@ func (c Caller) request(ctx context.Context, method string, target url.URL, body
 type answer struct {
 	header http.Header
 	status int
-	good   io.Writer // takes the body of a success
-	bad    bytes.Buffer
+	body   bytes.Buffer
 }
 
 // Write takes a part of the body.
 func (a *answer) Write(b []byte) (int, error) {
-	if a.WriteHeader(http.StatusOK); a.status >= http.StatusMultipleChoices {
-		return a.bad.Write(b)
-	}
-	return a.good.Write(b)
+	a.WriteHeader(http.StatusOK)
+	return a.body.Write(b)
 }
-
-// Flush has nothing to do, but streams need it.
-func (*answer) Flush() {}
 
 // Header returns the header.
 func (a *answer) Header() http.Header { return a.header }

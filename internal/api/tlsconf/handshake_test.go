@@ -257,12 +257,4 @@ func TestServerOptionsThatCannotWork(t *testing.T) {
 	if _, err := open(t, p).Server(tlsconf.ServerOptions{Clients: tlsconf.ClientsRequired}); err == nil || !strings.Contains(err.Error(), "CA file") {
 		t.Errorf("got %v", err)
 	}
-	for word, want := range map[string]tlsconf.ClientAuth{"none": tlsconf.ClientsNone, "optional": tlsconf.ClientsOptional, "required": tlsconf.ClientsRequired} {
-		if got, err := tlsconf.ParseClientAuth(word); err != nil || got != want {
-			t.Errorf("%s: got %v, %v", word, got, err)
-		}
-	}
-	if _, err := tlsconf.ParseClientAuth("yes"); err == nil {
-		t.Error("yes was accepted")
-	}
 }

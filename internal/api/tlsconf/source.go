@@ -258,16 +258,6 @@ const (
 	ClientsRequired
 )
 
-// ParseClientAuth reads none, optional or required.
-func ParseClientAuth(word string) (ClientAuth, error) {
-	for i, known := range []string{"none", "optional", "required"} {
-		if word == known {
-			return ClientAuth(i), nil
-		}
-	}
-	return 0, fmt.Errorf("%.40q is not none, optional or required", word)
-}
-
 func (a ClientAuth) tls() tls.ClientAuthType {
 	switch a {
 	case ClientsRequired:

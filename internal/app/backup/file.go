@@ -102,24 +102,6 @@ func readDescription(r io.Reader) (Description, error) {
 	return d, nil
 }
 
-// IsSnapshot reports whether a file begins as a snapshot file of any format does. Nothing more of
-// it is read.
-func IsSnapshot(path string) (bool, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	head := make([]byte, len(savedMagic))
-	switch _, err := io.ReadFull(f, head); {
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return false, nil
-	case err != nil:
-		return false, err
-	}
-	return string(head) == savedMagic, nil
-}
-
 func notSaved(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("it is cut off, or is not a file that lancemaster snapshot save has written")

@@ -95,10 +95,10 @@ func (s *Session) Job(ctx context.Context, id job.ID) (api.Job, error) {
 // ListJobs lists the open jobs first, however old they are.
 func ListJobs(ctx context.Context, c *client.Client, query url.Values) (api.Jobs, error) {
 	if query.Has("open") {
-		return FullPage(ctx, c, query)
+		return fullPage(ctx, c, query)
 	}
 	query.Set("open", "true")
-	out, err := FullPage(ctx, c, query)
+	out, err := fullPage(ctx, c, query)
 	slices.SortStableFunc(out.Jobs, func(x, y api.Job) int { return attention(x) - attention(y) })
 	limit, _ := strconv.Atoi(query.Get("limit")) // it is the value of a flag for numbers
 	if err != nil || len(out.Jobs) >= limit {
@@ -106,15 +106,15 @@ func ListJobs(ctx context.Context, c *client.Client, query url.Values) (api.Jobs
 	}
 	query.Set("open", "false")
 	query.Set("limit", strconv.Itoa(limit-len(out.Jobs)))
-	closed, err := FullPage(ctx, c, query)
+	closed, err := fullPage(ctx, c, query)
 	out.Jobs = slices.DeleteFunc(out.Jobs, func(open api.Job) bool { // it has ended between the two requests
 		return slices.ContainsFunc(closed.Jobs, func(j api.Job) bool { return j.ID == open.ID })
 	})
 	return api.Jobs{Jobs: append(out.Jobs, closed.Jobs...), Next: closed.Next}, err
 }
 
-// FullPage reads on where a master has cut its search short.
-func FullPage(ctx context.Context, c *client.Client, query url.Values) (api.Jobs, error) {
+// fullPage reads on where a master has cut its search short.
+func fullPage(ctx context.Context, c *client.Client, query url.Values) (api.Jobs, error) {
 	query = maps.Clone(query)
 	limit, _ := strconv.Atoi(query.Get("limit")) // it is the value of a flag for numbers
 	out, err := c.Jobs(ctx, query)

@@ -94,8 +94,8 @@ func TestASearchOfAStructsOnlyFieldHasItsColumn(t *testing.T) {
 
 	table.AddQueries(q)
 
-	if got := table.Searched(); !slices.Equal(got, []string{"nest.v"}) {
-		t.Errorf("got %q", got)
+	if got := table.Calls; len(got) != 1 || got[0].Column != "nest.v" {
+		t.Errorf("got %+v", got)
 	}
 }
 

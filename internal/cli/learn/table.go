@@ -197,16 +197,6 @@ func (t *Table) add(c Call) {
 	}
 }
 
-// Searched returns the columns of the vector searches.
-func (t *Table) Searched() (columns []string) {
-	for _, c := range t.Calls {
-		if c.Column != "" {
-			columns = with(columns, c.Column)
-		}
-	}
-	return columns
-}
-
 // SetHistory takes the deletes and upserts of the table's newest versions, the last of which was written at a time, and returns
 // what they show. It leaves out the deletes that the log has shown.
 func (t *Table) SetHistory(w inspect.Writes, key integrity.Key, at times.Millis) (seen usage.Seen) {

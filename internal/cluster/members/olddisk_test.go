@@ -13,7 +13,7 @@ func TestAnOldCopyIsRefusedAfterARestart(t *testing.T) {
 	for name, end := range map[string]func(a *node){
 		"stopped": func(a *node) { ok(a.w.t, a.Stop(within(a.w.t))) },
 		"crashed": func(a *node) {
-			a.w.until("a to miss c", func() bool { return a.Silent("c") })
+			a.w.until("a to miss c", func() bool { return a.peers.get("c").err != "" })
 			a.w.pass(2 * pollInterval)
 			a.w.mu.Lock()
 			defer a.w.mu.Unlock()

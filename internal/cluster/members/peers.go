@@ -3,7 +3,6 @@ package members
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -262,31 +261,6 @@ func (c *Cluster) askStatus(ctx context.Context, id, address string) (status, er
 func (c *Cluster) ReportAddresses(id string) (Report, bool) {
 	s := c.peers.get(id)
 	return s.status.Report, !s.at.IsZero()
-}
-
-// Silent says that a master did not answer the last question. It is false for a master that is not asked.
-func (c *Cluster) Silent(id string) bool { return c.peers.get(id).err != "" }
-
-// CatchUp asks the leader how far it is, and returns once this node's state machine has applied as much. A leader that
-// serves applies a command before it acknowledges it. So its state shows all that was acknowledged before the question.
-// This is not certain before the leader serves.
-func (c *Cluster) CatchUp(ctx context.Context, leader string) error {
-	address, ok := c.MemberAddress(leader)
-	if !ok {
-		return fmt.Errorf("%s has no address here", leader)
-	}
-	s, err := c.askStatus(ctx, leader, address)
-	if err != nil {
-		return err
-	}
-	if s.Leader != leader {
-		return fmt.Errorf("%s does not lead any more", leader)
-	}
-	if !s.Ready {
-		return fmt.Errorf("%s does not serve as the leader yet", leader)
-	}
-	// Not by what Raft has passed on: of that, a batch may still be at work.
-	return poll(ctx, func() bool { return c.cfg.State.Applied().Index >= s.Applied })
 }
 
 // LeaderIndex is the newest entry that the leader of a term has reported lately, and false if it has reported none. A

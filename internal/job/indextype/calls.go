@@ -2,9 +2,6 @@ package indextype
 
 import "github.com/lancemaster/lancemaster/internal/job/predicate"
 
-// TrialLevel is the feature level that added Calls, and learned text searches.
-const TrialLevel = 6
-
 // Calls are what an application was seen to do with a column whose index nobody has named. A worker plays them with and without
 // that index, and builds it only if one of them uses it and none gets worse.
 type Calls struct {

@@ -3,9 +3,6 @@ package indextype
 // MetricSource says on what evidence a vector index gets its metric.
 type MetricSource string
 
-// MetricSourceLevel is the feature level from which the journal keeps the source.
-const MetricSourceLevel = 5
-
 // The sources, the strongest first. The journal stores them, so their spelling stays.
 const (
 	MetricOfRequest     MetricSource = "request"     // a person's build has named it

@@ -1,8 +1,5 @@
 package indextype
 
-// UnfilteredLevel is the feature level that added Unfiltered and WholeUpserts.
-const UnfilteredLevel = 7
-
 // Unfiltered is the evidence that the searches of a column have no prefilter. Empty: their filter's columns are named, or nobody
 // has watched them.
 type Unfiltered string

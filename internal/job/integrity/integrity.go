@@ -26,10 +26,6 @@ const (
 	DropFragments Strategy = "drop-fragments" // keep the newest version, without its damaged fragments
 )
 
-// LateLevel is the feature level that added late deletes: those that Lance has ignored, since a compaction had replaced
-// their fragments.
-const LateLevel = 7
-
 // LateDeletes names some late deletes by whose compaction has overtaken them.
 type LateDeletes string
 

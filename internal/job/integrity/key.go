@@ -1,8 +1,5 @@
 package integrity
 
-// KeyLevel is the feature level that added keys to options and reports.
-const KeyLevel = 5
-
 // Bounds on a key.
 const (
 	MaxKeyColumns = 64 // as many as a rule can learn

@@ -13,8 +13,6 @@ import (
 )
 
 const (
-	// LearnedLevel is the feature level that added Rule.Learned.
-	LearnedLevel = 5
 	// MaxLimit is the largest limit of a query under which recall is measured.
 	MaxLimit = indextype.MaxLimit
 )

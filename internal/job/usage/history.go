@@ -9,8 +9,6 @@ import (
 )
 
 const (
-	// HistoryLevel is the feature level that added History.
-	HistoryLevel int32 = 7
 	// maxPeriods bounds a history. With the longest step, it reaches back as far as a table's timeline.
 	maxPeriods = 90
 	// lastFrom is in the year 10889, and keeps the end of a history from overflowing.

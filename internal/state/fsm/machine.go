@@ -325,15 +325,6 @@ func (m *Machine) Request(creator, requestID string) (id job.ID, found bool, err
 	return id, found, err
 }
 
-// Requests returns the jobs that were admitted under a request id, whoever created them.
-func (m *Machine) Requests(requestID string) (ids []job.ID, err error) {
-	err = m.read(func(r *store.Reader) (err error) {
-		ids, err = r.Requests(requestID)
-		return err
-	})
-	return ids, err
-}
-
 // History returns the events that are kept of a job, oldest first, and how many were dropped in between.
 func (m *Machine) History(id job.ID) (events []job.Event, dropped int64, err error) {
 	err = m.read(func(r *store.Reader) (err error) {

@@ -2,7 +2,6 @@ package thriftnet
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 )
 
@@ -13,7 +12,6 @@ type requestKey struct{}
 
 type request struct {
 	peer     string
-	tls      *tls.ConnectionState
 	draining <-chan struct{}
 	gone     <-chan struct{}
 }
@@ -22,12 +20,6 @@ type request struct {
 func Peer(ctx context.Context) string {
 	r, _ := ctx.Value(requestKey{}).(request)
 	return r.peer
-}
-
-// TLS returns the TLS state of the connection of ctx's request. It is nil over plain TCP and outside of a request.
-func TLS(ctx context.Context) *tls.ConnectionState {
-	r, _ := ctx.Value(requestKey{}).(request)
-	return r.tls
 }
 
 // Draining returns a channel that is closed when the server begins to stop. A handler that waits for something should
