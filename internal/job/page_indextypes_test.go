@@ -60,7 +60,7 @@ func TestIndexTypesPage(t *testing.T) {
 }
 
 const pageNotes = `
-† requires feature level 2 and a worker of this release. Other backends never receive such a job.
+† requires a lancemaster worker. Other backends never receive such a job.
 
 Without ` + "`--type`" + `, the worker [chooses one](builds.md#how-the-type-is-chosen). Other backends get the first that fits the column.
 

@@ -60,7 +60,6 @@ type HeartbeatRequest struct {
 	Epoch      int64  // incarnation << 40 | term
 	ReportHost string // where this master's report service listens
 	ReportPort int32
-	HTTPPort   int32
 	Token      string
 	Cancelled  []string // ids of invocations that a worker is to stop
 	Abandoned  []string // those of them whose jobs were cancelled

@@ -46,10 +46,9 @@ type Config struct {
 	Pinger Pinger
 	Reader Reader
 	// ReportHost and ReportPort are where this master's report service listens, as
-	// backends reach it; HTTPPort where its status pages are.
+	// backends reach it.
 	ReportHost string
 	ReportPort int32
-	HTTPPort   int32
 	Token      string // shared with the backends; never logged
 	// Changed is called when a backend came alive or another process or address
 	// answered. It must not block.

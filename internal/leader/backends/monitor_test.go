@@ -49,7 +49,7 @@ func newFleet(t *testing.T, registerer prometheus.Registerer) *fleet {
 		behave: map[string]string{}, epochs: map[string]int64{},
 	}
 	m, err := NewMonitor(Config{
-		Pinger: f, Reader: f, ReportHost: "master1", ReportPort: 9020, HTTPPort: 8030, Token: "s3cr3t-token",
+		Pinger: f, Reader: f, ReportHost: "master1", ReportPort: 9020, Token: "s3cr3t-token",
 		Changed: func() { f.mu.Lock(); f.changes++; f.mu.Unlock() }, Registerer: registerer,
 		Logger: slog.New(slog.NewTextHandler(f.logs, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	})
@@ -202,7 +202,7 @@ func TestRequest(t *testing.T) {
 		id := f.add("be1")
 		f.start(7)
 		want := backendapi.HeartbeatRequest{
-			Backend: id, ClusterID: 1, Epoch: 1<<40 | 7, ReportHost: "master1", ReportPort: 9020, HTTPPort: 8030, Token: "s3cr3t-token",
+			Backend: id, ClusterID: 1, Epoch: 1<<40 | 7, ReportHost: "master1", ReportPort: 9020, Token: "s3cr3t-token",
 		}
 		if !reflect.DeepEqual(f.last, want) {
 			t.Error("the request is not what the contract says")

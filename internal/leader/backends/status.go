@@ -21,8 +21,7 @@ type Status struct {
 	ProcessEpoch int64     // of the newest OK answer
 	RemoteAddr   string    // the resolved IP:port of the newest OK answer
 	Version      string
-	LastError    string // of the newest answer, when that was not OK
-	LastErrorAt  time.Time
+	LastError    string      // of the newest answer, when that was not OK
 	Listens      bool        // the newest heartbeat failed although a process listens there
 	Refused      bool        // that process says that a credential is refused
 	Certificate  expiry.Life // that it showed at the newest heartbeat; zero: none

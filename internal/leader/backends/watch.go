@@ -48,7 +48,6 @@ type probe struct {
 	remote       string
 	version      string
 	lastError    string
-	lastErrorAt  time.Time
 	lastLevel    slog.Level // at which lastError was logged
 	listens      bool
 	refused      bool
@@ -234,7 +233,7 @@ func (w *watch) request(p *probe, pacing pace) backendapi.HeartbeatRequest {
 	cancelled, others := w.unwanted(p)
 	return backendapi.HeartbeatRequest{
 		Backend: p.backend.ID, ClusterID: pacing.clusterID, Epoch: pacing.epoch,
-		ReportHost: cfg.ReportHost, ReportPort: cfg.ReportPort, HTTPPort: cfg.HTTPPort, Token: cfg.Token,
+		ReportHost: cfg.ReportHost, ReportPort: cfg.ReportPort, Token: cfg.Token,
 		Cancelled: slices.Concat(cancelled, others), Abandoned: cancelled,
 	}
 }
@@ -300,7 +299,7 @@ func (w *watch) record(
 			log().Log(ctx, level, "the backend's heartbeat failed", "result", string(result), "error", message)
 		}
 		p.lastLevel = level
-		p.lastError, p.lastErrorAt = message, now
+		p.lastError = message
 		return false
 	}
 	wasAlive := p.alive(now, w.interval)
@@ -314,7 +313,7 @@ func (w *watch) record(
 	}
 	p.lastOK, p.okAsked = now, requestedAt
 	p.epoch, p.remote, p.version = reply.ProcessEpoch, reply.RemoteAddr, reply.Version
-	p.lastError, p.lastErrorAt = "", time.Time{}
+	p.lastError = ""
 	p.worker = reply.Worker
 	return changed
 }
@@ -371,7 +370,7 @@ func (p *probe) status(interval time.Duration) Status {
 		Backend: p.backend.ID, Term: p.term, Alive: p.alive(time.Now(), interval),
 		FirstAsked: p.firstAsked, LastOK: p.lastOK, OKAsked: p.okAsked, Failures: p.failures,
 		ProcessEpoch: p.epoch, RemoteAddr: p.remote, Version: p.version,
-		LastError: p.lastError, LastErrorAt: p.lastErrorAt, Listens: p.listens, Refused: p.refused,
+		LastError: p.lastError, Listens: p.listens, Refused: p.refused,
 		Certificate: p.certificate, Worker: p.worker,
 		Observations: append([]Observation(nil), p.observations...),
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/transition"
@@ -397,6 +398,7 @@ var scenarios = []scenario{
 		w.do(job.Complete{
 			Header: w.head(job.ActorSystem), Identity: identity(r), Code: job.CodeResourceRejected, Proof: job.ProofNone, NotEnqueued: true,
 			Message: "nothing was sent or nothing was accepted; safe to resubmit: connection refused",
+			Parts:   &reason.Parts{Detail: "connection refused"},
 		})
 		return r.ID
 	}},

@@ -62,7 +62,7 @@ func (s *Service) Start(ctx context.Context, _ uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.silent != nil {
-		return errors.New("the service of leases is started already; stop it first")
+		return errors.New("the service of holds is started already; stop it first")
 	}
 	s.silent = map[string]time.Duration{}
 	ctx, s.cancel = context.WithCancel(ctx)

@@ -39,9 +39,9 @@ var forms = map[string]func(*world) func(){
 	},
 }
 
-func inEachForm(t *testing.T, test func(w *world, hold func() (release func()))) {
+func inEachForm(t *testing.T, test func(w *world, take func() (release func()))) {
 	t.Helper()
-	for name, hold := range forms {
+	for name, take := range forms {
 		t.Run(name, func(t *testing.T) {
 			play(t, func(w *world) { test(w, func() func() { return hold(w) }) })
 		})
@@ -49,11 +49,11 @@ func inEachForm(t *testing.T, test func(w *world, hold func() (release func())))
 }
 
 func TestAHoldDefersCompactionsAndCleanupsButNoIndexing(t *testing.T) {
-	inEachForm(t, func(w *world, hold func() func()) {
+	inEachForm(t, func(w *world, take func() func()) {
 		w.withOldHistory()
 		w.index(lance.Index{Name: "id_idx"})
 		w.writeSmallFragments()
-		release := hold()
+		release := take()
 		w.keep(rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(hour)})
 		w.wait(hour)
 		w.restart()

@@ -402,9 +402,6 @@ func masterInfoOf(req backendapi.HeartbeatRequest) *backend.TMasterInfo {
 	if req.Token != "" {
 		m.Token = &req.Token
 	}
-	if req.HTTPPort != 0 {
-		m.HTTPPort = &req.HTTPPort
-	}
 	return m
 }
 

@@ -414,7 +414,7 @@ func TestMaximalDispatch(t *testing.T) {
 }
 
 func TestHeartbeat(t *testing.T) {
-	req := backendapi.HeartbeatRequest{Backend: 3, ClusterID: 9, Epoch: 1<<40 | 5, ReportHost: "::1", ReportPort: 9020, HTTPPort: 8030, Token: "tok"}
+	req := backendapi.HeartbeatRequest{Backend: 3, ClusterID: 9, Epoch: 1<<40 | 5, ReportHost: "::1", ReportPort: 9020, Token: "tok"}
 	r := &recorder{result: &backend.THeartbeatResult_{
 		Status:      &shared.TStatus{StatusCode: 0},
 		BackendInfo: &backend.TBackendInfo{BePort: 9060, HTTPPort: 8040, Version: ptr("v\x00 1"), BeStartTime: ptr(int64(epoch))},
@@ -431,7 +431,7 @@ func TestHeartbeat(t *testing.T) {
 	}
 	_, m := r.told()
 	if m.NetworkAddress.Hostname != "::1" || m.NetworkAddress.Port != 9020 || m.ClusterID != 9 || m.Epoch != 1<<40|5 ||
-		m.GetToken() != "tok" || m.BackendIP != nil || m.GetHTTPPort() != 8030 || m.GetBackendID() != 3 {
+		m.GetToken() != "tok" || m.BackendIP != nil || m.HTTPPort != nil || m.GetBackendID() != 3 {
 		t.Error("the backend was told something else")
 	}
 	r.answerWith(&backend.THeartbeatResult_{Status: &shared.TStatus{}, BackendInfo: &backend.TBackendInfo{BePort: 9060}})
