@@ -227,19 +227,13 @@ func TestSpellingsOfARequest(t *testing.T) {
 	}
 }
 
-// A release reads what is journaled for a new spelling. What it cannot read waits for the upgrade.
-func TestSpellingsDuringAnUpgrade(t *testing.T) {
-	s := &session{master: apitest.NewAt(t, 1), dir: t.TempDir()}
+func TestARuleIsJournaledInItsCanonicalSpelling(t *testing.T) {
+	s := &session{master: apitest.New(t), dir: t.TempDir()}
 	s.addr = s.master.Serve(t)
 	s.must(t, "catalog create local DIR")
 	s.http(t, http.MethodPatch, "/rules", `{"rules": [{"tables": "local/x", "hours": "10pm - 12am UTC", "indexes": [{"column": "v", "type": "IvfPq", "set": {"numPartitions": "1k"}}]}]}`)
 	if got, want := s.says(t, "rule", "list"), "IVF_PQ num_partitions=1000, from 22:00-00:00 UTC"; !strings.Contains(got, want) {
 		t.Errorf("want %q in %s", want, got)
-	}
-	for _, flag := range []string{"--rows=5%", "--hours=22:00-06:00 +02:00"} {
-		if got := s.says(t, "keep", "local/x", flag); !strings.Contains(got, "needs feature level 2") {
-			t.Errorf("%s: %s", flag, got)
-		}
 	}
 }
 

@@ -50,7 +50,10 @@ func TestAdviceForManyTablesIsShort(t *testing.T) {
 func TestARunGivesItsOwnAdviceOnLongTexts(t *testing.T) {
 	var j api.Job
 	j.Spec = job.Spec{Column: "body", Origin: job.Origin{Rule: "local/**"}}
-	j.Result = &job.Result{Measurements: []job.Measurement{{Index: "body_idx", LongTexts: true, Warnings: []string{"the hint, in any words", "another"}}}}
+	j.Result = &job.Result{Measurements: []job.Measurement{{Index: "body_idx", LongTexts: true, Remarks: reason.Remarks{
+		{Severity: reason.Warning, Code: reason.LongTexts, Parts: reason.Parts{Detail: "the hint, in any words"}},
+		{Severity: reason.Warning, Parts: reason.Parts{Detail: "another"}},
+	}}}}
 	var r runner
 	warnings := r.indexWarnings(j)
 	if len(r.result.Prose) != 1 || r.result.Prose[0].Column != "body" || len(warnings) != 1 || warnings[0].Detail != "another" {

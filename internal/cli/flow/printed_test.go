@@ -133,13 +133,16 @@ func TestCronMailsEachWarningExactlyOnce(t *testing.T) {
 	journal := t.TempDir()
 	var result flow.RunResult
 	var mails string
+	var warnings []string
 	for year := range 16 {
-		result.Warnings = append(result.Warnings, fmt.Sprintf("the rule for local/logs-%d applies to no table", 2000+year))
+		warning := fmt.Sprintf("the rule for local/logs-%d applies to no table", 2000+year)
+		warnings = append(warnings, warning)
+		result.Remainder.Warn("", reason.Reason{Detail: warning})
 		if year%8 == 7 {
 			mails += printedRun(t, journal, "--quiet", result)
 		}
 	}
-	for _, warning := range result.Warnings {
+	for _, warning := range warnings {
 		if strings.Count(mails, warning) != 1 {
 			t.Errorf("%q is not once in:\n%s", warning, mails)
 		}
@@ -151,7 +154,7 @@ func TestGoldenRuns(t *testing.T) {
 	jobs := func(list ...api.Job) flow.RunResult { return flow.RunResult{Jobs: list} }
 	left := func(r report.Remainder) flow.RunResult { return flow.RunResult{Remainder: r} }
 	poor := func(table, recall string) flow.RunResult {
-		return left(report.Remainder{Warnings: []string{table + ": index vector_idx has recall " + recall + "; to have it rebuilt, add --recall 0.95"}})
+		return left(report.Remainder{Notices: reason.Uncoded(reason.Warning, []string{table + ": index vector_idx has recall " + recall + "; to have it rebuilt, add --recall 0.95"})})
 	}
 	task := func(refused bool, why reason.Reason) flow.RunResult {
 		c := planner.Task{Mutation: mutation.Compact, Text: "compact 101 fragments", At: times.MillisOf(time.Unix(1e9+7200, 0))}
@@ -220,7 +223,7 @@ func TestGoldenRuns(t *testing.T) {
 		{"", "--quiet", damaged},
 		{"", "--quiet", jobs(repair)},
 		{"Jobs fail.", "", jobs(failedJob(job.OutcomeDenied, "the store answered 403"))},
-		{"", "--quiet", jobs(failedJob(job.OutcomeDamaged, "data/1.lance is empty; see what can be done with: lancemaster repair"))},
+		{"", "--quiet", jobs(failedJob(job.OutcomeDamaged, "data/1.lance is empty"))},
 		{"Work waits, or is refused.", "", task(false, reason.OutsideHours.With("work may begin in the hours 22:00-06:00"))},
 		{"", "", task(true, reason.OpenHandles.With("Agno keeps replacing index text_idx, which fails on an old handle"))},
 		{"A small table is named once.", "", small},

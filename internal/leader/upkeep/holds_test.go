@@ -43,7 +43,7 @@ func inEachForm(t *testing.T, test func(w *world, take func() (release func())))
 	t.Helper()
 	for name, take := range forms {
 		t.Run(name, func(t *testing.T) {
-			play(t, func(w *world) { test(w, func() func() { return hold(w) }) })
+			play(t, func(w *world) { test(w, func() func() { return take(w) }) })
 		})
 	}
 }

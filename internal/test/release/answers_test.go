@@ -95,7 +95,7 @@ func (a answer) want(t *testing.T, address string, c comparison) {
 	var got any
 	if err := json.Unmarshal([]byte(out.String()), &got); err != nil || status != a.Status {
 		t.Errorf("%s: exit status %d, want %d and JSON\n%s%s", a.Command, status, a.Status, &out, &errs)
-	} else if lost := missing(stillDue(c.facts("", a.Output)), c.facts("", got)); len(lost) > 0 {
+	} else if lost := missing(stillDue(a.Command, c.facts("", a.Output)), c.facts("", got)); len(lost) > 0 {
 		t.Errorf("%s: no longer true:\n%s\nit prints %s", a.Command, strings.Join(lost, "\n"), &out)
 	}
 }

@@ -56,12 +56,15 @@ func eachRelease(t *testing.T, test func(t *testing.T, pinned string)) {
 // isFirst reports whether a release is the first one, which had neither an HTTP API nor maintenance.
 func isFirst(pinned string) bool { return filepath.Base(pinned) == "0.1.0" }
 
-// withoutConflicts drops from an answer of the first release what 0.2.0 prints otherwise.
+// withoutConflicts adapts a recorded answer where today's commands show the same data otherwise.
 func withoutConflicts(pinned string, a answer) answer {
+	document, _ := a.Output.(map[string]any)
+	if why, ok := document["why"].(map[string]any); ok && filepath.Base(pinned) == "0.5.0" {
+		delete(why, "detail") // it was derived from the stored message, which is still compared
+	}
 	if !isFirst(pinned) {
 		return a
 	}
-	document, _ := a.Output.(map[string]any)
 	drop := func(list, name, field string) { // of the element with that name, or of all
 		elements, _ := document[list].([]any)
 		for _, e := range elements {
@@ -71,6 +74,12 @@ func withoutConflicts(pinned string, a answer) answer {
 		}
 	}
 	switch a.Command {
+	case "backend list":
+		backends, _ := document["backends"].([]any)
+		for _, element := range backends {
+			b, _ := element.(map[string]any)
+			b["address"] = map[string]any{"host": b["host"], "be_port": b["be_port"], "heartbeat_port": b["heartbeat_port"]}
+		}
 	case "settings list":
 		drop("settings", "dispatch.execute_deadline", "default")
 	case "snapshot inspect snapshot.lms":

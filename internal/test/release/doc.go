@@ -14,6 +14,6 @@
 //   - interfaces.txt: commands, flags, metrics, Thrift fields, OpenAPI operations and schemas, configuration keys and the
 //     Python module
 //
-// removed_test.go lists what the changelog has removed since. The tests with the build tag programs run the previous release
-// itself: make releases.
+// What the changelog removes is deleted from interfaces.txt, and listed in removed_test.go. The tests with the build tag programs
+// run the previous release itself: make releases.
 package release

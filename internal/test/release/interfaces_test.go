@@ -37,7 +37,7 @@ func TestInterfaces(t *testing.T) {
 	}
 	now := declared(t, "../../..")
 	roots := map[string]*cobra.Command{"lancemaster": cli.Command(), "lanceworker-stub": stubcli.Command(io.Discard, io.Discard)}
-	for _, line := range stillDeclared(strings.Split(strings.TrimSpace(read(t, file)), "\n")) {
+	for line := range strings.SplitSeq(strings.TrimSpace(read(t, file)), "\n") {
 		program, usage, _ := strings.Cut(line, " ")
 		if root := roots[program]; !slices.Contains(now, line) && (root == nil || !accepts(root, usage)) {
 			t.Errorf("removed or changed: %s", line)

@@ -18,7 +18,7 @@ lance.write_dataset(pa.table({"id": range(rows), "vector": vectors}), sys.argv[1
 // wantFields checks that a JSON document has every field of the release's, with its type.
 func wantFields(t *testing.T, what string, released, now any) {
 	t.Helper()
-	if lost := missing(stillDue(types.facts("", released)), types.facts("", now)); len(lost) > 0 {
+	if lost := missing(types.facts("", released), types.facts("", now)); len(lost) > 0 {
 		t.Errorf("%s: no longer true:\n%s\nit prints %v", what, strings.Join(lost, "\n"), now)
 	}
 }

@@ -79,7 +79,7 @@ func TestEveryReleaseIsPinnedAndDocumented(t *testing.T) {
 	}
 	documented := captured(t, table, "^\\| ([\\d.]+ \\| `\\w+)` \\|")[0]
 	built := captured(t, upgrades, `^PREVIOUS_RELEASE := (.+)$`)[0] + " | `" + captured(t, upgrades, `^PREVIOUS_COMMIT := (\w+)$`)[0]
-	if documented != built || sections[1] != previousRelease || !strings.HasPrefix(built, previousRelease+" ") {
+	if documented != built || pinned[len(pinned)-1] != previousRelease || !strings.HasPrefix(built, previousRelease+" ") {
 		t.Errorf("the previous release is %s in %s, %s in %s, and %s in the tests", documented, table, built, upgrades, previousRelease)
 	}
 }
