@@ -41,11 +41,9 @@ help-all:
 
 ##@ Check a change
 
-PYTHON_TESTS ?= test-python
-
 .PHONY: test
 test: pytest ## Run the short unit tests, Go and Python
-	@$(MAKE) --no-print-directory --keep-going --jobs=2 test-go $(PYTHON_TESTS)
+	@$(MAKE) --no-print-directory --keep-going --jobs=2 test-go test-python
 
 # The tests wait for elections and the disk much more than they work, so more run at once than there are processors.
 # Property tests draw the same cases each time here, and new ones in the search. `make lint` runs vet.
