@@ -26,7 +26,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
 
@@ -327,19 +326,17 @@ func (s *Server) watchLeader(ctx context.Context, giveUp func(), op operation, l
 	}
 }
 
-// forwarding says whether a call that the leader did not answer may have reached it.
-func forwarding(err error) thriftnet.Forwarding {
+// wasNotSent reports whether a call that the leader did not answer cannot have reached it.
+func wasNotSent(err error) bool {
 	_, refused := errors.AsType[*peer.Refusal](err)
-	if lost, _ := errors.AsType[*peer.CallError](err); refused || lost != nil && !lost.Sent {
-		return thriftnet.Unsent
-	}
-	return thriftnet.Lost
+	lost, _ := errors.AsType[*peer.CallError](err)
+	return refused || lost != nil && !lost.Sent
 }
 
 // unanswered is the answer to a call that the leader did not answer.
 func (s *Server) unanswered(op operation, leader string, err error) *Problem {
 	s.cfg.Logger.Warn("the leader did not answer a forwarded call", "operation", op.id, "leader", leader, "error", err.Error())
-	if op.access != writes || forwarding(err) == thriftnet.Unsent {
+	if op.access != writes || wasNotSent(err) {
 		return problem(refuse.CodeUnavailable, "the leader, "+leader+", could not be reached; nothing was changed", "try again shortly")
 	}
 	return refused(refuse.New(refuse.CodeOutcomeUnknown, "it is not known whether this was done: the answer of the leader, "+leader+", was lost", op.lost))

@@ -262,7 +262,7 @@ func TestRaceGateAgainstAdmission(t *testing.T) {
 		}
 	})
 	r.machine.Read(func(l *job.Live) {
-		if n := l.Unresolved(); n != races-refused || l.UnresolvedInCatalog("c") != n || len(l.Pending()) != n {
+		if n := l.Unresolved(); n != races-refused || l.UnresolvedInCatalog("c") != n || len(l.Jobs()) != n || len(l.Running()) > 0 {
 			t.Errorf("%d jobs are unresolved after %d admissions of which %d were refused", n, races, refused)
 		}
 		if next := l.Cluster().NextJob; next != job.ID(races-refused+1) {

@@ -85,8 +85,8 @@ func singleHeader() job.Header {
 	return job.Header{At: times.Millis(time.Now().UnixMilli()), Actor: singleActor}
 }
 
-// label marks the backend of this process, so that the next start finds it.
-func (s *Single) label() string { return "lancemaster-" + s.app.cfg.NodeID }
+// singleLabel marks the backend of this process, so that the next start finds it.
+const singleLabel = "lancemaster-up"
 
 // StartSingle starts a master and its backend. Admission is open, local datasets are allowed, the backend is
 // registered, and a catalog named local exists for a folder of tables.
@@ -242,7 +242,7 @@ func (s *Single) register(ctx context.Context, worker bool) error {
 	}
 	answer, err := s.app.journal.Propose(ctx, job.AddBackend{
 		Header: singleHeader(), Address: job.Address{Host: host, BePort: port, HeartbeatPort: heartbeat}, Worker: worker,
-		Labels: []job.Label{{Key: s.label(), Value: "true"}},
+		Labels: []job.Label{{Key: singleLabel, Value: "true"}},
 	})
 	if err != nil {
 		return fmt.Errorf("cannot set up the master: %w", err)

@@ -49,7 +49,7 @@ func (s *Single) resume(ctx context.Context, tables string) error {
 		return err
 	}
 	moved := from != to
-	if err := s.propose(ctx, func(l *job.Live) []job.Command { return removeBackends(l, s.label(), moved || s.app.onDemand) }); err != nil || !moved {
+	if err := s.propose(ctx, func(l *job.Live) []job.Command { return removeBackends(l, moved || s.app.onDemand) }); err != nil || !moved {
 		return err
 	}
 	known, err := s.app.machine.TableRecords()
@@ -95,10 +95,10 @@ func (s *Single) propose(ctx context.Context, plan func(*job.Live) []job.Command
 }
 
 // removeBackends removes the backend of the last start, or also all workers. Ours register again.
-func removeBackends(l *job.Live, label string, workers bool) (commands []job.Command) {
+func removeBackends(l *job.Live, workers bool) (commands []job.Command) {
 	header := singleHeader()
 	for _, b := range l.Backends() {
-		if workers && b.Worker || slices.ContainsFunc(b.Labels, func(l job.Label) bool { return l.Key == label }) {
+		if workers && b.Worker || slices.ContainsFunc(b.Labels, func(l job.Label) bool { return l.Key == singleLabel }) {
 			commands = append(commands, endStub(l, b, header)...)
 			commands = append(commands, job.RemoveBackend{Header: header, Backend: b.ID})
 		}

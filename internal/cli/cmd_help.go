@@ -84,9 +84,6 @@ func (a *cli) help(cmd *cobra.Command, _ []string) {
 		usage = append(usage, "  "+cmd.CommandPath()+" [command]")
 	}
 	sections := []string{reflowed(lead, width), section("Usage", strings.Join(usage, "\n"))}
-	if len(cmd.Aliases) > 0 {
-		sections = append(sections, section("Aliases", "  "+cmd.NameAndAliases()))
-	}
 	sections = append(sections, section("Examples", cmd.Example))
 	sections = slices.Concat(sections, commandSections(cmd, width), flagSections(cmd, width), []string{reflowed(rest, width)})
 	fmt.Fprintln(a.Out, strings.Join(slices.DeleteFunc(sections, func(s string) bool { return s == "" }), "\n\n"))

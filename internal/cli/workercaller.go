@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/api/smallfile"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/smallfile"
 	"github.com/lancemaster/lancemaster/internal/worker"
 )
 

@@ -15,8 +15,8 @@ var rewrite = flag.Bool("rewrite", false, "write the files that are made from th
 // The example file and the reference page are made from the keys, so that they cannot lie.
 func TestTheFilesMadeFromTheKeysAreCurrent(t *testing.T) {
 	for path, want := range map[string]string{
-		"../../deploy/config/lancemaster.yaml":  config.Annotated(),
-		"../../docs/reference/configuration.md": config.Reference(),
+		"../../deploy/config/lancemaster.yaml":  annotated(),
+		"../../docs/reference/configuration.md": reference(),
 	} {
 		if *rewrite {
 			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -40,13 +40,13 @@ func TestTheFilesMadeFromTheKeysAreCurrent(t *testing.T) {
 func TestTheExampleIsTheDefaults(t *testing.T) {
 	var plain strings.Builder
 	begun := false // the keys begin after the first empty line
-	for line := range strings.Lines(config.Annotated()) {
+	for line := range strings.Lines(annotated()) {
 		begun = begun || line == "\n"
 		if rest, ok := strings.CutPrefix(line, "# "); ok && !strings.HasPrefix(line, "##") && begun {
 			plain.WriteString(rest)
 		}
 	}
-	for name, text := range map[string]string{"as it is": config.Annotated(), "uncommented": plain.String()} {
+	for name, text := range map[string]string{"as it is": annotated(), "uncommented": plain.String()} {
 		got, err := config.Load(file(t, text), nil, nil)
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", name, err, text)

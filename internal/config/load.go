@@ -10,9 +10,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/lancemaster/lancemaster/internal/api/smallfile"
 	"github.com/lancemaster/lancemaster/internal/api/yamlfile"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/smallfile"
 )
 
 // maxFile bounds a configuration file, in bytes.

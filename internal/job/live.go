@@ -24,15 +24,14 @@ type Live struct {
 	settings settings.Settings
 
 	jobs map[ID]*Record
-	// all, pending, running and refresh are ids, ascending.
-	all, pending, running, refresh idSet
+	// all, running and refresh are ids, ascending.
+	all, running, refresh idSet
 
 	fences              map[FenceKey]ID
 	unresolvedInCatalog map[string]int
 	unresolvedAtTable   map[TableKey]int
 	openInCatalog       map[string]int
 	slots               map[BackendID]idSet // the jobs that hold them
-	states              map[State]int
 
 	catalogs map[string]*catalog.Catalog
 	backends map[BackendID]*Backend
@@ -60,7 +59,6 @@ func NewLive() *Live {
 		unresolvedAtTable:   map[TableKey]int{},
 		openInCatalog:       map[string]int{},
 		slots:               map[BackendID]idSet{},
-		states:              map[State]int{},
 		catalogs:            map[string]*catalog.Catalog{},
 		backends:            map[BackendID]*Backend{},
 		ports:               map[hostPort]BackendID{},
@@ -148,8 +146,6 @@ func (l *Live) LoadJob(r *Record) {
 	l.count(r, 1)
 	l.all.add(r.ID)
 	switch {
-	case r.State == StatePending:
-		l.pending.add(r.ID)
 	case r.State == StateRunning:
 		l.running.add(r.ID)
 	case r.awaitsRefresh():
@@ -168,7 +164,6 @@ func (l *Live) dropJob(old *Record) {
 	delete(l.jobs, r.ID)
 	l.count(r, -1)
 	l.all.remove(r.ID)
-	l.pending.remove(r.ID)
 	l.running.remove(r.ID)
 	l.refresh.remove(r.ID)
 	if r.HoldsFence() {
@@ -178,7 +173,6 @@ func (l *Live) dropJob(old *Record) {
 
 // count keeps the counters of what is held; a counter at zero leaves the map.
 func (l *Live) count(r *Record, by int) {
-	tally(l.states, r.State, by)
 	if r.HoldsFence() {
 		tally(l.unresolvedInCatalog, r.Target.Catalog, by)
 		tally(l.unresolvedAtTable, r.Target.TableKey(), by)

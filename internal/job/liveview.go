@@ -113,25 +113,12 @@ func (l *Live) Token(name string) *Token { return l.tokens[name] }
 // Jobs returns the jobs that are open or owe a late refresh, ascending.
 func (l *Live) Jobs() []*Record { return l.records(l.all) }
 
-// Pending returns the PENDING jobs, ascending.
-func (l *Live) Pending() []*Record { return l.records(l.pending) }
-
 // Running returns the RUNNING jobs, ascending.
 func (l *Live) Running() []*Record { return l.records(l.running) }
 
 // RefreshQueue returns the terminal jobs whose refresh, or late refresh, is still
 // to be done, ascending.
 func (l *Live) RefreshQueue() []*Record { return l.records(l.refresh) }
-
-// StateCounts counts the jobs that are open or owe a late refresh by state; every
-// state has an entry.
-func (l *Live) StateCounts() map[State]int {
-	counts := make(map[State]int, len(stateNames))
-	for s := StatePending; s <= StateUnknown; s++ {
-		counts[s] = l.states[s]
-	}
-	return counts
-}
 
 func (l *Live) records(ids idSet) []*Record {
 	records := make([]*Record, len(ids))

@@ -5,11 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"io/fs"
 	"net/http"
 	"os"
-	"syscall"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -20,6 +18,7 @@ import (
 	"golang.org/x/oauth2/google"
 
 	"github.com/lancemaster/lancemaster/internal/job/storage"
+	"github.com/lancemaster/lancemaster/internal/smallfile"
 )
 
 const (
@@ -102,15 +101,10 @@ func googleKeyOf(options storage.Options) (key googleKey, err error) {
 
 // readKeyFile waits for no pipe, and reads no more than a key can be.
 func readKeyFile(path string) (string, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		return "", err
+	text, _, err := smallfile.Read(path, maxKeyFile)
+	if err == nil && len(text) == 0 {
+		err = os.ErrInvalid
 	}
-	defer f.Close()
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
-		return "", cmp.Or(err, os.ErrInvalid)
-	}
-	text, err := io.ReadAll(io.LimitReader(f, maxKeyFile))
 	return string(text), err
 }
 

@@ -14,9 +14,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/lancemaster/lancemaster/internal/api/smallfile"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/authz"
+	"github.com/lancemaster/lancemaster/internal/smallfile"
 )
 
 const (

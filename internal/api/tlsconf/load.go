@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/api/smallfile"
 	"github.com/lancemaster/lancemaster/internal/job/expiry"
+	"github.com/lancemaster/lancemaster/internal/smallfile"
 )
 
 // maxFile bounds each file, in bytes.

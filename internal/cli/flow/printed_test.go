@@ -137,7 +137,7 @@ func TestCronMailsEachWarningExactlyOnce(t *testing.T) {
 	for year := range 16 {
 		warning := fmt.Sprintf("the rule for local/logs-%d applies to no table", 2000+year)
 		warnings = append(warnings, warning)
-		result.Remainder.Warn("", reason.Reason{Detail: warning})
+		result.Warn("", reason.Reason{Detail: warning})
 		if year%8 == 7 {
 			mails += printedRun(t, journal, "--quiet", result)
 		}

@@ -13,12 +13,12 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/api/smallfile"
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/smallfile"
 )
 
 const (

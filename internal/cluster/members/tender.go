@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
+	"github.com/lancemaster/lancemaster/internal/cluster/term"
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
@@ -22,10 +22,8 @@ const (
 // Tender is the leader's service that looks after members. It gives new members their vote when they have caught up,
 // and keeps the recorded addresses current. It also raises the feature level when every member supports it.
 type Tender struct {
-	c      *Cluster
-	mu     sync.Mutex
-	cancel context.CancelFunc
-	done   sync.WaitGroup
+	term.Background
+	c *Cluster
 	// failed is what went wrong last, so that it is logged once.
 	failed string
 }
@@ -38,30 +36,11 @@ func (*Tender) Name() string { return "membership" }
 
 // Start begins the term's work.
 func (t *Tender) Start(ctx context.Context, _ uint64) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.cancel != nil {
-		return errors.New("membership maintenance is started already; stop it first")
-	}
-	ctx, t.cancel = context.WithCancel(ctx)
+	return t.Go(ctx, t.run)
+}
+
+func (t *Tender) run(ctx context.Context) {
 	since := time.Now()
-	t.done.Go(func() { t.run(ctx, since) })
-	return nil
-}
-
-// Stop ends the work and waits for it.
-func (t *Tender) Stop() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.cancel == nil {
-		return
-	}
-	t.cancel()
-	t.done.Wait()
-	t.cancel = nil
-}
-
-func (t *Tender) run(ctx context.Context, since time.Time) {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {

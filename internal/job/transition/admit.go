@@ -220,7 +220,7 @@ func checkSpec(level int32, s settings.Settings, spec job.Spec) *refuse.Refusal 
 		return refuse.Invalid("the bounds on partitions and sub-vectors must be positive")
 	}
 	if r := cmp.Or(mutation.CheckLevel(level, spec.Mutation), CheckOlderThan(leastRetention(level, s), spec), CheckEngine(spec),
-		indextype.CheckGoal(spec.Mutation, spec.Goal), checkGoalLevel(level, spec.Goal), job.CheckGoalFits(spec), checkQueries(spec),
+		indextype.CheckGoal(spec.Mutation, spec.Goal), job.CheckGoalFits(spec), checkQueries(spec),
 		spec.Integrity.Check(spec.Mutation), checkUndoes(spec)); r != nil {
 		return r
 	}
@@ -482,14 +482,4 @@ func leastRetention(level int32, s settings.Settings) times.Duration {
 		return times.Duration(2 * s.MaxExecuteDeadline)
 	}
 	return job.LeastRetention(s)
-}
-
-func checkGoalLevel(level int32, g indextype.Goal) *refuse.Refusal {
-	switch {
-	case len(g.Filters) > 0 && level < indextype.FilterLevel:
-		return refuse.AboveLevel("a filter column", indextype.FilterLevel, level)
-	case !g.IsZero() && level < 2:
-		return refuse.AboveLevel("a recall target or a size bound", 2, level)
-	}
-	return nil
 }

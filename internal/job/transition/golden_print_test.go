@@ -180,7 +180,7 @@ func (s *scenario) held() string {
 		lines = append(lines, fmt.Sprintf("catalog %s: %d open, %d unresolved", c.Name, live.OpenInCatalog(c.Name), live.UnresolvedInCatalog(c.Name)))
 	}
 	lines = append(lines, fmt.Sprintf("unresolved %d; pending %v, running %v, refresh %v", live.Unresolved(),
-		ids(live.Pending()), ids(live.Running()), ids(live.RefreshQueue())))
+		ids(pendingIn(live)), ids(live.Running()), ids(live.RefreshQueue())))
 	return strings.Join(lines, "\n")
 }
 

@@ -72,18 +72,6 @@ func (w *world) checkHeld() {
 			w.t.Fatalf("table %v: %d unresolved, %d fences", key, got, n)
 		}
 	}
-	counts := w.state.StateCounts()
-	for s := job.StatePending; s <= job.StateUnknown; s++ {
-		n := 0
-		for _, r := range w.state.All() {
-			if r.State == s && (r.Open() || r.OwesLateRefresh()) {
-				n++
-			}
-		}
-		if got, known := counts[s]; got != n || !known {
-			w.t.Fatalf("%d jobs counted as %s, %d are", got, s, n)
-		}
-	}
 	for id := range job.BackendID(6) {
 		if got := w.state.SlotsHeld(id); got != slots[id] {
 			w.t.Fatalf("backend %d: %d slots counted, %d held", id, got, slots[id])
@@ -128,9 +116,13 @@ func (w *world) checkQueues() {
 		name string
 		got  []*job.Record
 		want []job.ID
-	}{{"pending", w.state.Pending(), pending}, {"running", w.state.Running(), running}, {"refresh", w.state.RefreshQueue(), refresh}} {
+	}{{"pending", pendingIn(w.state.Live), pending}, {"running", w.state.Running(), running}, {"refresh", w.state.RefreshQueue(), refresh}} {
 		if !slices.Equal(ids(q.got), q.want) {
 			w.t.Fatalf("%s: %v, want %v", q.name, ids(q.got), q.want)
 		}
 	}
+}
+
+func pendingIn(l *job.Live) []*job.Record {
+	return slices.DeleteFunc(l.Jobs(), func(r *job.Record) bool { return r.State != job.StatePending })
 }

@@ -1,10 +1,15 @@
 package planlog
 
-import "io"
+import (
+	"io"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
 
 // Reader takes a log in any chunks, and collects the queries in it. They may be read and taken while another goroutine writes.
 type Reader struct {
-	decoder  decoder
+	decoder  io.WriteCloser
 	splitter splitter
 	findings findings
 }
@@ -13,7 +18,7 @@ type Reader struct {
 // UTF-8. An unfinished line is passed on at once, unless it may belong to a plan.
 func NewReader(rest io.Writer) *Reader {
 	r := &Reader{}
-	r.decoder.out = &r.splitter
+	r.decoder = transform.NewWriter(&r.splitter, unicode.BOMOverride(transform.Nop)) // PowerShell writes a mark
 	r.splitter.rest = rest
 	r.splitter.finished = r.findings.add
 	r.splitter.release = func(text string) { r.splitter.out = append(r.splitter.out, text...) }

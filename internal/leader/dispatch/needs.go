@@ -51,6 +51,10 @@ func TooSmall(w *backendapi.WorkerInfo, rec *job.Record) bool {
 	return w != nil && rec.Settling == "" && atMost(w, rec.Memory)
 }
 
+func asksForPermits(w *backendapi.WorkerInfo, rec *job.Record) bool {
+	return w != nil && (rec.NeedsPermits() || rec.WaitsForHolds())
+}
+
 func atMost(w *backendapi.WorkerInfo, memory int64) bool {
 	return w.JobMemory > 0 && w.JobMemory <= memory
 }

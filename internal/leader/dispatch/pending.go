@@ -111,7 +111,7 @@ func (r *run) consider(
 	st.prep = nil
 	if to.backend.Worker {
 		a.slots = int32(to.limits.Total()) //nolint:gosec // as the worker told it
-		a.asks = to.worker != nil && (rec.NeedsPermits() || rec.WaitsForHolds())
+		a.asks = asksForPermits(to.worker, rec)
 	}
 	return a,
 		wait{WaitSending, "it is being sent"}, time.Time{}

@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"sync"
+
+	"github.com/lancemaster/lancemaster/internal/smallfile"
 )
 
 // References resolves file:PATH and env:NAME on this machine. A file's trailing
@@ -79,24 +80,9 @@ func (r *References) read(ctx context.Context, path string) (string, error) {
 }
 
 func readSecret(path string) (string, error) {
-	info, err := os.Stat(path)
+	content, _, err := smallfile.Read(path, maxSecret)
 	if err != nil {
 		return "", fmt.Errorf("this master cannot read the secret's file: %w", err)
-	}
-	if !info.Mode().IsRegular() {
-		return "", fmt.Errorf("the file %s is not a regular file; name one that holds the secret", path)
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return "", fmt.Errorf("this master cannot read the secret's file: %w", err)
-	}
-	defer file.Close()
-	content, err := io.ReadAll(io.LimitReader(file, maxSecret+1))
-	if err != nil {
-		return "", fmt.Errorf("this master cannot read the secret's file: %w", err)
-	}
-	if len(content) > maxSecret {
-		return "", fmt.Errorf("the file %s has more than %d bytes; a secret is shorter", path, maxSecret)
 	}
 	value := strings.TrimSuffix(strings.TrimSuffix(string(content), "\n"), "\r")
 	if value == "" {

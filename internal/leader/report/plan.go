@@ -44,7 +44,7 @@ func (p *Plan) Warn(why reason.Reason) {
 }
 
 // PlannedJob is a job that would follow for a table.
-type PlannedJob struct { //nolint:recvcheck // MarshalJSONTo must also work on a value
+type PlannedJob struct {
 	Table   string
 	Locator string
 	planner.Task

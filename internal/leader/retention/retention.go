@@ -13,11 +13,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/lancemaster/lancemaster/internal/cluster/term"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -61,12 +61,9 @@ const (
 
 // Service removes jobs while its node leads.
 type Service struct {
+	term.Background
 	cfg     Config
 	metrics *metrics
-
-	mu     sync.Mutex
-	cancel context.CancelFunc
-	done   chan struct{}
 }
 
 // New returns a service that is not started.
@@ -95,31 +92,10 @@ func (s *Service) Name() string { return "retention" }
 // Start begins a term's removals: the first at once, since a leader may have been
 // elected only now.
 func (s *Service) Start(ctx context.Context, _ uint64) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.cancel != nil {
-		return errors.New("retention is started already; stop it first")
-	}
-	ctx, s.cancel = context.WithCancel(ctx)
-	s.done = make(chan struct{})
-	go s.run(ctx, s.done)
-	return nil
+	return s.Go(ctx, s.run)
 }
 
-// Stop ends the term's removals and waits for them.
-func (s *Service) Stop() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.cancel == nil {
-		return
-	}
-	s.cancel()
-	<-s.done
-	s.cancel, s.done = nil, nil
-}
-
-func (s *Service) run(ctx context.Context, done chan struct{}) {
-	defer close(done)
+func (s *Service) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		err := s.sweep(ctx)
 		s.metrics.swept(ctx, err)

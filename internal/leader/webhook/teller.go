@@ -47,8 +47,7 @@ type teller struct {
 	gone          string // the address that answered 410; it may be a secret
 }
 
-func (t *teller) run(ctx context.Context, done chan struct{}) {
-	defer close(done)
+func (t *teller) run(ctx context.Context) {
 	var before wanted
 	for ctx.Err() == nil {
 		changed := t.cfg.State.AppliedChanged() // before the look, or a change in between goes unseen

@@ -15,6 +15,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/lancemaster/lancemaster/internal/cluster/term"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -57,9 +58,8 @@ type Service struct {
 	cfg     Config
 	metrics *metrics
 
+	teller term.Background
 	mu     sync.Mutex
-	cancel context.CancelFunc
-	done   chan struct{}
 	health health
 }
 
@@ -111,31 +111,16 @@ func (s *Service) Name() string { return "webhook" }
 
 // Start begins where the last term ended.
 func (s *Service) Start(ctx context.Context, _ uint64) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.cancel != nil {
-		return errors.New("the webhook is started already; stop it first")
-	}
-	ctx, s.cancel = context.WithCancel(ctx)
-	s.done = make(chan struct{})
 	t := &teller{Service: s, sent: map[job.ID]bool{}, told: map[string]time.Time{}}
-	go t.run(ctx, s.done)
-	return nil
+	return s.teller.Go(ctx, t.run)
 }
 
 // Stop ends the term's telling and waits for it.
 func (s *Service) Stop() {
-	s.mu.Lock()
-	cancel, done := s.cancel, s.done
-	s.mu.Unlock()
-	if cancel == nil {
-		return
-	}
-	cancel()
-	<-done
+	s.teller.Stop()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.cancel, s.done, s.health = nil, nil, health{}
+	s.health = health{}
 }
 
 // Fault says why the webhook misses messages, and since when. A dropped one is shown for a day.

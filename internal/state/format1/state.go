@@ -71,7 +71,7 @@ func decodeRecord[T any](data []byte) (record T, err error) {
 	return record, err
 }
 
-// Format1Cluster returns the cluster of a state file, if that has format 1.
+// Cluster returns the cluster of a state file, if that has format 1.
 func Cluster(path string) (c job.Cluster, ok bool) {
 	err := viewBolt(path, time.Second, func(tx *bbolt.Tx) (err error) {
 		c, err = decodeRecord[job.Cluster](storedCluster(tx))

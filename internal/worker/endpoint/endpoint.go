@@ -39,8 +39,6 @@ type Config struct {
 	// Heard is called for each accepted heartbeat, and may add to the answer; it may be nil.
 	Heard func(from *backend.TMasterInfo, answer *backend.TBackendInfo)
 
-	Protocol  thriftnet.Protocol // default binary; of both services and of the reports
-	Framed    bool
 	TLS       *tls.Config        // of both services; nil: plain TCP
 	ReportTLS func() *tls.Config // of the next report; nil: plain TCP
 
@@ -115,7 +113,7 @@ func New(cfg Config) (*Endpoint, error) {
 
 func (e *Endpoint) server(name, address string, processor thrift.TProcessor) (*thriftnet.Server, error) {
 	return thriftnet.New(thriftnet.Config{
-		Name: name, Address: address, Processor: processor, Protocol: e.cfg.Protocol, Framed: e.cfg.Framed,
+		Name: name, Address: address, Processor: processor,
 		TLS: e.cfg.TLS, MaxMessage: maxRequest, RequestTimeout: requestTimeout, Logger: e.cfg.Logger,
 		Listen: e.cfg.ListenWith,
 	})

@@ -185,9 +185,6 @@ func TestStartFailsWhole(t *testing.T) {
 		t.Error("half an endpoint is left")
 	}
 	workertest.Stop(t, e)
-	if _, err := endpoint.New(endpoint.Config{Protocol: "json"}); err == nil {
-		t.Error("an unknown protocol is taken")
-	}
 }
 
 func TestNoSecretIsLogged(t *testing.T) {

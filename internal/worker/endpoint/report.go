@@ -84,7 +84,7 @@ func (e *Endpoint) once(ctx context.Context, call func(context.Context, *report.
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	cfg := thriftnet.ClientConfig{Protocol: e.cfg.Protocol, Framed: e.cfg.Framed}
+	var cfg thriftnet.ClientConfig
 	if e.cfg.ReportTLS != nil {
 		cfg.TLS = e.cfg.ReportTLS()
 	}

@@ -1,16 +1,18 @@
-package config
+package config_test
 
 import (
 	"fmt"
 	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/config"
 )
 
 // width is where comments are broken.
 const width = 100
 
-// Annotated is a configuration file that says what holds without one: every key with its meaning and
+// annotated is a configuration file that says what holds without one: every key with its meaning and
 // default, commented out.
-func Annotated() string {
+func annotated() string {
 	var out strings.Builder
 	out.WriteString(`# The configuration of one lancemaster node. Every key stands here with its default, commented out.
 #
@@ -24,7 +26,7 @@ func Annotated() string {
 # What all masters must agree on is not here but in the settings: lancemaster settings list.
 `)
 	section := ""
-	for _, f := range Flags() {
+	for _, f := range config.Flags() {
 		parent, key, nested := strings.Cut(f.Key, ".")
 		indent := ""
 		out.WriteString("\n")
@@ -52,8 +54,8 @@ func Annotated() string {
 	return out.String()
 }
 
-// Reference is the page of the documentation that lists every key.
-func Reference() string {
+// reference is the page of the documentation that lists every key.
+func reference() string {
 	var out strings.Builder
 	out.WriteString(`# Configuration
 
@@ -79,7 +81,7 @@ Secrets are given as references, ` + "`file:/absolute/path`" + ` or ` + "`env:NA
 | key | default | reload | meaning |
 |---|---|---|---|
 `)
-	for _, f := range Flags() {
+	for _, f := range config.Flags() {
 		value, reload := "", ""
 		if f.Default != "" {
 			value = "`" + f.Default + "`"

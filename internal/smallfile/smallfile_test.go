@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/api/smallfile"
+	"github.com/lancemaster/lancemaster/internal/smallfile"
 )
 
 func TestRead(t *testing.T) {
