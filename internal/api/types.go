@@ -236,10 +236,6 @@ type Leader struct {
 	Self    bool   `json:"self" doc:"it is the master that answers"`
 	Term    uint64 `json:"term"`
 	Address string `json:"address" doc:"where its API is"`
-
-	ReportAddress string `json:"report_address,omitzero"`
-	HTTPAddress   string `json:"http_address,omitzero"`
-	RaftAddress   string `json:"raft_address,omitzero"`
 }
 
 func millis(t time.Time) times.Millis {

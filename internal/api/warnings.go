@@ -227,7 +227,7 @@ func warnOfBackend(b Backend, h backends.Status, down bool, cluster job.Cluster,
 			c = alert.SlotsOnDeadBackend
 		}
 		if h.Listens {
-			warn(c, WarnBackend, remedy.Do("see its log, and correct its token or certificate"), "%s runs, and can take no jobs: %s", name, h.LastError)
+			warn(c, WarnBackend, h.Step(), "%s runs, and can take no jobs: %s", name, h.LastError)
 			break
 		}
 		warn(c, WarnBackend, run("start it; if it is gone for good", b.Noun(), "remove", fmt.Sprint(b.ID)),

@@ -149,10 +149,7 @@ func newRing(t *testing.T) *ring {
 			return nil
 		},
 	})
-	metrics, err := rpc.NewMetrics(prometheus.NewRegistry())
-	if err != nil {
-		t.Fatal(err)
-	}
+	metrics := rpc.NewMetrics(prometheus.NewRegistry())
 	r.reports = rpc.NewReports(rpc.ReportConfig{
 		Journal: r.journal, State: m, Leadership: alwaysCurrent{}, Latches: alwaysCurrent{}, Now: time.Now, Metrics: metrics,
 	})

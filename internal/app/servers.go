@@ -41,10 +41,7 @@ func (a *App) startServers(ctx context.Context) error {
 
 // startReports serves the backends.
 func (a *App) startReports(ctx context.Context, sends *dispatch.Sends) error {
-	m, err := rpc.NewMetrics(a.registry)
-	if err != nil {
-		return err
-	}
+	m := rpc.NewMetrics(a.registry)
 	reports := rpc.NewReports(rpc.ReportConfig{
 		Journal: servingJournal{leading{a}, a.journal}, State: a.machine, Leadership: leading{a}, Latches: latches{sends},
 		Lent: a.lent, Renew: a.renewKey, PauseDeletionsIfBehind: a.pauseDeletionsIfBehind,
@@ -164,9 +161,6 @@ func (a *App) whoLeads() (api.Leader, bool) {
 		at = a.selfReport()
 	}
 	l.Address = at.HTTPAddress
-	l.HTTPAddress = at.HTTPAddress
-	l.ReportAddress = at.ReportAddress
-	l.RaftAddress, _ = a.memberAddress(id)
 	return l, true
 }
 

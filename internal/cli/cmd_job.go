@@ -117,7 +117,7 @@ func (a *cli) instant(flag, s string) (string, error) {
 	}
 	at, err := value.Instant(s)
 	if err != nil {
-		return "", exit.Usagef("%s %q is neither a time like 2026-03-01T12:00:00Z nor how long ago, like 24h", flag, s)
+		return "", exit.Usagef("%s %q is neither a time with its offset, like 2026-03-01T12:00:00Z, nor how long ago, like 24h", flag, s)
 	}
 	return at.Format(time.RFC3339Nano), nil
 }

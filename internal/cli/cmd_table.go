@@ -21,7 +21,7 @@ import (
 
 func (a *cli) tableCmd() *cobra.Command {
 	return a.group(&cobra.Command{
-		Use: "table", Short: "Inspect and maintain a Lance table",
+		Use: "table", SuggestFor: []string{"dataset"}, Short: "Inspect and maintain a Lance table",
 		Long: `Inspect a Lance table as a master sees it, and maintain it. Maintenance is a job for a lancemaster worker, and is
 idempotent.
 

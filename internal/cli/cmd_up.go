@@ -19,8 +19,9 @@ func (a *cli) upCmd() *cobra.Command {
 	var flags localFlags
 	var u local.Up
 	cmd := a.leaf(&cobra.Command{
-		Use:   "up [DIR|URI]",
-		Short: "Run a master and a worker on this machine, for the tables in a folder",
+		Use:        "up [DIR|URI]",
+		SuggestFor: []string{"dev"},
+		Short:      "Run a master and a worker on this machine, for the tables in a folder",
 		Long: `Run a master and a worker on this machine. DIR is the folder with your tables, by default this one:
 DIR/items.lance is the table local/items. Only this machine can call the master. For a URI such as s3://lake/db, the
 credentials and the endpoint are those of the environment, as AWS_PROFILE and AWS_ENDPOINT_URL.

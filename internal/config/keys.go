@@ -27,11 +27,11 @@ var reloaded = map[string]bool{
 
 // removedKeys are refused, each with what to do instead. To ignore their variables could open an API that they had closed.
 var removedKeys = map[string]string{
-	"admin.listen":         "give the API's address as http.listen",
-	"admin.tls":            "set http.tls: server, and http.auth: required in place of mutual",
-	"admin.auth":           "rename it to http.auth",
-	"admin.tokens_file":    "rename it to http.tokens_file",
-	"raft.trusted_network": "rename it to trusted_network, which also allows an open API without TLS",
+	"admin.listen":         "give the API's address as http.listen (LANCEMASTER_HTTP_LISTEN)",
+	"admin.tls":            "set http.tls (LANCEMASTER_HTTP_TLS) to server, and for mutual also http.auth (LANCEMASTER_HTTP_AUTH) to required",
+	"admin.auth":           "rename it to http.auth (LANCEMASTER_HTTP_AUTH)",
+	"admin.tokens_file":    "rename it to http.tokens_file (LANCEMASTER_HTTP_TOKENS_FILE)",
+	"raft.trusted_network": "rename it to trusted_network (LANCEMASTER_TRUSTED_NETWORK), which also allows an open API without TLS",
 }
 
 func keys() []key {

@@ -3,9 +3,9 @@ package config
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
-	"sort"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -313,26 +313,12 @@ func unknownKey(as, name string, known map[string]key) (meant []string, err erro
 	if len(meant) > 0 {
 		return meant, fmt.Errorf("%s takes no value itself, but has keys under it, such as %q", as, meant[0])
 	}
-	best, distance := "", maxTypos+1 // further away is no suggestion
-	for _, k := range sorted(known) {
-		if len(name) > len(k)+maxTypos {
-			continue
-		}
-		if d := safetext.EditDistance(name, k); d < distance {
-			best, distance = k, d
-		}
-	}
-	if best == "" {
+	name = name[:min(len(name), 80)] // which is longer than any key, and bounds the comparisons
+	best := safetext.Nearest(name, sorted(known))
+	if safetext.EditDistance(name, best) > maxTypos {
 		return nil, fmt.Errorf("%s is not known; see lancemaster serve --help for the keys", as)
 	}
 	return []string{best}, fmt.Errorf("%s is not known; did you mean %q?", as, best)
 }
 
-func sorted[V any](m map[string]V) []string {
-	out := make([]string, 0, len(m))
-	for k := range m {
-		out = append(out, k)
-	}
-	sort.Strings(out)
-	return out
-}
+func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/alert"
@@ -232,9 +233,14 @@ func (o Overview) conditionOf(code WarningCode, reachable int) alert.Condition {
 
 // warnOf says what there is to say of one member. A master that was removed knows why others refuse it.
 func (c *Cluster) warnOf(m MemberStatus, removed bool, warn func(code WarningCode, member string, next remedy.Step, format string, args ...any)) {
+	r := c.peers.get(m.NodeID).refusal
 	if !m.Reachable {
-		warn(WarnUnreachable, m.NodeID, remedy.Run("start it, or replace it if its disk is lost", remedy.Lancemaster("cluster", "replace", m.NodeID)), "%s is not reachable: %s", m.NodeID, m.LastError)
-	} else if r := c.peers.get(m.NodeID).refusal; r != nil && !r.Passing() && !removed {
+		next := remedy.Run("start it, or replace it if its disk is lost", remedy.Lancemaster("cluster", "replace", m.NodeID))
+		if r != nil && r.Code == peer.CodeUnsupportedLevel {
+			next = r.Step
+		}
+		warn(WarnUnreachable, m.NodeID, next, "%s is not reachable: %s", m.NodeID, m.LastError)
+	} else if r != nil && !r.Passing() && !removed {
 		warn(WarnRefused, m.NodeID, r.Step, "%s refuses this master: %s", m.NodeID, r.Cause())
 	}
 	if m.ConfiguredAddress != "" {

@@ -182,11 +182,6 @@ func (have Features) Needs(reader LanceVersion, m mutation.Kind, types ...indext
 
 func isTextFormat(feature string) bool { return feature == oldTextFormat || feature == newTextFormat }
 
-// Check is Check for a table of which no feature is known.
-func Check(reader LanceVersion, m mutation.Kind, types ...indextype.Type) *refuse.Refusal {
-	return Features{}.Check(reader, m, types...)
-}
-
 // IndexFeatures returns the features of an index on a column.
 func IndexFeatures(c indextype.Column, properties map[string]string) Features {
 	have := Features(c.Features())

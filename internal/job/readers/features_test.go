@@ -12,9 +12,9 @@ import (
 func TestNothingIsRefusedThatTheApplicationsOwnCallDoesNoBetter(t *testing.T) {
 	byName := readers.Features{readers.ByName}
 	for why, refusal := range map[string]*refuse.Refusal{
-		"a compaction for vectordb":        readers.Check(readers.Lance(0, 10), mutation.Compact),
-		"a compaction for Node 0.15":       readers.Check(readers.Lance(0, 22), mutation.Compact),
-		"a compaction with its BTREE":      readers.Check(readers.Lance(1, 0), mutation.Compact, indextype.BTree),
+		"a compaction for vectordb":        (readers.Features{}).Check(readers.Lance(0, 10), mutation.Compact),
+		"a compaction for Node 0.15":       (readers.Features{}).Check(readers.Lance(0, 22), mutation.Compact),
+		"a compaction with its BTREE":      (readers.Features{}).Check(readers.Lance(1, 0), mutation.Compact, indextype.BTree),
 		"an optimize of its cosine IVF_PQ": readers.Features{"metric=cosine"}.Check(readers.Lance(0, 39), mutation.Optimize, indextype.IVFPQ),
 		"a BTREE that a person asks for":   byName.Check(readers.Lance(0, 39), mutation.Create, indextype.BTree),
 	} {
@@ -54,7 +54,7 @@ func TestKnownFaultsAreRefusedAndNothingBeyond(t *testing.T) {
 		if refusal := c.features.Check(c.free, c.mutation, c.kind); refusal != nil {
 			t.Errorf("%s of %s with %q is refused for %s: %v", c.mutation, c.kind, c.features, c.free, refusal)
 		}
-		if refusal := readers.Check(c.affected, c.mutation, c.kind); refusal != nil && c.features != nil {
+		if refusal := (readers.Features{}).Check(c.affected, c.mutation, c.kind); refusal != nil && c.features != nil {
 			t.Errorf("%s of %s is refused without %q: %v", c.mutation, c.kind, c.features, refusal)
 		}
 	}
@@ -65,7 +65,7 @@ func TestAChosenTypeIsOneThatARuleMaintains(t *testing.T) {
 		reader := release.Lance.Version()
 		for _, d := range indextype.All() {
 			byName := readers.Features{readers.ByName}
-			maintained := readers.Check(reader, mutation.Optimize, d.Name) == nil && readers.Check(reader, mutation.Compact, d.Name) == nil
+			maintained := (readers.Features{}).Check(reader, mutation.Optimize, d.Name) == nil && (readers.Features{}).Check(reader, mutation.Compact, d.Name) == nil
 			unlisted := map[indextype.Type]readers.LanceVersion{
 				indextype.IVFSQ: readers.Lance(0, 39), indextype.IVFHNSWFlat: readers.Lance(4, 0), indextype.BloomFilter: readers.Lance(12, 0),
 			}

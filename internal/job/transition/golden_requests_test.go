@@ -37,7 +37,7 @@ func (s *scenario) choose(a args) string {
 		if err := reader.UnmarshalText([]byte(text)); err != nil {
 			return err.Error()
 		}
-		refusal = readers.Check(reader, mutation.Create, kind)
+		refusal = (readers.Features{}).Check(reader, mutation.Create, kind)
 	}
 	if refusal != nil {
 		return s.refused(refusal)

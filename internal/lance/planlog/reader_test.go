@@ -316,6 +316,7 @@ func FuzzReader(f *testing.F) {
 
 		equal(t, got.String(), readAll(log).String())
 		isPlain := !strings.Contains(log, "lance_datafusion") && !strings.Contains(log, " P ")
+		marks := []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"}
 		if isPlain && !slices.ContainsFunc(marks, func(mark string) bool { return strings.HasPrefix(log, mark) }) {
 			equal(t, got.rest, log)
 		}

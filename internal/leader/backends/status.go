@@ -6,6 +6,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/expiry"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // Status is what the monitor knows of one backend in its term. Times carry the
@@ -24,6 +25,7 @@ type Status struct {
 	LastError    string      // of the newest answer, when that was not OK
 	Listens      bool        // the newest heartbeat failed although a process listens there
 	Refused      bool        // that process says that a credential is refused
+	TooOld       bool        // it is a worker of a release that gets no jobs
 	Certificate  expiry.Life // that it showed at the newest heartbeat; zero: none
 	Observations []Observation
 	Worker       *backendapi.WorkerInfo // nil: it is none of our workers
@@ -31,6 +33,17 @@ type Status struct {
 
 // Stopped reports whether a worker was stopped on purpose, and no other process has taken its place.
 func (s Status) Stopped(b *job.Backend) bool { return b.Stopped && !s.Alive && !s.Listens }
+
+// Step is what to do about a backend that is not alive.
+func (s Status) Step() remedy.Step {
+	switch {
+	case s.TooOld:
+		return remedy.Do("upgrade it")
+	case s.Listens:
+		return remedy.Do("see its log, and correct its token or certificate")
+	}
+	return remedy.Do("check that it runs and that the leader can reach its heartbeat port")
+}
 
 // Observation is one process that answered at one resolved address.
 type Observation struct {

@@ -51,6 +51,7 @@ type probe struct {
 	lastLevel    slog.Level // at which lastError was logged
 	listens      bool
 	refused      bool
+	tooOld       bool
 	certificate  expiry.Life
 	observations []Observation
 	worker       *backendapi.WorkerInfo
@@ -287,6 +288,9 @@ func (w *watch) record(
 	}
 	p.listens = result != resultOK && (err == nil || failedTLS(err))
 	p.refused = err == nil && reply.Status == backendapi.StatusNotAuthorized
+	if p.tooOld = err == nil && isTooOld(reply); p.tooOld {
+		p.version = reply.Version
+	}
 	p.certificate = certificateOf(reply, err)
 	if result != resultOK {
 		p.failures++
@@ -370,7 +374,7 @@ func (p *probe) status(interval time.Duration) Status {
 		Backend: p.backend.ID, Term: p.term, Alive: p.alive(time.Now(), interval),
 		FirstAsked: p.firstAsked, LastOK: p.lastOK, OKAsked: p.okAsked, Failures: p.failures,
 		ProcessEpoch: p.epoch, RemoteAddr: p.remote, Version: p.version,
-		LastError: p.lastError, Listens: p.listens, Refused: p.refused,
+		LastError: p.lastError, Listens: p.listens, Refused: p.refused, TooOld: p.tooOld,
 		Certificate: p.certificate, Worker: p.worker,
 		Observations: append([]Observation(nil), p.observations...),
 	}

@@ -102,7 +102,8 @@ func TestAWorkerOfAnOlderReleaseIsRefusedWithTheUpgradeStep(t *testing.T) {
 
 		advance(time.Minute)
 
-		if status, _ := f.monitor.Status(id); status.Alive || !strings.Contains(status.LastError, "older than release 0.8.0, and gets no jobs; upgrade it") {
+		if status, _ := f.monitor.Status(id); status.Alive || status.Step().Next != "upgrade it" ||
+			!strings.Contains(status.LastError, "older than release 0.8.0, and gets no jobs; upgrade it") {
 			t.Errorf("its status is %+v", status)
 		}
 	})

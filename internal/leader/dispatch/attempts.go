@@ -140,5 +140,8 @@ func (r *run) lost(rec *job.Record, after time.Duration) (why string, due time.T
 	if due = heard.Add(after); time.Now().Before(due) {
 		return "", due
 	}
+	if status.TooOld {
+		return fmt.Sprintf("worker %d is older than release 0.8.0", d.BackendID), time.Time{}
+	}
 	return fmt.Sprintf("worker %d did not answer for %s", d.BackendID, times.FormatDuration(after)), time.Time{}
 }

@@ -221,7 +221,7 @@ func TestReferences(t *testing.T) {
 		{"file:" + filepath.Join(dir, "none"), "", "no such file"},
 		{"file:" + dir, "", "not a regular file"},
 		{"file:" + write("empty", "\n"), "", "is empty"},
-		{"file:" + write("large", strings.Repeat("x", maxSecret+1)), "", "more than"},
+		{"file:" + write("large", strings.Repeat("x", maxSecret+1)), "", "larger than 65536 bytes"},
 		{"file:", "", "neither file:PATH nor env:NAME"},
 		{"vault:x", "", "neither file:PATH nor env:NAME"},
 		{"hunter2", "", "neither file:PATH nor env:NAME"},

@@ -121,10 +121,10 @@ func (x *explanation) unfit(b *job.Backend) (Reason, bool) {
 			Step: remedy.Run("", remedy.Lancemaster(b.Noun(), "undrain", fmt.Sprint(b.ID))),
 		}, false
 	}
-	if silent := x.silent(b.ID); silent != "" {
-		return Reason{Code: BackendSilent, Message: name + " " + silent, Step: remedy.Do("check that it runs and that the leader can reach its heartbeat port")}, false
-	}
 	status, _ := x.e.cfg.Liveness.Status(b.ID)
+	if silent := x.silent(b.ID); silent != "" {
+		return Reason{Code: BackendSilent, Message: name + " " + silent, Step: status.Step()}, false
+	}
 	if why := dispatch.Unable(status.Worker, x.rec, x.settings, len(x.backends) == 1); why != "" {
 		start := remedy.Lancemaster("worker")
 		if engine := x.rec.Spec.Engine; engine != "" {

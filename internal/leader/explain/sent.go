@@ -81,7 +81,7 @@ func (x *explanation) backend() {
 		}
 		x.say(BackendAlive, nothing, "%s", text)
 	default:
-		x.say(BackendSilent, remedy.Do("check that it runs and that the leader can reach its heartbeat port"), "%s %s", x.runner(), x.silent(d.BackendID))
+		x.say(BackendSilent, status.Step(), "%s %s", x.runner(), x.silent(d.BackendID))
 	}
 }
 

@@ -115,6 +115,9 @@ func (list Findings) AtLeast(s Severity) Findings {
 // Actionable returns those that views show by default.
 func (list Findings) Actionable() Findings { return list.AtLeast(SeverityWarning) }
 
+// Quiet returns those that need no action.
+func (list Findings) Quiet() Findings { return list[len(list.Actionable()):] }
+
 // OnOwnPage returns a reason for the page of its table: without a next step that only leads there.
 func OnOwnPage(why reason.Reason) reason.Reason {
 	return why.Then(why.Unless(remedy.Lancemaster("table", "show")))

@@ -43,7 +43,7 @@ func TestFindingsAreRankedAndSayEachThingOnce(t *testing.T) {
 	v := troubled()
 
 	shown := []reason.Code{reason.TableDamaged, reason.IndexLag, reason.AccessDenied, reason.MetricMismatch}
-	if !slices.Equal(codesOf(v.Findings.Actionable()), shown) || !slices.Equal(codesOf(v.Findings[len(shown):]), []reason.Code{reason.DeadSpace, reason.NewerWriter}) {
+	if !slices.Equal(codesOf(v.Findings.Actionable()), shown) || !slices.Equal(codesOf(v.Findings.Quiet()), []reason.Code{reason.DeadSpace, reason.NewerWriter}) {
 		t.Fatalf("the findings are %v", codesOf(v.Findings))
 	}
 	if refusal := v.Findings[2]; refusal.Detail != "optimize a, and optimize b: request 1" || noon.Sub(refusal.SeenAt.Time()) != time.Hour {

@@ -117,7 +117,7 @@ func (a answer) wantOverHTTP(t *testing.T, address string) {
 	defer response.Body.Close()
 	var got any
 	_ = json.NewDecoder(response.Body).Decode(&got) // where JSON is due, its fields are missed below
-	if lost := missing(types.facts("", a.Output), types.facts("", got)); len(lost) > 0 || response.StatusCode != a.Status {
+	if lost := missing(stillDue(a.Command, types.facts("", a.Output)), types.facts("", got)); len(lost) > 0 || response.StatusCode != a.Status {
 		t.Errorf("%s: status %d, want %d; no longer true: %q; it answers %v", a.Command, response.StatusCode, a.Status, lost, got)
 	}
 }

@@ -16,6 +16,7 @@ var removedFacts = map[string]string{
 	"cluster status":   `\.(node\.(http_address|leader_admin_address)|(node|members\[\])\.admin_address)`,
 	"config show":      `^\[(admin\.\w+|raft\.trusted_network)\]`,
 	"doctor":           `^\.(checks|result)`,
+	"GET /leader":      `^\.(report|http|raft)_address`,
 	"index":            `refresh\.attempt|^\.indexes\[\]\.index_(key|type)|\.(fences|timestamp|logical_type)`,
 	"job":              `refresh\.attempt (= 0|is a float64)|\.result\.code (= ""|is a string)|^\.next_page_token|\.next_step`,
 	"settings history": `\.old_value = ""`,

@@ -243,10 +243,7 @@ type bench struct {
 func newBench(t testing.TB) *bench {
 	t.Helper()
 	b := &bench{master: newMaster(t), log: &safeLog{}, reg: prometheus.NewRegistry()}
-	metrics, err := NewMetrics(b.reg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	metrics := NewMetrics(b.reg)
 	b.reports = NewReports(ReportConfig{
 		Journal: b, State: b, Leadership: b, Latches: b, Now: b.Now, Metrics: metrics, LeaderWait: 100 * time.Millisecond,
 		Logger:  slog.New(slog.NewJSONHandler(b.log, &slog.HandlerOptions{Level: slog.LevelDebug})),

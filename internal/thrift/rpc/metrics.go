@@ -2,68 +2,91 @@ package rpc
 
 import (
 	"errors"
-	"fmt"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
 
-// Metrics count reports and what goes wrong on the port that takes them. Labels take few and fixed values.
+// Metrics count the requests to the report service, and what goes wrong on its port. Labels take few and fixed values.
 type Metrics struct {
-	reports   *prometheus.CounterVec
-	seconds   *prometheus.HistogramVec
-	incidents *prometheus.CounterVec
-	calls     *thriftnet.Calls
+	reports, reportIncidents, requests, incidents, forwards *prometheus.CounterVec
+	reportSeconds, seconds                                  *prometheus.HistogramVec
 }
 
 // methodOf names the method that takes each kind of report.
 var methodOf = map[string]string{kindResult: "reportLanceIndexJobResult", kindTermination: "reportLanceIndexJobTermination"}
 
+// What became of a request that was handed to the leader.
+const (
+	forwardAnswered = "answered" // by the leader, a refusal too
+	forwardUnsent   = "unsent"   // the leader could not be reached
+	forwardLost     = "lost"     // it may have been served
+)
+
 // NewMetrics registers the metrics.
-func NewMetrics(r prometheus.Registerer) (*Metrics, error) {
+func NewMetrics(r prometheus.Registerer) *Metrics {
+	all, service := promauto.With(r), promauto.With(prometheus.WrapRegistererWith(prometheus.Labels{"service": serviceReport}, r))
+	counter := func(f promauto.Factory, name, help string, labels ...string) *prometheus.CounterVec {
+		return f.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
+	}
+	buckets := []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30}
 	m := &Metrics{
-		reports: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "lancemaster_reports_total",
-			Help: "Reports from backends, by kind (result, termination) and by what became of them.",
-		}, []string{"kind", "result"}),
-		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "lancemaster_report_duration_seconds", Help: "Time from a report's arrival to its answer.",
-			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
+		reports: counter(all, "lancemaster_reports_total", "Reports from backends, by kind (result, termination) and by what became of them.", "kind", "result"),
+		reportIncidents: counter(all, "lancemaster_report_incidents_total",
+			"What went wrong on the report port outside of any handler: refused connections, unreadable requests, panics.", "kind"),
+		requests: counter(service, "lancemaster_rpc_requests_total", "Thrift requests that reached a handler, by the code they were answered with.", "method", "code"),
+		incidents: counter(service, "lancemaster_rpc_incidents_total",
+			"What went wrong on a Thrift port outside of any handler: refused connections, unreadable requests, panics.", "kind"),
+		forwards: counter(service, "lancemaster_rpc_forwarded_total",
+			"Thrift requests that this node forwarded to the leader, by whether they were answered, certainly not sent, or lost.", "result"),
+		reportSeconds: all.NewHistogramVec(prometheus.HistogramOpts{
+			Name: "lancemaster_report_duration_seconds", Help: "Time from a report's arrival to its answer.", Buckets: buckets,
 		}, []string{"kind"}),
-		incidents: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "lancemaster_report_incidents_total",
-			Help: "What went wrong on the report port outside of any handler: refused connections, unreadable requests, panics.",
-		}, []string{"kind"}),
+		seconds: service.NewHistogramVec(prometheus.HistogramOpts{
+			Name: "lancemaster_rpc_request_duration_seconds", Help: "Time from a Thrift request's arrival at its handler to the handler's answer.", Buckets: append(buckets, 60),
+		}, []string{"method"}),
 	}
-	if err := errors.Join(r.Register(m.reports), r.Register(m.seconds), r.Register(m.incidents)); err != nil {
-		return nil, fmt.Errorf("register the metrics of the report service: %w", err)
+	for _, method := range []string{methodOf[kindResult], methodOf[kindTermination], methodPermit, methodClones, methodKey} {
+		m.requests.WithLabelValues(method, "OK")
+		m.seconds.WithLabelValues(method)
 	}
-	m.calls = thriftnet.NewCalls(r, serviceReport, methodOf[kindResult], methodOf[kindTermination], methodPermit, methodClones, methodKey)
-	for _, kind := range []string{kindResult, kindTermination} {
-		m.seconds.WithLabelValues(kind)
+	for kind := range methodOf {
+		m.reportSeconds.WithLabelValues(kind)
 		for _, f := range fates {
 			m.reports.WithLabelValues(kind, string(f))
 		}
 	}
-	for _, i := range thriftnet.Incidents() {
+	for _, i := range thriftnet.Incidents {
 		m.incidents.WithLabelValues(string(i))
+		m.reportIncidents.WithLabelValues(string(i))
 	}
-	return m, nil
+	for _, result := range []string{forwardAnswered, forwardUnsent, forwardLost} {
+		m.forwards.WithLabelValues(result)
+	}
+	return m
 }
 
 func (m *Metrics) observe(i thriftnet.Incident) {
 	m.incidents.WithLabelValues(string(i)).Inc()
-	m.calls.Observe(i)
+	m.reportIncidents.WithLabelValues(string(i)).Inc()
 }
 
-// forwarding is what an error of ReportConfig.Forward says of the report.
-func forwarding(err error) thriftnet.Forwarding {
-	switch {
-	case err == nil:
-		return thriftnet.Answered
-	case errors.Is(err, ErrUnsent):
-		return thriftnet.Unsent
+// served counts a request that reached its handler. The code is OK, or that of the error.
+func (m *Metrics) served(method, code string, took time.Duration) {
+	m.requests.WithLabelValues(method, code).Inc()
+	m.seconds.WithLabelValues(method).Observe(took.Seconds())
+}
+
+// forwarded counts a report by the error of ReportConfig.Forward.
+func (m *Metrics) forwarded(err error) {
+	result := forwardLost
+	if err == nil {
+		result = forwardAnswered
+	} else if errors.Is(err, ErrUnsent) {
+		result = forwardUnsent
 	}
-	return thriftnet.Lost
+	m.forwards.WithLabelValues(result).Inc()
 }

@@ -45,7 +45,7 @@ func (s *Reports) ask(ctx context.Context, method string, e Report) (Verdict, er
 	if err != nil {
 		code = refuse.CodeUnavailable.String()
 	}
-	s.cfg.Metrics.calls.Served(method, code, s.cfg.Now().Sub(began))
+	s.cfg.Metrics.served(method, code, s.cfg.Now().Sub(began))
 	return v, err
 }
 

@@ -127,7 +127,7 @@ func (s *Reports) serve(ctx context.Context, kind string, r Report) (*shared.TSt
 	began := s.cfg.Now()
 	v, forwarded, err := s.handle(ctx, r, true)
 	took := s.cfg.Now().Sub(began)
-	s.cfg.Metrics.seconds.WithLabelValues(kind).Observe(took.Seconds())
+	s.cfg.Metrics.reportSeconds.WithLabelValues(kind).Observe(took.Seconds())
 	fate, code := v.Fate, "OK"
 	switch {
 	case err != nil:
@@ -138,7 +138,7 @@ func (s *Reports) serve(ctx context.Context, kind string, r Report) (*shared.TSt
 		s.log(ctx, kind, v)
 	}
 	s.cfg.Metrics.reports.WithLabelValues(kind, string(fate)).Inc()
-	s.cfg.Metrics.calls.Served(methodOf[kind], code, took)
+	s.cfg.Metrics.served(methodOf[kind], code, took)
 	if err != nil {
 		return nil, err
 	}
@@ -195,7 +195,7 @@ func (s *Reports) handle(ctx context.Context, r Report, mayForward bool) (v Verd
 			return v, false, err
 		case err == nil && mayForward:
 			v, err = s.cfg.Forward(ctx, leader, r)
-			s.cfg.Metrics.calls.Forwarded(forwarding(err))
+			s.cfg.Metrics.forwarded(err)
 			if err == nil {
 				return v, true, nil
 			}

@@ -54,6 +54,11 @@ const (
 	IncidentPanic         Incident = "panic"          //
 )
 
+// Incidents lists them.
+var Incidents = []Incident{
+	IncidentAccept, IncidentEvicted, IncidentFull, IncidentForeign, IncidentHandshake, IncidentUnreadable, IncidentUnknownMethod, IncidentPanic,
+}
+
 func (c Config) withDefaults() Config {
 	if c.Protocol == "" {
 		c.Protocol = Binary

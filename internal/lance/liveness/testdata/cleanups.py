@@ -23,7 +23,7 @@ from engine import operations
 from engine.integrity.record import Record
 from engine.lancelib import manifest, protobuf
 from engine.lancelib.table import Table
-from engine.protocol import Request, Supervisor
+from engine.protocol import Supervisor
 from engine.safety import uncommitted, writers
 from engine.tests import opinion
 
@@ -62,7 +62,7 @@ def commit_late(ds: lance.LanceDataset, where: str) -> None:
 
 
 def apply_late(ds: lance.LanceDataset) -> None:
-    request: Request = {
+    request = {
         "mutation_type": "REPAIR",
         "dataset_uri": ds.uri,
         "job_uuid": str(uuid.uuid4()),
@@ -205,9 +205,10 @@ def write(table: Path, steps: list[str]) -> None:
 
 def clean(table: Path, reader: str = "") -> None:
     marked = (file.name for file in table.glob("_lancemaster/oldest-reader/*"))
-    request: Request = {
+    request = {
         "mutation_type": "CLEANUP",
         "dataset_uri": str(table),
+        "job_uuid": str(uuid.uuid4()),
         "storage_options": {"local_fsync": "false"},
         "admitted_dataset_version": lance.dataset(table).version,
         "index_name": "",
