@@ -36,6 +36,8 @@ type Config struct {
 	ShortSlots int32
 	// Work says how long a job takes, and what is reported then; see Result. It is called concurrently.
 	Work func(*Dispatch) (time.Duration, *Report)
+	// CommitsEarly makes it ask for a permit before a job's time too, so that it may be committing all along.
+	CommitsEarly bool
 	// Ended is called when a job's time is over, before its report is sent. It is not called for a cancelled job.
 	Ended func(*Dispatch, *Report)
 	// Listen and Dial replace TCP, for example with those of a memnet.Host.
@@ -176,7 +178,7 @@ func (w *Worker) SubmitLanceIndexJob(_ context.Context, d *Dispatch) (*shared.TS
 
 func (w *Worker) work(ctx context.Context, d *Dispatch) *Report {
 	takes, r := w.cfg.Work(d)
-	if !pass(ctx, takes) || !w.permitted(ctx, d) {
+	if w.cfg.CommitsEarly && !w.permitted(ctx, d) || !pass(ctx, takes) || !w.permitted(ctx, d) {
 		return Result(d, job.OutcomeStopped, nil)
 	}
 	if w.cfg.Ended != nil {

@@ -57,7 +57,7 @@ func renewFor(t *testing.T, masters *client.Client, d time.Duration) (last api.H
 	return last
 }
 
-// A compaction runs when the hold is taken, and the leader crashes meanwhile. The next one is submitted under the hold.
+// A compaction has its permit when the hold is taken, and the leader crashes meanwhile. The next one is submitted under the hold.
 func TestAHoldAwaitsACommitSurvivesItsLeaderAndEndsWithItsHolder(t *testing.T) {
 	long.Test(t)
 	storeWithTable(t)
@@ -67,7 +67,7 @@ func TestAHoldAwaitsACommitSurvivesItsLeaderAndEndsWithItsHolder(t *testing.T) {
 		_, err := masters.PutCatalog(ctx, catalog.Catalog{Name: "lake", Root: "s3://lake/db", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
 		check(t, err)
 		var started atomic.Int32
-		w, err := c.StartWorker(0, simworker.Config{Slots: 1, ShortSlots: 1, Work: func(d *simworker.Dispatch) (time.Duration, *simworker.Report) {
+		w, err := c.StartWorker(0, simworker.Config{Slots: 1, ShortSlots: 1, CommitsEarly: true, Work: func(d *simworker.Dispatch) (time.Duration, *simworker.Report) {
 			started.Add(1)
 			return 2 * time.Minute, simworker.Result(d, job.OutcomeDone, nil)
 		}})
