@@ -74,7 +74,7 @@ func confirmsRules(c remedy.Command) bool { return len(c) > 2 && c[1] == "rule" 
 
 // CallsMaster reports whether a command is a client of the master that --addr names.
 func CallsMaster(c remedy.Command) bool {
-	others := []string{"scan", "up", "dev", "serve", "config", "tls", "version"}
+	others := []string{"scan", "up", "serve", "config", "tls", "version"}
 	const name, subcommand = 1, 2
 	if len(c) <= name || c[0] != "lancemaster" || slices.Contains(others, c[name]) {
 		return false

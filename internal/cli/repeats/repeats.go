@@ -14,7 +14,7 @@ import (
 // selectors choose what a command is about. Whoever gives two means both, so the second is refused. Scripts override other
 // flags by repeating them, which gets a warning.
 var selectors = []string{
-	"tables", "table", "dataset", "catalog", "index", "column", "search", "state", "backend", "rules", "from", "queries", "hours", "role",
+	"tables", "table", "catalog", "index", "column", "search", "state", "backend", "rules", "from", "queries", "hours", "role",
 }
 
 // Guard watches the flags of a command and of all below it.
