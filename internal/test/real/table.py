@@ -58,13 +58,25 @@ def health(path: str) -> None:
     print(json.dumps({"fragments": len(ds.get_fragments()), "versions": len(ds.version_refs())}))
 
 
+def compact_until_it_lands(path: str, target_rows: int) -> None:
+    """Lance asks for a retry if the commit of an index comes first."""
+    while True:
+        try:
+            lance.dataset(path).optimize.compact_files(target_rows_per_fragment=target_rows)
+        except OSError as error:
+            if "preempted by concurrent transaction CreateIndex" not in str(error):
+                raise
+        else:
+            return
+
+
 def disturb(path: str) -> None:
     """Append, delete and compact. Pauses between compactions double, so that any build gets its turn."""
     for turn in range(1, 10_000):
         lance.write_dataset(rows(100, turn * 1_000_000), path, mode="append")
         lance.dataset(path).delete(f"id = {100 + turn}")
         if turn.bit_count() == 1:
-            lance.dataset(path).optimize.compact_files(target_rows_per_fragment=1000 * turn)
+            compact_until_it_lands(path, 1000 * turn)
         print(turn, flush=True)
         time.sleep(0.3)
 
