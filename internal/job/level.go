@@ -20,7 +20,7 @@ import (
 
 const (
 	// CurrentLevel is the highest feature level of a normal build.
-	CurrentLevel int32 = 7
+	CurrentLevel int32 = 8
 	// OldestLevel is that of release 0.8.0, the oldest whose masters and workers can take part. A leader raises the level to
 	// it before it serves, so only the state machine, which replays old entries, knows of lower ones.
 	OldestLevel int32 = 7
