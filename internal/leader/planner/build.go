@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -36,7 +37,19 @@ func (p *planner) build() (list []Task) {
 		list[i].RespectUndo(p.status)
 		p.describe(&list[i])
 	}
+	slices.SortStableFunc(list, func(a, b Task) int { return cmp.Compare(p.slowness(a), p.slowness(b)) })
 	return list
+}
+
+// slowness ranks builds, since a worker makes one at a time. A scalar index takes seconds where a vector index may take hours.
+func (p *planner) slowness(c Task) int {
+	switch {
+	case hasVectors(p.Manifest, c.Column):
+		return 2
+	case cmp.Or(c.kind, c.build.Type) == indextype.Inverted:
+		return 1
+	}
+	return 0
 }
 
 // describe adds the column of a build, and its metric with the evidence for it.

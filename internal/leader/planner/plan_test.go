@@ -90,3 +90,24 @@ func TestPlansArePureAndSettle(t *testing.T) {
 		}
 	})
 }
+
+func TestQuickBuildsComeFirst(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	d := &lance.Dataset{Version: 1, Timestamp: now, Rows: 50_000, Fragments: []lance.Fragment{{Rows: 50_000, Bytes: 1e7}}, Fields: []lance.Field{
+		{ID: 0, ParentID: -1, Name: "vec", LogicalType: "fixed_size_list:float:32"}, {ID: 1, ParentID: -1, Name: "text", LogicalType: "string"},
+		{ID: 2, ParentID: -1, Name: "id", LogicalType: "int64"}, {ID: 3, ParentID: -1, Name: "day", LogicalType: "int64"},
+	}}
+	r := &rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec"}, {Column: "text", Type: indextype.Inverted}, {Column: "id"}, {Column: "day"}}}
+
+	plan := For(Input{Rule: r, Manifest: d, Settings: job.NewLive().Settings(), Now: now})
+
+	var order []string
+	for _, c := range Candidates(plan.Tasks, now) {
+		if c.Mutation.Builds() {
+			order = append(order, c.Column)
+		}
+	}
+	if !slices.Equal(order, []string{"id", "day", "text", "vec"}) {
+		t.Errorf("the builds are %q", order)
+	}
+}

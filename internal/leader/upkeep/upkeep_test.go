@@ -88,7 +88,7 @@ func TestIndexesComeWhenTheyCan(t *testing.T) {
 		for _, c := range w.service.List(report.Query{Limit: 1}).Tables[0].Next {
 			told = append(told, c.Index+": "+c.Waits)
 		}
-		if len(told) != 2 || told[0] != "vec_idx: the table has 100 rows, too few to gain from an index" || !strings.Contains(told[1], `no column "other"`) {
+		if len(told) != 2 || told[1] != "vec_idx: the table has 100 rows, too few to gain from an index" || !strings.Contains(told[0], `no column "other"`) {
 			t.Errorf("said: %q", told)
 		}
 		if seen := w.service.List(report.Query{Limit: 1}); !strings.Contains(undone(seen.Tables[0]), "other_idx") || seen.Summary.Wrong != 1 {
