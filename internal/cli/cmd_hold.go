@@ -43,7 +43,8 @@ TABLES is the folder of a table, a folder of tables, a URI such as s3://lake/db,
 master that runs, TABLES may also be CATALOG/NAME, or a pattern like 'lake/**'. That needs the role operate and no
 access to the store, and binds the workers of that master. A table need not exist yet.
 
-Exit status: 0 or whatever COMMAND has ended with. If it was not started: 1 failed, 2 wrong usage, 5 timed out.`,
+Exit status: 0 or whatever COMMAND has ended with. If it was not started: 1 failed, 2 wrong usage, 5 timed out. If the
+hold has lapsed: 7 maintenance has landed in the gap, 4 that is unknown.`,
 		Example: `  lancemaster hold ~/tables/items.lance -- python backfill.py
   lancemaster hold s3://lake/db -- spark-submit merge.py
   lancemaster hold lake/items 'lake/logs_*' --addr master:8030 --holder 'nightly merge' -- spark-submit merge.py`,
@@ -102,9 +103,21 @@ func (a *cli) runHeld(ctx context.Context, h *holder.Hold, id string, limit time
 	}
 	variable := holdVariable + "=" + strings.Join(append(a.ownHolds(), id), " ")
 	ended, err := watch.Plain(ctx, command, []string{variable}, a.In, a.Out, a.Err)
-	h.Release(ctx)
 	if err != nil {
+		h.Release(ctx)
 		return exit.With(ended.Code, "%v", err).Next("check the command after --")
+	}
+	verdict := h.Verdict(ctx)
+	h.Release(ctx)
+	switch {
+	case verdict == nil:
+	case ended.Code == exit.OK:
+		return verdict
+	case verdict.Status == exit.HoldBroken:
+		verdict.Why.Detail += fmt.Sprintf("; the command has ended with %d", ended.Code)
+		return verdict
+	default:
+		a.Report(verdict)
 	}
 	ended.Raise()
 	return exit.Silently(ended.Code)

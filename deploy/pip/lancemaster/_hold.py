@@ -15,6 +15,8 @@ from lancemaster._program import Folder, Process, Timeout, UsageError, flags, lo
 VARIABLE = "LANCEMASTER_HOLD"
 # The held command names the hold, and ends with its standard input: when the block ends, or Python is killed.
 AWAIT_END = ["/bin/sh", "-c", f'printf \'{{"id": "%s"\\n}}\\n\' "${{{VARIABLE}##* }}"; read -r _; exit 0']
+LAPSED = (4, 7)  # the statuses that say: maintenance may have landed in a gap of the hold, or has
+VERDICT_SECONDS = 300  # for which the tables are searched after such a gap
 
 _environment = threading.Lock()
 
@@ -26,6 +28,7 @@ def hold(
     """Keep the jobs that move or remove rows from tables during a `with` block, and give the hold's id.
 
     A table is a path or a URI, also of a folder of tables. `timeout` bounds the wait for a commit that is under way.
+    The block's end raises `Failed` if the hold has lapsed, and maintenance has landed in the gap or may have.
     """
     if not tables:
         raise UsageError("name the tables to hold", 2)
@@ -38,9 +41,10 @@ def hold(
         else:
             with announced(hold_id), watched(process):
                 yield hold_id
+            process.finish(VERDICT_SECONDS)
     finally:
         process.stop()
-    if hold_id is None:
+    if hold_id is None or process.child.returncode in LAPSED:
         raise process.failure()
 
 

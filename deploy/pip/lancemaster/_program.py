@@ -10,6 +10,7 @@ import subprocess
 import threading
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from datetime import timedelta
 from importlib import metadata
 from typing import IO, Any, Generic, TypedDict, TypeVar
@@ -161,6 +162,13 @@ class Process(Generic[T]):
         if self.child.returncode != 0 or result is None:
             raise self.failure(result)
         return result
+
+    def finish(self, seconds: float) -> None:
+        """End its input, and give it some time to end by itself."""
+        if self.child.stdin:
+            self.child.stdin.close()
+        with suppress(subprocess.TimeoutExpired):
+            self.child.wait(seconds)
 
     def stop(self) -> None:
         """End it, if it still runs."""

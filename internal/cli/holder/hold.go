@@ -2,9 +2,12 @@
 package holder
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,7 +25,14 @@ const (
 	warnEvery = time.Minute
 	// releaseTime bounds the release. A lease that is left expires.
 	releaseTime = 10 * time.Second
+	// regrantTime bounds the wait for a commit that has begun in a gap, once the job has ended.
+	regrantTime = hold.Term
+	// namedCommits is how many commits a message names.
+	namedCommits = 10
 )
+
+// errEnded is the answer of a lease that somebody else has ended. The next renewal takes it again.
+var errEnded = errors.New("the master has ended the hold")
 
 // Lease is one form of a hold: files in the tables, or a record in a master's journal.
 type Lease interface {
@@ -38,6 +48,7 @@ type Hold struct {
 
 	stop    context.CancelFunc
 	keepers sync.WaitGroup
+	kept    []*keeper
 }
 
 // Take returns once every lease is granted. They are renewed until Release, which must follow also after an error.
@@ -50,7 +61,9 @@ func (h *Hold) Take(ctx context.Context, limit time.Duration) error {
 		if err != nil {
 			return err
 		}
-		h.keepers.Go(func() { h.keep(renewing, l, renewed) })
+		k := &keeper{Lease: l, note: h.Note, renewed: renewed}
+		h.kept = append(h.kept, k)
+		h.keepers.Go(func() { k.keep(renewing) })
 	}
 	return nil
 }
@@ -80,9 +93,19 @@ func (h *Hold) await(ctx context.Context, l Lease, began time.Time, limit time.D
 	}
 }
 
-// keep renews a lease until ctx ends. It never gives up, since the job is better off with a late hold than with none.
-func (h *Hold) keep(ctx context.Context, l Lease, renewed time.Time) {
-	var warned time.Time
+// keeper renews one lease, and notes its gaps.
+type keeper struct {
+	Lease
+	note func(format string, args ...any)
+
+	renewed time.Time // when the last successful renewal began
+	warned  time.Time
+	gaps    gaps
+	lapsed  bool // the last gap has not ended
+}
+
+// keep renews the lease until ctx ends. It never gives up, since the job is better off with a late hold than with none.
+func (k *keeper) keep(ctx context.Context) {
 	tick := time.NewTicker(hold.Renewal)
 	defer tick.Stop()
 	for {
@@ -90,24 +113,104 @@ func (h *Hold) keep(ctx context.Context, l Lease, renewed time.Time) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-		}
-		asked := time.Now()
-		_, err := l.Renew(context.WithoutCancel(ctx), false) // a write that is cut off could land after the release
-		// A monotonic clock stands still while the machine is suspended.
-		gap := max(time.Since(renewed), time.Since(renewed.Round(0))).Round(time.Second)
-		switch {
-		case gap < hold.Term && warned.IsZero():
-		case err == nil:
-			warned = time.Time{}
-			h.Note("warning: the hold is renewed, but may have ended during the %s before; if the job fails, or changed rows meanwhile, check its result", times.Duration(gap))
-		case time.Since(warned) >= warnEvery:
-			warned = time.Now()
-			h.Note("warning: the hold was not renewed for %s and may have ended, so maintenance can harm the job; the job and the renewals go on: %v", times.Duration(gap), err)
-		}
-		if err == nil {
-			renewed = asked
+			_ = k.renew(context.WithoutCancel(ctx)) // a write that is cut off could land after the release
 		}
 	}
+}
+
+// renew extends the lease. After a lapse it asks for the grant again, since a commit may have begun meanwhile.
+func (k *keeper) renew(ctx context.Context) error {
+	asked := time.Now()
+	k.noteExpiry()
+	regrant := k.lapsed
+	waitsFor, err := k.Renew(ctx, regrant)
+	if errors.Is(err, errEnded) {
+		k.lapse(k.renewed)
+		regrant = true
+		waitsFor, err = k.Renew(ctx, regrant)
+	}
+	k.noteExpiry()
+	if err == nil {
+		k.renewed = asked
+	}
+	if !k.lapsed {
+		return err
+	}
+	last := &k.gaps[len(k.gaps)-1]
+	last.to = time.Now().Round(0)
+	switch {
+	case err == nil && regrant && waitsFor == "":
+		k.lapsed = false
+		k.warned = time.Time{}
+		k.note("warning: the hold is renewed, but may have ended during the %s before", times.Duration(last.to.Sub(last.from).Round(time.Second)))
+	case err != nil && time.Since(k.warned) >= warnEvery:
+		k.warned = time.Now()
+		k.note("warning: the hold was not renewed for %s and may have ended, so maintenance can harm the job; the job and the renewals go on: %v",
+			times.Duration(k.age().Round(time.Second)), err)
+	}
+	return err
+}
+
+// age is that of the last renewal. A monotonic clock stands still while the machine is suspended.
+func (k *keeper) age() time.Duration {
+	return max(time.Since(k.renewed), time.Since(k.renewed.Round(0)))
+}
+
+func (k *keeper) noteExpiry() {
+	if k.age() >= hold.Term {
+		k.lapse(k.renewed.Add(hold.Term - 2*clockSlack))
+	}
+}
+
+func (k *keeper) lapse(from time.Time) {
+	if !k.lapsed {
+		k.lapsed = true
+		k.gaps = append(k.gaps, gap{from: from.Round(0), to: time.Now().Round(0)})
+	}
+}
+
+// intruders names the forbidden commits that have landed in the gaps of the lease.
+func (k *keeper) intruders(ctx context.Context) ([]string, error) {
+	l, binds := k.Lease.(binding)
+	k.noteExpiry()
+	if !binds || len(k.gaps) == 0 {
+		return nil, nil
+	}
+	var err error
+	for began := time.Now(); k.lapsed && err == nil; {
+		err = k.renew(ctx)
+		if k.lapsed && time.Since(began) >= regrantTime {
+			err = cmp.Or(err, errors.New("a worker is still committing"))
+		} else if k.lapsed && err == nil {
+			time.Sleep(grantPoll) //sleep: regrantTime bounds it
+		}
+	}
+	commits, unread := l.landed(ctx, k.gaps)
+	return commits, cmp.Or(err, unread)
+}
+
+// Verdict ends the renewals once the job has ended, and says whether the hold has protected it. Release must follow.
+func (h *Hold) Verdict(ctx context.Context) *exit.Error {
+	h.stop()
+	h.keepers.Wait()
+	var commits []string
+	var unknown error
+	for _, k := range h.kept {
+		found, err := k.intruders(context.WithoutCancel(ctx))
+		commits = append(commits, found...)
+		unknown = cmp.Or(unknown, err)
+	}
+	const next = "check the job's result, since rows that it has changed or deleted may be back; lancemaster verify finds those"
+	if more := len(commits) - namedCommits; more > 0 {
+		commits = append(commits[:namedCommits], fmt.Sprintf("%d more", more))
+	}
+	switch {
+	case len(commits) > 0:
+		return exit.With(exit.HoldBroken, "the hold has lapsed, and this has landed meanwhile: %s", strings.Join(commits, ", ")).Next(next)
+	case unknown != nil:
+		return exit.With(exit.Unknown, "the hold has lapsed, and it is unknown whether maintenance has landed meanwhile: %v", unknown).Next(next)
+	}
+	return nil
 }
 
 // Release ends the leases, the last one first, so that a master which then starts its work finds no file left.

@@ -1,6 +1,7 @@
 package holder
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,6 +92,63 @@ func TestRenewalsThatFailAreToldAndTriedAgain(t *testing.T) {
 
 			if r.count("the store is down") != warnings || r.count("is renewed, but may have ended") != min(warnings, 1) || r.count("renew ") < 60 {
 				t.Errorf("after an outage of %s it has done %q", outage, r.lines)
+			}
+		})
+	}
+}
+
+// witnessed is a lease under which a commit lands at some time.
+type witnessed struct {
+	timed
+	commit time.Time
+	ended  *time.Time // when somebody else ends it
+}
+
+func (l witnessed) Renew(ctx context.Context, grant bool) (string, error) {
+	if !l.ended.IsZero() && time.Now().After(*l.ended) {
+		*l.ended = time.Time{}
+		return "", errEnded
+	}
+	return l.timed.Renew(ctx, grant)
+}
+
+func (l witnessed) landed(ctx context.Context, in gaps) ([]string, error) {
+	if _, err := l.Renew(ctx, false); err != nil || !in.contain(l.commit) {
+		return nil, err
+	}
+	return []string{"version 9"}, nil
+}
+
+func TestTheVerdictOnAHoldThatHasLapsed(t *testing.T) {
+	for name, c := range map[string]struct {
+		down, up, ended, commit time.Duration // the job takes 300 seconds
+		status                  int
+	}{
+		"an outage within the term":      {down: 60, up: 75, commit: 70},
+		"a commit before the gap":        {down: 60, up: 160, commit: 70},
+		"one after it":                   {down: 60, up: 160, commit: 200},
+		"one in it":                      {down: 60, up: 160, commit: 120, status: exit.HoldBroken},
+		"a gap up to the end of the job": {down: 60, up: 301, commit: 290, status: exit.HoldBroken},
+		"a store that stays down":        {down: 60, up: 1000, status: exit.Unknown},
+		"a hold that a master has ended": {ended: 61, commit: 63, status: exit.HoldBroken},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := &record{}
+			at := func(seconds time.Duration) time.Time { return time.Now().Add(seconds * time.Second) }
+			l := witnessed{timed{record: r, down: at(c.down), up: at(c.up)}, at(c.commit), new(time.Time)}
+			if c.ended > 0 {
+				*l.ended = at(c.ended)
+			}
+			h := &Hold{Leases: []Lease{l}, Note: r.add}
+			if err := h.Take(t.Context(), time.Minute); err != nil {
+				t.Fatal(err)
+			}
+
+			await.Pass(302 * time.Second)
+			verdict := cmp.Or(h.Verdict(t.Context()), &exit.Error{})
+
+			if verdict.Status != c.status || strings.Contains(verdict.Error(), "version 9") != (c.status == exit.HoldBroken) {
+				t.Errorf("%s: the verdict is %d, %v", name, verdict.Status, verdict)
 			}
 		})
 	}

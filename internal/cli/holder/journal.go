@@ -27,11 +27,12 @@ type Journal struct {
 	Note    func(format string, args ...any)
 
 	sent, taken, granted bool
+	ahead                time.Duration // how far the master's clock is ahead of ours
 }
 
-// Renew implements [Lease]. It takes a hold again that has ended.
+// Renew implements [Lease]. Once it has said that a hold has ended, it takes that again.
 func (j *Journal) Renew(ctx context.Context, grant bool) (waitsFor string, _ error) {
-	if !grant {
+	if !grant || j.granted {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, renewTime)
 		defer cancel()
@@ -39,25 +40,35 @@ func (j *Journal) Renew(ctx context.Context, grant bool) (waitsFor string, _ err
 	if j.taken {
 		state, err := j.Master.RenewHold(ctx, j.Request.ID)
 		if !hasCode(err, refuse.CodeNotFound) {
-			j.granted = j.granted || state.Granted
+			j.note(state)
 			return state.WaitsFor, err
 		}
 		j.taken = false
 		if j.granted {
-			j.Note("warning: the master has ended the hold, so maintenance may have harmed the job; the hold is taken again")
+			return "", errEnded
 		}
 	}
 	first := !j.sent
 	state, err := j.Master.TakeHold(ctx, j.Request)
 	j.sent = j.sent || !isRefusal(err)
 	j.taken = err == nil
-	j.granted = j.granted || state.Granted
+	j.note(state)
 	if first {
 		for _, name := range state.Missing {
 			j.Note("note: there is no table %s yet; one that the command creates there is held from the start", name)
 		}
 	}
 	return state.WaitsFor, err
+}
+
+func (j *Journal) note(state api.HoldState) {
+	if state.Granted && !j.granted {
+		j.granted = true
+		j.ahead = time.Until(state.Since.Time().Add(time.Duration(state.Age)))
+		if state.Age > 0 { // it is cut to seconds
+			j.ahead += clockSlack
+		}
+	}
 }
 
 // Release implements [Lease].
@@ -106,6 +117,9 @@ func (n *Notice) Renew(ctx context.Context, grant bool) (waitsFor string, _ erro
 		err = n.findMaster(ctx)
 	}
 	if n.journal != nil {
+		waitsFor, err = n.journal.Renew(ctx, grant)
+	}
+	if errors.Is(err, errEnded) { // no gap, since the files have held
 		waitsFor, err = n.journal.Renew(ctx, grant)
 	}
 	if err == nil {

@@ -80,16 +80,12 @@ func (l Lease) NoteEnd(ctx context.Context, held time.Duration) error {
 func (l Lease) Granted(ctx context.Context) (bool, error) {
 	errCommitting := errors.New("a commit is under way")
 	err := l.inTable(ctx, func(ctx context.Context, table tablefs.Folder, w writer) error {
-		files, err := List(ctx, table)
+		files, now, err := l.list(ctx, table)
 		if err != nil {
 			return err
 		}
-		own := slices.IndexFunc(files, func(e Entry) bool { return e.IsHold() && e.ID() == l.ID })
-		if own < 0 {
-			return errors.New("the store does not list the lease file that was just written")
-		}
 		for _, e := range files {
-			if e.Expired(files[own].Modified) {
+			if e.Expired(now) {
 				_ = w.Remove(ctx, e.Path) // it binds nobody
 			} else if !e.IsHold() {
 				err = errCommitting
@@ -101,6 +97,36 @@ func (l Lease) Granted(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	return err == nil, err
+}
+
+// list returns the lease files right after a Renew, and the store's time.
+func (l Lease) list(ctx context.Context, table tablefs.Folder) (files []Entry, now time.Time, err error) {
+	if files, err = List(ctx, table); err != nil {
+		return nil, now, err
+	}
+	own := slices.IndexFunc(files, func(e Entry) bool { return e.IsHold() && e.ID() == l.ID })
+	if own < 0 {
+		return nil, now, errors.New("the store does not list the lease file that was just written")
+	}
+	return files, files[own].Modified, nil
+}
+
+// ClockAhead renews the lease, and returns how far the store's clock is ahead of this machine's.
+func (l Lease) ClockAhead(ctx context.Context) (time.Duration, error) {
+	if err := l.Renew(ctx); err != nil {
+		return 0, err
+	}
+	written := time.Now()
+	stored := make(chan time.Time, 1) // the work may outlast its time limit
+	err := l.inTable(ctx, func(ctx context.Context, table tablefs.Folder, _ writer) error {
+		_, now, err := l.list(ctx, table)
+		stored <- now
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	return (<-stored).Sub(written), nil
 }
 
 // Release deletes the file, if it is there.

@@ -18,7 +18,7 @@ import (
 func (tb *table) hold(env []string, tables string) *programs.Process {
 	tb.t.Helper()
 	p := programs.Launch(tb.t, "hold", slices.Concat(env, tb.lanceEnv), programs.Path(tb.t, "lancemaster"),
-		"hold", tables, "--", "sh", "-c", "trap 'exit 7' TERM; echo granted; while :; do sleep 0.1; done", "s3cr3t")
+		"hold", tables, "--", "sh", "-c", "trap 'exit 9' TERM; echo granted; while :; do sleep 0.1; done", "s3cr3t")
 	p.ExpectLine("granted")
 	return p
 }
@@ -27,7 +27,7 @@ func release(t *testing.T, hold *programs.Process) {
 	t.Helper()
 	hold.Signal(syscall.SIGTERM)
 	hold.Wait(patience)
-	if hold.ExitCode() != 7 || strings.Contains(hold.Out(), "warning") {
+	if hold.ExitCode() != 9 || strings.Contains(hold.Out(), "warning") {
 		t.Errorf("the hold ends with %d: %s", hold.ExitCode(), hold.Out())
 	}
 }
@@ -78,6 +78,32 @@ func TestHold(t *testing.T) {
 			tb.answers(0, "job show "+id, "waits", "of sh on")
 			release(t, held)
 			tb.answers(0, "job wait "+id, "COMMITTED")
+			up.Terminate()
+		})
+	}
+}
+
+// The holder stands still, as on a laptop that sleeps, until its lease has expired and a compaction has landed.
+func TestAHoldThatHasLapsedNamesWhatHasLanded(t *testing.T) {
+	t.Parallel()
+	for form, want := range map[string]string{"files": "items.lance (a compaction)", "journal": "job 1 (COMPACT of local/items)"} {
+		t.Run(form, func(t *testing.T) {
+			t.Parallel()
+			tb := newTable(t, 2000, nil)
+			tb.lance("append", "40")
+			up := programs.Launch(t, "up", nil, programs.Path(t, "lancemaster"), "up", filepath.Dir(tb.address), "--listen", "127.0.0.1:0", "--python", python)
+			tb.env = []string{"LANCEMASTER_ADDR=" + up.ExpectLine(`(?m)^ *export LANCEMASTER_ADDR=(\S+)`)[1]}
+			held := tb.hold(tb.env, map[string]string{"files": tb.address, "journal": "local/items"}[form])
+
+			held.Signal(syscall.SIGSTOP)
+			tb.answers(0, "table compact local/items --wait", "COMMITTED")
+			held.Signal(syscall.SIGCONT)
+			held.Signal(syscall.SIGTERM)
+
+			held.Wait(patience)
+			if held.ExitCode() != 7 || !strings.Contains(held.Out(), want) || !strings.Contains(held.Out(), "the command has ended with 9") {
+				t.Errorf("the hold ends with %d: %s", held.ExitCode(), held.Out())
+			}
 			up.Terminate()
 		})
 	}
