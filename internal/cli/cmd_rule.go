@@ -182,6 +182,9 @@ rebuilt when its recall under filters is below the target; a table without that 
 			if edit.Tables, err = flow.Namer(c).Pattern(ctx, args[0]); err != nil {
 				return err
 			}
+			if err := flow.CheckKeep(ctx, c, edit); err != nil {
+				return err
+			}
 			edited, err := a.editRules(ctx, c, api.EditRulesBody{Rules: []rule.Edit{edit}}, dryRun)
 			if err != nil {
 				return err

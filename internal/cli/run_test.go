@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -178,19 +179,35 @@ func TestAFileOfRulesIsAboutTheFolderOfTheRun(t *testing.T) {
 	}
 }
 
-func TestARunListsTheRealColumns(t *testing.T) {
+func TestARunThatFailsForItsFlagsSavesNothing(t *testing.T) {
 	t.Parallel()
-	var out bytes.Buffer
-	status := Run(t.Context(), []string{"run", newTableFolder(t).dir, "--index", "vek"}, nil, output.Streams{In: strings.NewReader(""), Out: &out, Err: &out})
-	said := out.String()
-	if status != exit.NeedsAttention || !strings.Contains(said, `the nearest name is "vec", and the columns are `) || strings.Contains(said, "nothing was due") {
-		t.Errorf("exit %d\n%s", status, said)
+	l := newTableFolder(t)
+	l.run(exit.OK, "", "--index", "vec", "--hours", closedHours())
+	file := l.at("../rules.yaml")
+	if err := os.WriteFile(file, []byte("rules: [{tables: a}, {tables: 'sub/*', indexes: [{column: vec, type: BTREE}]}]"), 0o600); err != nil {
+		t.Fatal(err)
 	}
-	if strings.Count(said, `column "vek"`) != 1 {
-		t.Errorf("the mistake is not reported once:\n%s", said)
-	}
-	if strings.Contains(said, "read_consistency_interval") {
-		t.Errorf("no table was changed, and it tells of open handles:\n%s", said)
+
+	for flags, want := range map[string]string{
+		"--index vek":                           `the nearest name is "vec", and the columns are `,
+		"--index vek --dry-run":                 `has a column "vek"`,
+		"--index id --index vek --tables sub/b": `has a column "vek"`,
+		"--index title:ivf_pq":                  `IVF_PQ cannot be built on column "title"`,
+		"--index vec:ivf_flat --metric hamming": "hamming is for vectors of uint8",
+		"--rules " + file:                       `BTREE cannot be built on column "vec"`,
+		"--python " + l.at("none"):              "--python",
+	} {
+		var out bytes.Buffer
+		args := append([]string{"run", l.dir, "--lag", "3h"}, strings.Fields(flags)...)
+		status := Run(t.Context(), args, nil, output.Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+
+		rules, _ := l.run(exit.OK, "")
+		if status == exit.OK || status == exit.NeedsAttention || !strings.Contains(out.String(), want) {
+			t.Errorf("%s exits with %d\n%s", flags, status, &out)
+		}
+		if len(rules) != 1 || rules[0].Lag != 0 || len(rules[0].Indexes) != 1 || !reflect.DeepEqual(rules[0].Indexes[0], rule.Index{Column: "vec"}) {
+			t.Fatalf("after %s the first of %d rules is %+v", flags, len(rules), rules[0])
+		}
 	}
 }
 

@@ -107,6 +107,22 @@ func (d *Dataset) FieldByID(id int32) (Field, bool) {
 	return d.Fields[i], true
 }
 
+// ColumnPaths returns what a rule can name: the columns, and the fields of structs.
+func (d *Dataset) ColumnPaths() (paths []string) {
+	prefixes := map[int32]string{TopLevel: ""}
+	for _, f := range d.Fields { // a struct comes before its fields
+		prefix, reachable := prefixes[f.ParentID]
+		switch {
+		case !reachable:
+		case f.Type().Kind == StructKind:
+			prefixes[f.ID] = prefix + f.Name + "."
+		default:
+			paths = append(paths, prefix+f.Name)
+		}
+	}
+	return paths
+}
+
 // PathOf returns the path of a field: vec, or meta.source. It is empty if there is no such field.
 func (d *Dataset) PathOf(id int32) string {
 	f, found := d.FieldByID(id)

@@ -165,6 +165,9 @@ func (l *Learner) reportAndSave(ctx context.Context) error {
 	if err := l.collect(ctx, true); err != nil {
 		return err
 	}
+	if err := l.checkFlags(); err != nil {
+		return err
+	}
 	l.findKeys(ctx)
 	if err := l.preview(ctx); err != nil {
 		return err

@@ -145,6 +145,9 @@ func (l *Learner) add(t *watchedTable, seen usage.Seen) {
 
 // save gives the master what is pending, or leaves it in the inbox. With ifNew, mere counts stay pending.
 func (l *Learner) save(ctx context.Context, ifNew bool) (err error) {
+	if err := l.checkFlags(); err != nil {
+		return err
+	}
 	if l.Posts() {
 		if err = l.Inbox.Post(slices.Concat(l.unsure, l.pending)); err == nil {
 			l.noteUnheard(l.pending)

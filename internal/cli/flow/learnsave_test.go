@@ -86,7 +86,7 @@ type instance struct {
 func (m *raftMaster) learn() instance {
 	remote := local.Remote{Address: "memory", NamedBy: "--addr", Connect: m.connect}
 	warn := func(format string, args ...any) {
-		if !strings.Contains(format, "is now maintained") {
+		if !strings.Contains(format, "is now maintained") && !strings.Contains(format, "calls were not saved") {
 			m.t.Errorf(format, args...)
 		}
 	}
@@ -117,6 +117,23 @@ func lookups(seen usage.Table) (n int64) {
 		}
 	}
 	return n
+}
+
+func TestFlagsThatFitNoTableSaveNothing(t *testing.T) {
+	withRaftMaster(t, func(t *testing.T, m *raftMaster) {
+		l := m.learn()
+		l.stop()
+		l.Flagged = true
+		l.Edit.Columns = []string{"id", "vectr"}
+		l.lookUp("indexed", 0)
+		before := m.Config.State.Applied().Index
+
+		_, err := l.Finish(t.Context())
+
+		if err == nil || !strings.Contains(err.Error(), `has a column "vectr"; nothing was saved`) || m.Config.State.Applied().Index != before {
+			t.Errorf("it ends with %v, after %d commands", err, m.Config.State.Applied().Index-before)
+		}
+	})
 }
 
 func TestMereCountsWaitForTheHeartbeatOrTheEnd(t *testing.T) {

@@ -96,9 +96,28 @@ func (r *runner) checkTables(ctx context.Context, pattern string) error {
 	return err
 }
 
+// checkEdits finds the flags for which the run would fail, before a rule is saved.
+func (r *runner) checkEdits(ctx context.Context, dryRun bool) error {
+	namesPython := r.Own != nil && r.Options.Python != "" && !dryRun
+	if len(r.edits) == 0 || !namesPython && !slices.ContainsFunc(r.edits, changesIndexes) {
+		return nil
+	}
+	plan, err := tryEdits(ctx, r.Master, r.edits)
+	if err == nil && slices.ContainsFunc(r.edits, changesIndexes) {
+		err = checkIndexes(ctx, r.Master, plan)
+	}
+	if err == nil && namesPython && len(plan.Rules) > 0 {
+		err = r.CheckPython(ctx)
+	}
+	return err
+}
+
 // sendEdits has the master merge the edits, and notes the rules of the folder as they are then.
 func (r *runner) sendEdits(ctx context.Context, body api.EditRulesBody, dryRun bool) (edited api.EditedRules, _ error) {
 	standing, err := r.chooseEdits(ctx)
+	if err == nil {
+		err = r.checkEdits(ctx, dryRun)
+	}
 	if err == nil && len(r.edits) > 0 {
 		body.Rules = r.edits
 		edited, err = r.EditRules(ctx, r.Master, body, dryRun)

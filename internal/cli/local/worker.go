@@ -60,6 +60,14 @@ func (h *Host) findPython(ctx context.Context, named, folder string, check worke
 	return worker.Install(ctx, folder, named)
 }
 
+// CheckPython refuses a Python that the user has named, if no worker could use it.
+func (s *Session) CheckPython(ctx context.Context) error {
+	if unusable, found := errors.AsType[*worker.PythonError](worker.QuickCheck(ctx, s.Options.Python)); found && ctx.Err() == nil {
+		return s.refusePython(unusable)
+	}
+	return ctx.Err()
+}
+
 // refusePython is the failure for a Python that the user has named.
 func (h *Host) refusePython(unusable *worker.PythonError) error {
 	cause := unusable.Cause

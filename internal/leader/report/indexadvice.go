@@ -2,10 +2,14 @@ package report
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -33,6 +37,22 @@ type UnknownColumn struct {
 	Column  string   `json:"column"`
 	Rule    string   `json:"rule"`
 	Columns []string `json:"columns" doc:"that its tables have"`
+}
+
+// listedColumns is how many columns a message lists.
+const listedColumns = 20
+
+// Why says that the column is not there, and which are.
+func (u UnknownColumn) Why() reason.Reason {
+	why := reason.Invalid.Withf("no table under the rule for %s has a column %q", u.Rule, u.Column)
+	if len(u.Columns) == 0 {
+		return why
+	}
+	listed := strings.Join(u.Columns[:min(len(u.Columns), listedColumns)], ", ")
+	if len(u.Columns) > listedColumns {
+		listed += " and more"
+	}
+	return why.Then(remedy.Do(fmt.Sprintf("the nearest name is %q, and the columns are %s", safetext.Nearest(u.Column, u.Columns), listed)))
 }
 
 // AddUnindexed notes the unindexed vector columns of a table, unless its rule asks for their indexes.

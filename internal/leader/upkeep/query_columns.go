@@ -2,13 +2,10 @@ package upkeep
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/reason"
-	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -16,8 +13,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
-// Of the columns of a table that lacks one of its rule, keptColumns are remembered. A message lists listedColumns.
-const keptColumns, listedColumns = 100, 20
+// Of the columns of a table that lacks one of its rule, keptColumns are remembered.
+const keptColumns = 100
 
 // mismatch is how the columns of a table differ from those that its rule names.
 type mismatch struct {
@@ -39,28 +36,12 @@ func mismatchOf(rule *rule.Rule, d *lance.Dataset) (m mismatch) {
 	if len(m.lacks) == 0 {
 		return m
 	}
-	paths := columnPaths(d)
+	paths := d.ColumnPaths()
 	for _, column := range m.lacks[:min(len(m.lacks), len(paths))] {
 		m.has = append(m.has, safetext.Nearest(column, paths))
 	}
 	m.has = append(m.has, paths[:min(len(paths), keptColumns)]...)
 	return m
-}
-
-// columnPaths returns what a rule can name: the columns, and the fields of structs.
-func columnPaths(d *lance.Dataset) (paths []string) {
-	prefixes := map[int32]string{lance.TopLevel: ""}
-	for _, f := range d.Fields { // a struct comes before its fields
-		prefix, reachable := prefixes[f.ParentID]
-		switch {
-		case !reachable:
-		case f.Type().Kind == lance.StructKind:
-			prefixes[f.ID] = prefix + f.Name + "."
-		default:
-			paths = append(paths, prefix+f.Name)
-		}
-	}
-	return paths
 }
 
 // coverage collects which columns the tables of a rule have.
@@ -111,17 +92,4 @@ func (c *coverage) unknown(rule *rule.Rule) (list []report.UnknownColumn) {
 		}
 	}
 	return list
-}
-
-// noColumn says that a rule names a column that is not there, and which are.
-func noColumn(u report.UnknownColumn) reason.Reason {
-	why := reason.Invalid.Withf("no table under the rule for %s has a column %q", u.Rule, u.Column)
-	if len(u.Columns) == 0 {
-		return why
-	}
-	listed := strings.Join(u.Columns[:min(len(u.Columns), listedColumns)], ", ")
-	if more := len(u.Columns) - listedColumns; more > 0 {
-		listed += " and more"
-	}
-	return why.Then(remedy.Do(fmt.Sprintf("the nearest name is %q, and the columns are %s", safetext.Nearest(u.Column, u.Columns), listed)))
 }

@@ -65,7 +65,7 @@ func (r *run) gaps() (warnings []gap, skipped []report.Skipped) {
 			warnings = append(warnings, gap{rule.Tables, folder, why.Then(see), nil})
 		}
 		for _, u := range columns[rule].unknown(rule) {
-			warnings = append(warnings, gap{rule.Tables, folder, noColumn(u), &u})
+			warnings = append(warnings, gap{rule.Tables, folder, u.Why(), &u})
 		}
 	}
 	slices.SortFunc(skipped, func(a, b report.Skipped) int { return strings.Compare(a.Locator, b.Locator) })

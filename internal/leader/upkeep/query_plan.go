@@ -96,7 +96,7 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 		out.Unknown = append(out.Unknown, columns[rule].unknown(rule)...)
 	}
 	for _, u := range out.Unknown {
-		out.Warn(noColumn(u))
+		out.Warn(u.Why())
 	}
 	if p.deletionPause.Active() {
 		out.Warn(deletionPauseWarning(p.deletionPause, ask.asked))
