@@ -35,9 +35,9 @@ func (a *cli) learnCmd() *cobra.Command {
 		Short: "Watch an application's queries, and find out which indexes they need",
 		Long: `Watch an application's queries, and find out which indexes they need. The next run, or a master, builds those.
 
-With a COMMAND, this runs the application with LanceDB's plan log, and reports on stderr once it has ended. The
-application keeps its input, output, other log lines, signals and exit status. Without one, a log is read from standard
-input. It must have been written with:
+With a COMMAND, this runs a Python or Node.js application with LanceDB's plan log, and reports on stderr once it has
+ended. The application keeps its input, output, other log lines, signals and exit status. Without one, a log is read
+from standard input. It must have been written with:
 
   ` + planlog.Variable + `=` + planlog.Setting + `
 

@@ -15,7 +15,7 @@ func TestARunSaysHowToBringBackWhatIndexDrops(t *testing.T) {
 	if _, said := l.run(exit.OK, "", "--index", "id", "--dry-run"); !strings.Contains(said, "loses: index on vec (") {
 		t.Errorf("a preview says: %s", said)
 	}
-	_, said := l.run(exit.OK, "", "--index", "vec16")
+	_, said := l.run(exit.OK, "", "--index", "id:btree")
 	_, flags, _ := strings.Cut(said, "stays. To bring that back, give: ")
 	flags, _, _ = strings.Cut(flags, "\n")
 	if flags == "" {

@@ -313,7 +313,8 @@ func (l *Learner) howToLog() remedy.Step {
 	const silent = "; a Rust client without a logger and very old clients log no plans, so name their columns with run --index"
 	setting := planlog.Variable + "=" + planlog.Setting
 	if l.Wrapped {
-		return remedy.Do("let the application run a search; the process that uses LanceDB must inherit its stderr and " + setting + silent)
+		return remedy.Do("let the application run a search in Python or Node.js, in a process that inherits its stderr, PYTHONPATH and NODE_OPTIONS; " +
+			"any other logs plans, with their filter values, only if you set " + setting + silent)
 	}
 	action := "start the application with " + setting + " (for pylance, " + planlog.PylanceVariable + "), and pipe its stderr here, as with 2>&1" + silent + "; or run"
 	return remedy.Run(action, l.Command("learn").With("--", "COMMAND"))

@@ -17,36 +17,41 @@ import (
 // guardVariable passes the orders to the hooks in the folder guard.
 const guardVariable = "PLAN_LOG_GUARD"
 
-// guard keeps plans, which contain filter values, out of any stderr but our stream. LanceDB's logger writes only to stderr, and
-// reads its settings once, so only a hook within the process can turn plans off after a redirection. The hooks cover Python and
-// Node.js, and warnOfRedirections covers the rest. As JSON, a guard is their orders.
+// guard keeps plans, which contain filter values, out of any stderr but our stream. LanceDB's logger writes only to stderr, so
+// no process inherits the plan log: a hook within it switches plans on, once it is sure of its stderr. There are hooks for Python
+// and Node.js. As JSON, a guard is their orders.
 type guard struct {
-	Stream    string     `json:"stream"`    // the identity of the stderr that we read
-	Variables []variable `json:"variables"` // to put back in a process that has another one
-	Report    string     `json:"report"`    // a file to which such a process writes, and which it keeps open
+	Stream    string              `json:"stream"`    // the identity of the stderr that we read
+	Variables map[string]variable `json:"variables"` // by name
+	Report    string              `json:"report"`    // a file to which a process writes whose plans do not reach us
+	Program   string              `json:"program"`   // ours, to start a filter with
 
 	hooks string // their folder, or empty if there is no place for them
 }
 
-// variable is a log setting that we have changed.
+// variable is a log setting that a hook changes while the library is loaded.
 type variable struct {
-	Name   string  `json:"name"`
 	Ours   string  `json:"ours"`
 	Before *string `json:"before,omitempty"`
 }
 
-// newGuard returns the guard of a stream, for an environment that has the plan log turned on.
-func newGuard(stream *os.File, env []string) *guard {
-	g := &guard{Variables: []variable{}}
+// newGuard returns the guard of a stream. It leaves a setting alone by which the user asks for plans.
+func newGuard(stream *os.File) *guard {
+	g := &guard{Variables: map[string]variable{}}
+	g.Program, _ = os.Executable() // without it, a redirected stderr is discarded
 	if info, err := stream.Stat(); err == nil {
 		g.Stream = identity(info)
 	}
+	withPlans := planlog.Environment(os.Environ())
 	for _, name := range []string{planlog.Variable, planlog.PylanceVariable} {
-		v := variable{Name: name, Ours: lookup(env, name)}
-		if before, isSet := os.LookupEnv(name); isSet {
+		v := variable{Ours: lookup(withPlans, name)}
+		before, isSet := os.LookupEnv(name)
+		if isSet {
 			v.Before = &before
 		}
-		g.Variables = append(g.Variables, v)
+		if v.Ours != before && !planlog.AsksForPlans([]string{name + "=" + before}) {
+			g.Variables[name] = v
+		}
 	}
 	for _, folder := range hookFolders() {
 		if installHooks(folder) == nil && g.createReport(folder) == nil {
@@ -75,7 +80,7 @@ func (g *guard) createReport(folder string) error {
 	return errors.Join(file.Chmod(0o622), file.Close())
 }
 
-// hasActed reports whether a hook has turned plans off in a process that uses Lance.
+// hasActed reports whether a process that uses Lance has redirected its stderr.
 func (g *guard) hasActed() bool {
 	info, err := os.Stat(g.Report)
 	return err == nil && info.Size() > 0
@@ -84,15 +89,10 @@ func (g *guard) hasActed() bool {
 // close leaves the hooks, which a daemon needs for the processes that it starts after our end.
 func (g *guard) close() { _ = os.Remove(g.Report) }
 
-// orders returns the entry of the environment by which the application's processes are also recognized.
-func (g *guard) orders() string {
-	text, _ := json.Marshal(g) // it has only strings
-	return guardVariable + "=" + string(text)
-}
-
 // environment adds the orders and the hooks.
 func (g *guard) environment(env, argv []string) []string {
-	env = append(slices.Clip(env), g.orders())
+	orders, _ := json.Marshal(g) // it has only strings
+	env = append(slices.Clip(env), guardVariable+"="+string(orders))
 	if g.hooks == "" {
 		return env
 	}

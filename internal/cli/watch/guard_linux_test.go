@@ -12,13 +12,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
-// standIns behave as LanceDB does: the library is mapped and reads its setting once, and each search then logs to descriptor 2.
+// standIns behave as LanceDB does: the library reads its setting once, and each search then logs to descriptor 2.
 var standIns = map[string]string{
-	"lancedb/__init__.py":  "from ._lancedb import search",
-	"lib/_lancedb.abi3.so": "library",
-	"lancedb/_lancedb.py": `import mmap, os
-with open("lib/_lancedb.abi3.so") as file:
-    library = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
+	"lancedb/__init__.py": "from ._lancedb import search",
+	"lancedb/_lancedb.py": `import os
 setting = os.environ.get("LANCEDB_LOG", "unset")
 def search():
     os.write(2, (os.environ["PLAN"] if "debug" in setting else f"setting: {setting}\n").encode())
@@ -32,12 +29,19 @@ for step in sys.argv[1:]:
     if step == "silence": os.dup2(os.open(os.devnull, os.O_WRONLY), 2)
     if step == "detach" and os.fork(): os._exit(0)
     if step == "worker" and os.fork(): os._exit(os.wait()[1])
+    if step == "child": os.system("echo child: ${LANCEDB_LOG-unset} >&2")
+    if step == "print": print("own line", file=sys.stderr, flush=True)
     if step == "wait": sys.stdin.read()
 `,
 	"register.js": `require.extensions[".ts"] = () => console.log("its own loader runs");`,
 	"app.ts":      "",
-	"app": `try { process.dlopen({}, "/nowhere/lancedb.linux-x64-gnu.node"); } catch {}
-if (require.main === module) process.stderr.write(process.env.LANCEDB_LOG?.includes("debug") ? process.env.PLAN : "setting: unset\n");
+	// It takes the place of the library, and is loaded before the hook.
+	"library.js": `process.dlopen = () => { globalThis.setting = process.env.LANCEDB_LOG; };`,
+	"app": `const fs = require("node:fs");
+process.dlopen({}, "/nowhere/lancedb.linux-x64-gnu.node");
+if (process.argv[2]) { fs.closeSync(2); fs.openSync(process.argv[2], "w"); }
+fs.writeSync(2, globalThis.setting?.includes("debug") ? process.env.PLAN : "setting: unset\n");
+if (process.env.LANCEDB_LOG) console.log("children inherit it");
 `,
 }
 
@@ -118,23 +122,32 @@ func TestPlansStayOffAfterOurEnd(t *testing.T) {
 	equal(t, s.log(), "setting: unset\n")
 }
 
-func TestALeakThatNoHookStopsIsReportedAtOnce(t *testing.T) {
+func TestALaterRedirectionGetsAllButPlans(t *testing.T) {
 	for name, script := range map[string]string{
-		"after the import": `$PY app.py import redirect search wait`,
-		"without the hook": `$PY -E app.py import search wait 2>log`,
-		"in a daemon":      `$PY app.py import redirect detach search wait`,
+		"after the import":     `$PY app.py import redirect search print wait`,
+		"in a daemon":          `$PY app.py import detach redirect search print wait`,
+		"in a worker":          `$PY app.py import redirect worker search print wait`,
+		"twice, as to rotate":  `$PY app.py import redirect silence redirect search print wait`,
+		"before a sudden exit": `$PY app.py import redirect search print`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := startService(t, script)
+			s := startService(t, "exec 3<&0; "+script+"; cat <&3")
 
-			stderr := s.finish(t)
-
-			if strings.Count(stderr, "\n") != 1 || !strings.Contains(stderr, "/log with all filter values") {
-				t.Errorf("got %q", stderr)
-			}
+			equal(t, s.finish(t), unseenWarning+"\n")
+			await.Until(t, time.Minute, "the application's line", func() bool { return strings.Contains(s.log(), "own line") })
+			equal(t, s.log(), "own line\n")
 		})
 	}
+}
+
+func TestAProcessWithoutTheHookLogsNoPlans(t *testing.T) {
+	s := startService(t, `$PY -E app.py import search; $PY app.py import search child`)
+
+	stdout, stderr, _ := s.end(t)
+
+	equal(t, stdout, "plans: 1\n")
+	equal(t, stderr, "setting: unset\nchild: unset\n")
 }
 
 func TestOtherRedirectionsCauseNoWarning(t *testing.T) {
@@ -160,13 +173,23 @@ func TestTheApplicationKeepsItsOwnSitecustomize(t *testing.T) {
 
 func TestPylanceLogsNoPlansBehindARedirection(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it loads pylance twice")
+		t.Skip("it loads pylance")
 	}
-	const search = `$PY -c 'import lance, pyarrow; lance.write_dataset(pyarrow.table({"id": ["a"]}), "memory://t").to_table(filter="id = \x27secret\x27")'`
+	const script = `import ctypes, os, lance, pyarrow
+table = lance.write_dataset(pyarrow.table({"id": ["a"]}), "memory://t")
+def search(): table.to_table(filter="id = 'secret'")
+def log(): return os.open("log", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+search()
+os.dup2(log(), 2); search()
+ctypes.CDLL(None).dup2(log(), 2); search()
+os.close(2); search()
+os.closerange(0, 3); os.open(os.devnull, os.O_RDWR); os.dup(0); log(); search()
+os.write(2, b"the end\n")`
 
-	s := startService(t, search+"; "+search+" 2>log")
+	s := startService(t, `$PY -c "$SCRIPT"; $PY -c "$SCRIPT" 2>>log`, "SCRIPT="+script)
 
 	stdout, stderr, status := s.end(t)
+	await.Until(t, time.Minute, "the last lines", func() bool { return strings.Count(s.log(), "the end") == 2 })
 	equal(t, stdout+status, "plans: 1\nexit status 0")
 	if !strings.Contains(stderr, unseenWarning) || strings.Contains(stderr+s.log(), "secret") {
 		t.Errorf("got %q, and the log has %q", stderr, s.log())
@@ -177,11 +200,11 @@ func TestNodeLogsNoPlansBehindARedirection(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it needs Node.js")
 	}
-	s := startService(t, `node app; node app 2>log; node -r ./register.js app.ts`)
+	s := startService(t, `node app; node app 2>log; node app late; cat late; node -r ./register.js app.ts`, "NODE_OPTIONS=--require ./library.js")
 
 	stdout, stderr, _ := s.end(t)
 
-	equal(t, stdout, "its own loader runs\nplans: 1\n")
+	equal(t, stdout, "its own loader runs\nplans: 2\n")
 	equal(t, stderr, unseenWarning+"\n")
 	equal(t, s.log(), "setting: unset\n")
 }

@@ -5,70 +5,41 @@ import (
 	"io"
 	"sync"
 	"time"
-
-	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
-// Redirections are looked for often while an application starts, and then less and less.
-const (
-	shortestPoll = 100 * time.Millisecond
-	longestPoll  = 2 * time.Second
-)
+// reportPoll is how often the hooks' report is looked at.
+const reportPoll = 500 * time.Millisecond
 
 const (
-	keepStderr = "leave its stderr alone, as with gunicorn without --capture-output, and redirect that of lancemaster learn instead"
-
 	unseenWarning = "lancemaster: warning: a process of the application has redirected its stderr, so its queries are not learned. " +
-		"Its plan log was turned off, to keep filter values out of its log. To learn them, " + keepStderr
+		"Its log gets no plans, since they contain filter values. To learn them, leave its stderr alone, as with gunicorn without " +
+		"--capture-output, and redirect that of lancemaster learn instead"
+
+	noHooksWarning = "lancemaster: warning: no query will be learned, since there is no folder for the hooks that switch the plan log on. " +
+		"Let this user write its cache folder, or name one in XDG_CACHE_HOME"
 )
 
-// leak is a process that logs plans to another place than our stream.
-type leak struct {
-	pid     int
-	program string
-	target  string
-}
-
-func (l leak) warning() string {
-	return fmt.Sprintf("lancemaster: warning: %s (pid %d) has redirected its stderr, so its queries are not learned, and their plans go to %s "+
-		"with all filter values. Stop the application, and delete that log. Then %s",
-		safetext.WithoutControls(l.program), l.pid, safetext.WithoutControls(l.target), keepStderr)
-}
-
-// warnOfRedirections warns once of processes whose plans are turned off, and once of one whose plans leak. The function that it
-// returns looks a last time, which finds a daemon that has just detached itself.
+// warnOfRedirections warns once of processes whose plans do not reach us. The function that it returns looks a last time.
 func (g *guard) warnOfRedirections(stderr io.Writer) (stop func()) {
-	finder := newLeakFinder(g)
-	var hasWarned, hasLeaked bool
-	look := func() {
-		if !hasWarned && g.hasActed() {
-			hasWarned = true
-			fmt.Fprintln(stderr, unseenWarning)
-		}
-		if hasLeaked {
-			return
-		}
-		if found := finder.find(); found != nil {
-			hasLeaked = true
-			fmt.Fprintln(stderr, found.warning())
-		}
+	if g.hooks == "" {
+		fmt.Fprintln(stderr, noHooksWarning)
 	}
 	stopping := make(chan struct{})
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		for began := time.Now(); !isClosed(stopping); {
+	var looking sync.WaitGroup
+	looking.Go(func() {
+		for !g.hasActed() && !isClosed(stopping) {
 			select {
 			case <-stopping:
-			case <-time.After(min(shortestPoll+time.Since(began)/50, longestPoll)):
-				look()
+			case <-time.After(reportPoll):
 			}
 		}
-		look()
-	}()
+		if g.hasActed() {
+			fmt.Fprintln(stderr, unseenWarning)
+		}
+	})
 	return func() {
 		close(stopping)
-		<-stopped
+		looking.Wait()
 	}
 }
 

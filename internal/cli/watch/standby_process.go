@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 )
 
 // The requests to a standby. Each has a number, and the answer repeats both before true or false.
@@ -43,10 +41,7 @@ func standBy(showsPlans bool, leftover string) {
 
 	// From here on it ends with the last writer of the log, and no terminal's signal must end it sooner.
 	_, _ = syscall.Setsid()
-	relay := planlog.NewRelay(os.Stderr, showsPlans)
-	relay.SkipPlans()
-	pump(os.Stdin, relay, nil)
-	relay.Close()
+	passOn(showsPlans)
 }
 
 // closeInherited closes the descriptors that were meant for the application. Those of Go's runtime are marked close-on-exec.

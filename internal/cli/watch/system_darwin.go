@@ -13,10 +13,3 @@ func executable() (string, error) { return os.Executable() }
 func enlarge(*os.File) {}
 
 func openTerminal() (reader, writer *os.File, err error) { return nil, nil, errors.ErrUnsupported }
-
-// leakFinder finds nothing, since there is no /proc.
-type leakFinder struct{}
-
-func newLeakFinder(*guard) *leakFinder { return nil }
-
-func (*leakFinder) find() *leak { return nil }

@@ -22,7 +22,7 @@ import (
 // on, without plans unless its own settings ask for them. Signals are forwarded, so ctx, which sends it SIGTERM, must not end by one.
 // If we are killed, so is the application. An error means that it did not start; Exit is then that of a shell.
 //
-// A process of the application that redirects its stderr has its plans turned off if that is possible, and causes a warning.
+// Only processes with a hook log plans; see [guard]. One that redirects its stderr causes a warning.
 func Run(ctx context.Context, argv []string, stdin io.Reader, stdout, stderr io.Writer, started func(*planlog.Reader)) (*planlog.Reader, Exit, error) {
 	if len(argv) == 0 {
 		return planlog.NewReader(nil), Exit{Code: exitNotFound}, exec.ErrNotFound
@@ -33,11 +33,11 @@ func Run(ctx context.Context, argv []string, stdin io.Reader, stdout, stderr io.
 	}
 	defer log.close()
 
-	env := planlog.Environment(os.Environ())
+	env := os.Environ()
 	if terminal(stderr) != nil && log.terminal == nil {
 		env = planlog.WithColours(env)
 	}
-	guard := newGuard(log.writer, env)
+	guard := newGuard(log.writer)
 	defer guard.close()
 	env = guard.environment(env, argv)
 

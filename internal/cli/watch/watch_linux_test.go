@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	_ "github.com/lancemaster/lancemaster/internal/test/hermetic"
 )
@@ -85,7 +84,7 @@ func TestWatchKeepsStreamsAndStatus(t *testing.T) {
 	extra, err := os.Create(filepath.Join(t.TempDir(), "extra"))
 	ok(t, err)
 	defer extra.Close()
-	w := wrap(t, `cat; echo "$LANCEDB_LOG"; echo three >&3; printf 'a\n50%%%sb' "$PLAN" >&2; exit 7`, func(c *exec.Cmd) {
+	w := wrap(t, `cat; echo "${LANCEDB_LOG-unset} ${LANCE_LOG-unset}"; echo three >&3; printf 'a\n50%%%sb' "$PLAN" >&2; exit 7`, func(c *exec.Cmd) {
 		c.Stdin = strings.NewReader("input\n")
 		c.ExtraFiles = []*os.File{extra}
 	})
@@ -94,7 +93,7 @@ func TestWatchKeepsStreamsAndStatus(t *testing.T) {
 	three, err := os.ReadFile(extra.Name())
 
 	ok(t, err)
-	equal(t, stdout, "input\n"+planlog.Setting+"\nplans: 1\n")
+	equal(t, stdout, "input\nunset unset\nplans: 1\n")
 	equal(t, stderr, "a\n50%b")
 	equal(t, status, "exit status 7")
 	equal(t, string(three), "three\n")
@@ -228,6 +227,8 @@ type panicking struct{}
 func (panicking) Write([]byte) (int, error) { panic("a fault of ours") }
 
 func TestAPanicHarmsNobody(t *testing.T) {
+	t.Setenv("TEST_HOOKS", t.TempDir())
+
 	_, exit, err := Run(t.Context(), []string{"sh", "-c", "seq 500000 >&2"}, nil, nil, panicking{}, nil)
 
 	ok(t, err)

@@ -1,41 +1,66 @@
-// Keeps Lance's plans, which contain filter values, out of any stderr that `lancemaster learn` does not read.
+// Switches LanceDB's plan log on, and keeps its filter values out of any stderr that `lancemaster learn` does not read.
 //
-// Node.js loads this file at its start, through NODE_OPTIONS. It cannot redirect its own stderr later, so the log settings are
-// put back at once. sitecustomize.py does the same for Python.
+// Node.js loads this file at its start, through NODE_OPTIONS. LanceDB reads its log setting once, when its library is loaded,
+// so that is set only for this moment, and no child inherits it. sitecustomize.py does the same for Python.
 //
 // It is CommonJS, since --import would send the application's own entry file through the loader of ES modules.
-const { constants, fstatSync, openSync, writeSync } = require("node:fs");
+const fs = require("node:fs");
 const { basename } = require("node:path");
 
+const STDERR = 2;
 const orders = JSON.parse(process.env.PLAN_LOG_GUARD || "null");
+const variable = orders?.variables.LANCEDB_LOG;
+let logsPlans = false;
 
 function stderrIdentity() {
-  const status = fstatSync(2, { bigint: true });
-  return `${BigInt.asUintN(64, status.dev)}:${BigInt.asUintN(64, status.ino)}`;
-}
-
-function turnPlansOff() {
-  for (const { name, ours, before } of orders.variables) {
-    if (process.env[name] !== ours) continue;
-    delete process.env[name];
-    if (before !== undefined) process.env[name] = before;
+  try {
+    const status = fs.fstatSync(STDERR, { bigint: true });
+    return `${BigInt.asUintN(64, status.dev)}:${BigInt.asUintN(64, status.ino)}`;
+  } catch {
+    return ""; // it is closed
   }
 }
 
-// The file stays open, which tells learn that this process logs no plans.
+// Tells learn that it misses queries.
 function report() {
   try {
-    writeSync(openSync(orders.report, constants.O_WRONLY | constants.O_NOFOLLOW), "!");
+    const file = fs.openSync(orders.report, fs.constants.O_WRONLY | fs.constants.O_NOFOLLOW);
+    fs.writeSync(file, "!");
+    fs.closeSync(file);
   } catch {
     // learn has ended.
   }
 }
 
-if (orders && stderrIdentity() !== orders.stream) {
-  turnPlansOff();
+function withPlans(load) {
+  if (process.env.LANCEDB_LOG !== variable.before) return load(); // the application's own setting wins
+  if (stderrIdentity() !== orders.stream) {
+    report();
+    return load();
+  }
+  logsPlans = true;
+  process.env.LANCEDB_LOG = variable.ours;
+  try {
+    return load();
+  } finally {
+    delete process.env.LANCEDB_LOG;
+    if (variable.before !== undefined) process.env.LANCEDB_LOG = variable.before;
+  }
+}
+
+// Node.js has no dup2. It can only close stderr, so that the next file takes its number; with plans on, stderr stays open.
+function keepStderrOpen() {
+  const { close, closeSync } = fs;
+  const stays = (fd) => logsPlans && fd === STDERR;
+  fs.closeSync = (fd) => (stays(fd) ? undefined : closeSync(fd));
+  fs.close = (fd, done) => (stays(fd) ? process.nextTick(() => done?.(null)) : close(fd, done));
+}
+
+if (variable) {
+  keepStderrOpen();
   const dlopen = process.dlopen;
   process.dlopen = function (...args) {
-    if (basename(args[1]).startsWith("lancedb")) report();
-    return dlopen.apply(this, args);
+    const load = () => dlopen.apply(this, args);
+    return basename(args[1]).startsWith("lancedb") ? withPlans(load) : load();
   };
 }
