@@ -163,7 +163,6 @@ struct TLanceIndexJobDispatch {
   /**
    * COMPACT, CLEANUP, REPAIR and UNDO: a JSON object. With "unattended", commit only in the pauses of
    * a writer that cannot retry, unless its last commit fell into "held_ms", the span of the last hold.
-   * With "default_retention", a cleanup keeps the table's lance.auto_cleanup.older_than if that is longer.
    */
   20044: optional string others_json
   /**

@@ -2,7 +2,7 @@
 # docs/reference/kubernetes.md has the Secrets to create first, and what to do before an upgrade.
 # Generated from deploy/helm/lancemaster by make manifests. Edit the chart, or a copy of this file.
 ---
-# The journal. Without it, each run would forget what was measured, and no first cleanup would ever be due.
+# The journal. Without it, each run would forget what was measured.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

@@ -7,9 +7,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	thrift "github.com/apache/thrift/lib/go/thrift"
-	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"time"
+
+	thrift "github.com/apache/thrift/lib/go/thrift"
+
+	"github.com/lancemaster/lancemaster/gen-go/shared"
 )
 
 // (needed to ensure safety because of naive import list construction.)
@@ -118,7 +120,6 @@ var _ = shared.GoUnusedProtection__
 //   - OthersJSON: COMPACT, CLEANUP, REPAIR and UNDO: a JSON object. With "unattended", commit only in the pauses of
 //
 // a writer that cannot retry, unless its last commit fell into "held_ms", the span of the last hold.
-// With "default_retention", a cleanup keeps the table's lance.auto_cleanup.older_than if that is longer.
 //   - Unfiltered: With choose: the evidence that no search has a prefilter. With "watched" or "stated", the index need
 //
 // not hold its recall under one. "so_far" only overrules what the table's columns suggest, and "refuted"

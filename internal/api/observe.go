@@ -36,7 +36,7 @@ type Observed struct {
 	Learned bool     `json:"learned,omitzero" doc:"the learned uses of a table have changed"`
 	Unruled []string `json:"tables_without_rule,omitzero" doc:"these get no index"`
 
-	NewRules []rule.Rule `json:"new_rules,omitzero" doc:"that adopted tables have got; they compact, and delete old versions"`
+	NewRules []rule.Rule `json:"new_rules,omitzero" doc:"that adopted tables have got"`
 }
 
 func (s *Server) observe(ctx context.Context, in *struct{ Body Observations }) (out Observed, _ error) {
@@ -73,7 +73,7 @@ func (s *Server) observe(ctx context.Context, in *struct{ Body Observations }) (
 	return out, nil
 }
 
-// adopted returns the rules that some tables have got, which had none. It logs each, since nobody has written it.
+// adopted returns the rules that some tables have got, which had none.
 func (s *Server) adopted(tables []string) (made []rule.Rule) {
 	s.cfg.State.Read(func(l *job.Live) {
 		for _, table := range tables {
@@ -82,10 +82,6 @@ func (s *Server) adopted(tables []string) (made []rule.Rule) {
 			}
 		}
 	})
-	for _, r := range made {
-		s.cfg.Logger.Warn("learn has given a table a rule, which compacts it and deletes its old versions",
-			"table", r.Table(), "keep_versions", r.Keeps().InDays())
-	}
 	return made
 }
 

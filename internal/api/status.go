@@ -47,7 +47,7 @@ type Status struct {
 
 	Holds []report.TableHold `json:"holds,omitzero" doc:"of batch jobs, the oldest first"`
 
-	Advice reason.Notices `json:"advice,omitzero" doc:"tables that lack the index of an observed one with the same columns"`
+	Advice reason.Notices `json:"advice,omitzero" doc:"tables that lack the index of an observed one with the same columns, and 10 notes on rules without a retention"`
 
 	Gains report.Gains `json:"gains" doc:"of the last 30 days; recall, query times and sizes are the current ones"`
 }
@@ -117,6 +117,8 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (Status, error) {
 	for _, similar := range s.cfg.Upkeep.Similar(ctx, scope(ctx)) {
 		out.Advice = append(out.Advice, similar.Notice())
 	}
+	retentions := s.cfg.Upkeep.RetentionAdvice(scope(ctx))
+	out.Advice = append(out.Advice, retentions[:min(len(retentions), statusRows)]...)
 	s.addWork(&out, s.sees(ctx))
 	addDelays(&out, tables.Summary.Delays)
 	if err := s.addEnded(&out, s.sees(ctx)); err != nil {

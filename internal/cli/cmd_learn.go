@@ -157,7 +157,7 @@ func (a *cli) learn(ctx context.Context, learner *flow.Learner) error {
 		return a.Show(func(out *output.Page) { view.Seen(out, result) })
 	}
 	if a.Interactive() {
-		learner.Agree = func(ctx context.Context) bool { return a.agrees(ctx, "\nSave this?") }
+		learner.Agree = func(ctx context.Context, question string) bool { return a.agrees(ctx, "\n"+question) }
 	}
 	result, err := learner.Finish(ctx)
 	if result == nil {

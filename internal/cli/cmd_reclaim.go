@@ -29,7 +29,7 @@ The deleted versions cannot be restored, and no earlier job can be undone. A pro
 that has missed another writer's commit can get "Not found", unless the table's rule says --fresh-handles.
 
 It keeps what tags, branches, clones and unfinished jobs need. It also follows the --never, --hours and --keep-versions
-that a rule was given, but not the default retention. It compacts only where that frees space at once.
+of a rule. It compacts only where that frees space at once.
 
 With --erase, no deleted or overwritten value and no dropped column stays in any file of the table. It rewrites the
 fragments and indexes that may have some, whatever that frees, and deletes what repairs and unfinished builds have

@@ -153,18 +153,19 @@ func (a *cli) keepCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "keep TABLES",
 		Short: "Create or change the maintenance rule for tables",
-		Long: `Create or change a maintenance rule: new rows are indexed, small fragments are compacted, and old versions are
-deleted. The rule also covers tables that are created later. The command shows the jobs that follow.
+		Long: `Create or change a maintenance rule: new rows are indexed. With --keep-versions, small fragments are also
+compacted, and older versions deleted. The rule also covers tables that are created later. The command shows the jobs that follow.
 
 ` + patternHelp + `
 
 This makes a rule, or changes the one for the same TABLES: what you do not give stays as it is, and an empty value, as
 --never '', brings back the default. A new rule starts with the protections of those that it overrides: --never,
---keep-versions, --hours and --oldest-reader. Without --keep-versions, a table's first cleanup waits a day.
+--keep-versions, --hours and --oldest-reader.
 End it with: lancemaster rule remove TABLES
 
 A narrower rule that exists already does not get the protections that you give, and a warning names it. With
---protect-narrower it does, as in lancemaster run, but keeps its own --keep-versions, --hours and --fresh-handles.
+--protect-narrower it does, as in lancemaster run, but keeps its own --keep-versions, --hours and --fresh-handles. One
+without a retention never gets one so.
 
 --recall, --filter, --max-size and --metric are for the rule's vector indexes. If the rule is for one table and asks for
 none, it begins to ask for those that the table has, or for one on its only vector column. With --filter, an index is

@@ -22,8 +22,8 @@ func (a *cli) runCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "run DIR|URI",
 		Short: "Run the maintenance that is due in a folder, and exit",
-		Long: `Run the maintenance that is due in a folder, and exit. It builds the indexes that you ask for, indexes new rows,
-compacts, and removes versions older than 7 days, from a day after its first run on.
+		Long: `Run the maintenance that is due in a folder, and exit. It builds the indexes that you ask for, and indexes new rows.
+With --keep-versions it also compacts the tables, and deletes their older versions.
 
 The flags make or change a rule, which later runs follow. --never adds to what it forbids, and --never '' ends that.
 If a master serves the folder, that one does the work. A second run waits for the first.
@@ -32,7 +32,7 @@ Each job gets a line with its number, by which lancemaster undo takes back a bui
 -o wide adds the details. To look back, use: lancemaster status DIR
 
 Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs attention, 5 timed out.`,
-		Example: `  lancemaster run ~/tables --index vector
+		Example: `  lancemaster run ~/tables --index vector --keep-versions 7d
   lancemaster run ~/tables --dry-run
   lancemaster run s3://lake/db --rules rules.yaml --timeout 50m --quiet
   lancemaster run https://catalog.example.com --option rest.header.x-api-key=env:CATALOG_KEY`,

@@ -97,7 +97,7 @@ func (a *cli) ready(ctx context.Context, address string, tables local.Folder, da
 		out.Printf("Ready: the tables in %s are served under the names local/TABLE.\n\n", at.Tables)
 		if at.Next != "" {
 			out.Printf("%s To start, run this in another terminal:\n\n  %s\n\n", maintained, at.Step)
-			out.Printf("New rows are then indexed, small fragments compacted, and versions older than 7 days deleted.\n")
+			out.Printf("New rows are then indexed. Add --keep-versions 7d to compact, too, and to delete older versions.\n")
 			out.Printf("Or start your application under lancemaster learn --yes, which also finds the indexes that it needs. Also try:\n\n")
 		} else {
 			out.Printf("%s Try, in another terminal:\n\n", maintained)

@@ -61,7 +61,7 @@ func (a *cli) run(ctx context.Context, args []string) int {
 }
 
 const rootLong = `lancemaster keeps searches on Lance and LanceDB tables fast and accurate. It builds each index to the recall
-that you ask for, indexes new rows as they come, compacts small files, and removes old versions.
+that you ask for, and indexes new rows as they come. If you ask, it also compacts and removes old versions.
 
 Commands that take a folder need no master. The others call one, such as that of "up". Each command has a --help.
 

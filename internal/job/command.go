@@ -351,7 +351,7 @@ type NoteTable struct {
 	// SetWriters replaces the remembered writers with Writers.
 	SetWriters bool     `cbor:"5,keyasint,omitzero"`
 	Writers    []Writer `cbor:"6,keyasint,omitzero"`
-	Retained   bool     `cbor:"7,keyasint,omitzero"` // it is under the default retention now
+	Retained   bool     `cbor:"7,keyasint,omitzero"` // see SafetyFacts.RetainedSince
 	Gone       bool     `cbor:"8,keyasint,omitzero"` // it is not there any more
 	// Creations replace the remembered ones, if there are any.
 	Creations []Creation `cbor:"9,keyasint,omitzero"`

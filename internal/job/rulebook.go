@@ -13,7 +13,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
 )
@@ -27,6 +26,9 @@ type Rulebook struct {
 	// ClosedHours are the rules' hours in which no work may begin now. Masters may know different time zones, so only the
 	// leader works them out.
 	ClosedHours []string
+	// ImpliesRetention says that rules need none to compact and clean up. The state machine replays the entries from below
+	// rule.RetentionLevel so.
+	ImpliesRetention bool
 }
 
 // RulebookAt returns the leader's Rulebook at some time.
@@ -103,7 +105,7 @@ func (b Rulebook) Forbids(r *Record) string {
 	case now == nil:
 		return ""
 	}
-	if why := objection(r, now, slices.Contains(b.ClosedHours, now.Hours)); why != "" {
+	if why := b.objection(r, now); why != "" {
 		return fmt.Sprintf("the rule for %s %s", now.Tables, why)
 	}
 	if m := r.Spec.Mandate; m != nil && r.Spec.OfRule() {
@@ -118,7 +120,7 @@ func (r *Record) bound() bool {
 }
 
 // objection says what a rule has against a job, as the rest of a sentence about that rule.
-func objection(r *Record, now *rule.Rule, closed bool) string {
+func (b Rulebook) objection(r *Record, now *rule.Rule) string {
 	m := r.Spec.Mandate
 	if m == nil { // it was admitted below MandateLevel, so any change may matter
 		if now.Tables != r.Spec.Origin.Rule || now.UpdatedAt > r.CreatedAt {
@@ -127,8 +129,11 @@ func objection(r *Record, now *rule.Rule, closed bool) string {
 		m = &Mandate{Rule: r.Excerpt(now), AnyHour: r.Spec.Mutation.OnDamage()}
 	}
 	// Hours say when work may begin, so their usual end stops no job that runs.
-	if closed && (now.Hours != m.Rule.Hours || r.Waiting() && !m.AnyHour) {
+	if slices.Contains(b.ClosedHours, now.Hours) && (now.Hours != m.Rule.Hours || r.Waiting() && !m.AnyHour) {
 		return "allows work only from " + now.HoursText()
+	}
+	if !b.ImpliesRetention && rule.NeedsRetention(r.Spec.Mutation) && !now.HasRetention() && (r.Spec.OfRule() || m.Rule.HasRetention()) {
+		return "has no retention, so it neither compacts nor cleans up"
 	}
 	return cmp.Or(m.againstKind(&r.Spec, now), m.againstCleanup(&r.Spec, now), m.againstAutoCleanup(now),
 		m.againstFormat(&r.Spec, now), m.withdrawn(r, now))
@@ -146,8 +151,8 @@ func (m *Mandate) againstKind(s *Spec, now *rule.Rule) string {
 		kinds = append(kinds, mutation.Optimize, mutation.Replace)
 	}
 	for _, kind := range kinds {
-		if !now.Allows(kind) && (s.OfRule() || m.Rule.Allows(kind)) {
-			return "says never " + safetext.Lower(kind.String())
+		if now.Forbids(kind) && (s.OfRule() || !m.Rule.Forbids(kind)) {
+			return now.Ban(kind)
 		}
 	}
 	return ""
@@ -160,7 +165,7 @@ func (m *Mandate) againstCleanup(s *Spec, now *rule.Rule) string {
 		return ""
 	}
 	retention := func(r *rule.Rule) times.Duration {
-		if s.Reclaim || r.Tables == "" { // a reclaim overrides the default
+		if s.Reclaim || r.Tables == "" { // a reclaim heeds only keep_versions
 			return r.KeepVersions
 		}
 		return r.Keeps()
@@ -178,8 +183,8 @@ func (m *Mandate) againstCleanup(s *Spec, now *rule.Rule) string {
 func (m *Mandate) againstAutoCleanup(now *rule.Rule) string {
 	was := &m.Rule
 	switch {
-	case !m.AutoCleanup || !was.Allows(mutation.Cleanup):
-	case !now.Allows(mutation.Cleanup), now.KeepVersions > was.KeepVersions, now.Keeps() > was.Keeps(), was.FreshHandles && !now.FreshHandles:
+	case !m.AutoCleanup || was.Forbids(mutation.Cleanup):
+	case now.Forbids(mutation.Cleanup), now.KeepVersions > was.KeepVersions, now.Keeps() > was.Keeps(), was.FreshHandles && !now.FreshHandles:
 		return "keeps more versions, and a commit could set off the table's own cleanup"
 	}
 	return ""

@@ -16,7 +16,7 @@ import (
 type SafetyFacts struct {
 	// Writers are the recent ones on an older Lance than the workers', the oldest version first.
 	Writers []Writer `cbor:"1,keyasint,omitzero"`
-	// RetainedSince is when the table was first seen under the default retention.
+	// RetainedSince is only in the journals of releases up to 0.8.0. Nothing depends on it.
 	RetainedSince times.Millis `cbor:"2,keyasint,omitzero"`
 	// Creations are those of indexes under a rule. A second one shows that the first index vanished.
 	Creations []Creation `cbor:"3,keyasint,omitzero"`
@@ -176,36 +176,17 @@ func KeepsReplacing(recent []AppBuild, index string, kind indextype.Type) bool {
 	return builds >= habit || kind == indextype.Inverted && builds == habit-1
 }
 
-// FirstCleanupWait gives people time to object before the default retention removes a table's history.
-const FirstCleanupWait = 24 * time.Hour
-
-// CleanupFrom returns when a table's history may first be removed. seen stands in for SafetyFacts.RetainedSince until the journal
-// has that.
-func (c *TableRecord) CleanupFrom(r *rule.Rule, seen times.Millis) times.Millis {
-	if !r.DefaultRetention() {
-		return 0
-	}
-	if noted := c.SafetyFacts().RetainedSince; noted != 0 {
-		seen = noted
-	}
-	// Without a recent cleanup, the rule may have forbidden it until it was changed.
-	if last := c.Last(mutation.Cleanup); last == 0 || r.UpdatedAt.Time().Sub(last.Time()) > time.Duration(r.Keeps()) {
-		seen = max(seen, r.UpdatedAt)
-	}
-	return seen + times.Millis(FirstCleanupWait.Milliseconds())
-}
-
 // KeepAll is the Spec.KeepSince that protects every version.
 const KeepAll times.Millis = 1
 
-// KeepsSince returns from when on the rule protects a table's versions from the table's own automatic cleanup, or 0. After
-// the first wait, the default retention is no reason to overrule that.
-func (c *TableRecord) KeepsSince(r *rule.Rule, now times.Millis) times.Millis {
+// KeepsSince returns from when on a rule protects a table's versions from the table's own automatic cleanup, or 0. A rule
+// without a retention leaves that to the table's owner.
+func KeepsSince(r *rule.Rule, now times.Millis) times.Millis {
 	switch {
-	case !r.Allows(mutation.Cleanup) || now < c.CleanupFrom(r, now):
+	case r.Forbids(mutation.Cleanup):
 		return KeepAll
-	case r.DefaultRetention():
+	case !r.HasRetention():
 		return 0
 	}
-	return max(now-times.Millis(time.Duration(r.KeepVersions).Milliseconds()), KeepAll)
+	return max(now-times.Millis(time.Duration(r.Keeps()).Milliseconds()), KeepAll)
 }

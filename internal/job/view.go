@@ -183,6 +183,8 @@ type Cluster struct {
 	// Holds are the holds of batch jobs, and Strays the lost attempts that a new one must wait for. Both are replaced, never changed.
 	Holds  hold.List `cbor:"18,keyasint,omitzero" json:"-" level:"7"`
 	Strays []Stray   `cbor:"19,keyasint,omitzero" json:"-" level:"7"`
+	// RetentionNeededSince is when the level was raised to rule.RetentionLevel, or 0 in a cluster that was formed at it.
+	RetentionNeededSince times.Millis `cbor:"20,keyasint,omitzero" json:"-" level:"8"`
 }
 
 // Bounds on the registry of members.

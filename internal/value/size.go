@@ -58,3 +58,12 @@ func FormatSize(n int64) (text string) {
 	}
 	return text
 }
+
+// ShortSize writes a size with three digits, for people.
+func ShortSize(n int64) string {
+	size, units := float64(n), []string{"bytes", "kB", "MB", "GB", "TB", "PB", "EB"}
+	for size >= 999.5 {
+		size, units = size/1000, units[1:]
+	}
+	return fmt.Sprintf("%.3g %s", size, units[0])
+}

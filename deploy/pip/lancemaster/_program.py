@@ -40,7 +40,7 @@ class Rule(TypedDict, total=False):
     max_size: str | int
     lag: Duration
     rows: int | str
-    keep_versions: Duration
+    keep_versions: Duration  # or "forever"; without it or erase_within, nothing is compacted or deleted
     hours: str
     never: str | Sequence[str]
     oldest_reader: str

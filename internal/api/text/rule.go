@@ -15,8 +15,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/value"
 )
 
-// Retention is how long a rule keeps versions, in one unit if that is exact.
+// Retention is how long a rule keeps versions, in one unit if that is exact. Without a retention, it keeps all.
 func Retention(r rule.Rule) string {
+	if !r.HasRetention() {
+		return "all"
+	}
 	short := Span(time.Duration(r.Keeps()))
 	if d, err := value.Duration(short); err == nil && d == time.Duration(r.Keeps()) {
 		return short
@@ -26,14 +29,20 @@ func Retention(r rule.Rule) string {
 
 // Rule says all that a rule has.
 func Rule(r rule.Rule) string {
-	indexing, cleanup := "index new rows within", "delete versions older than"
+	indexing := "index new rows within"
 	if !r.Allows(mutation.Optimize) {
 		indexing = "allow an index lag of"
 	}
-	if !r.Allows(mutation.Cleanup) {
-		cleanup = "keep versions for at least"
+	versions := "delete versions older than " + Retention(r)
+	switch {
+	case !r.HasRetention():
+		versions = rule.AddsOnly
+	case r.KeepVersions == times.Forever:
+		versions = "keep versions forever"
+	case !r.Allows(mutation.Cleanup):
+		versions = "keep versions for at least " + Retention(r)
 	}
-	text := fmt.Sprintf("%s %s, %s %s", indexing, times.Duration(r.MaxLag()), cleanup, Retention(r))
+	text := fmt.Sprintf("%s %s, %s", indexing, times.Duration(r.MaxLag()), versions)
 	if more := RuleExtras(r); more != "" {
 		text += ", " + more
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
+	"github.com/lancemaster/lancemaster/internal/value"
 )
 
 // Change says what a job does, with all that was derived.
@@ -172,13 +173,7 @@ func Counted[N int | int32 | int64 | uint64](n N, one string) string {
 }
 
 // Bytes is a size in decimal units, with three digits.
-func Bytes(n int64) string {
-	size, units := float64(n), []string{"bytes", "kB", "MB", "GB", "TB", "PB", "EB"}
-	for size >= 999.5 {
-		size, units = size/1000, units[1:]
-	}
-	return fmt.Sprintf("%.3g %s", size, units[0])
-}
+func Bytes(n int64) string { return value.ShortSize(n) }
 
 // Expiry says what a cleanup would remove.
 func Expiry(e liveness.Expiry) string {

@@ -161,6 +161,9 @@ func (b *Batch) submit(ctx context.Context, t *task) error {
 	if request.Mutation == mutation.Cleanup && protecting != nil && protecting.Keeps() > asked {
 		request.OlderThan = protecting.Keeps()
 		retention = fmt.Sprintf("the rule for %s keeps versions for %s", protecting.Tables, protecting.Keeps().InDays())
+		if !protecting.HasRetention() {
+			retention = fmt.Sprintf("the rule for %s has no retention, so a pattern keeps versions for %s", protecting.Tables, protecting.Keeps().InDays())
+		}
 	}
 	answer, err := b.Master.Submit(ctx, request)
 	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeIndexMissing {

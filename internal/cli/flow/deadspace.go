@@ -22,7 +22,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
-	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -120,14 +119,14 @@ func newDeadSpace(tables []DeadTable, command remedy.Command) *DeadSpace {
 	return d
 }
 
-// readDeadTables reads some tables of a folder without a master, so it takes the default rule for theirs. One that cannot be read
+// readDeadTables reads some tables of a folder without a master, so it takes the usual retention for theirs. One that cannot be read
 // counts as empty.
 func readDeadTables(ctx context.Context, place scanned, now time.Time, suspects []discover.Found) []DeadTable {
 	if len(suspects) == 0 {
 		return nil
 	}
 	reader := inspect.Reader{Whole: true}
-	keeps := new(rule.Rule).Keeps()
+	keeps := rule.UsualRetention
 	holds := liveness.Keep{At: now, Keep: time.Duration(keeps), OrphanAge: time.Duration(DefaultOrphanAge), Clones: place.clones(ctx)}
 	tables := make([]DeadTable, len(suspects))
 	inParallel(len(tables), readsAtOnce, func(i int) {
@@ -236,12 +235,15 @@ func (r *runner) deadTable(ctx context.Context, rules ruleSet, locator string) D
 	protecting := cmp.Or(rules.protecting(table), &rule.Rule{})
 	t := DeadTable{Table: table.Name, Keeps: protecting.Keeps(), Waits: forbids(protecting, mutation.Cleanup, r.Now())}
 	t.Protected = t.Waits != "" || protecting.KeepVersions != 0
-	if slices.ContainsFunc(table.Next, func(c planner.Task) bool { return c.Why.Code == reason.FirstCleanup }) {
-		t.Waits = planner.FirstCleanupWaits
+	if t.Keeps == times.Forever {
+		t.Keeps = rule.UsualRetention // only to divide the versions
+	}
+	if t.Waits == "" && !protecting.HasRetention() {
+		t.Waits = "no rule has a retention"
 	}
 	request := intake.Submission{Mutation: mutation.Cleanup, Table: locator, Options: job.Options{Reclaim: true, OlderThan: t.Keeps, OrphanAge: DefaultOrphanAge}}
 	t.Space, _ = r.space(ctx, request) // see findDeadSpace
-	if t.Protected && protecting.Allows(mutation.Cleanup) && t.Retention+t.Compactable() < t.Removable()+t.Handles {
+	if t.Protected && !protecting.Forbids(mutation.Cleanup) && t.Retention+t.Compactable() < t.Removable()+t.Handles {
 		t.Protected = false
 	}
 	return t
@@ -265,12 +267,12 @@ func (t DeadTable) parts() []deadPart {
 		{t.Recoverable, "for rows that can be recovered"},
 		{t.LostTags, "for lost tags"},
 		{t.Jobs, "for unfinished jobs"},
-		{t.Retention, "within the retention of " + t.Keeps.InDays()},
+		{t.Retention, "in the versions of the last " + t.Keeps.InDays()},
 		{t.Handles, "for open handles"},
 		{t.LateDeletes, "for a late delete"},
 		{t.ColumnChange, "for 31 days after a column change"},
 		{t.Conflicts, "for the conflict checks of stale writers"},
-		{t.Expired, "in expired versions (" + cmp.Or(t.Waits, "the next cleanup removes them") + ")"},
+		{t.Expired, "in older versions (" + cmp.Or(t.Waits, "a cleanup removes them") + ")"},
 		{t.Orphans, "in orphaned files"},
 		{t.RecentOrphans, "in uncommitted files of a write that may be in flight"},
 		{t.DeletedRows, "in deleted rows"},

@@ -40,9 +40,9 @@ type LearnOptions struct {
 	Flagged bool      // one of them was given
 	Wrapped bool      // the command has run the application itself
 	Yes     bool
-	// Seen is called once the rules are known. Agree, if set, is then asked whether to save them.
+	// Seen is called once the rules are known. Agree, if set, then puts questions to a person.
 	Seen  func(*LearnResult) error
-	Agree func(context.Context) bool
+	Agree func(ctx context.Context, question string) bool
 }
 
 // LearnResult is what a learn has seen and made of it.
@@ -61,7 +61,6 @@ type LearnResult struct {
 	Unruled   []string           `json:"tables_without_rule,omitzero"` // and so without indexes
 	Forbidden []job.ForbiddenJob `json:"forbidden_jobs,omitzero"`      // by the saved rules
 
-	NewRules  []rule.Rule `json:"-"` // of the tables that had none so far, unless saving them has said what they delete
 	OfService bool        `json:"-"` // it was all saved while the application ran
 	HowToLog  remedy.Step `json:"-"`
 }
@@ -175,8 +174,11 @@ func (l *Learner) reportAndSave(ctx context.Context) error {
 	if err := l.report(); err != nil {
 		return err
 	}
-	if !l.Yes && (!l.result.Changed || l.Agree == nil || !l.Agree(ctx)) {
+	if !l.Yes && (!l.result.Changed || l.Agree == nil || !l.Agree(ctx, "Save this?")) {
 		return ctx.Err()
+	}
+	if !l.Yes {
+		l.offerRetention(ctx)
 	}
 	l.result.Saved = l.result.Changed
 	return l.save(ctx, false)
@@ -193,7 +195,6 @@ func (l *Learner) saveAndReport(ctx context.Context, deadline time.Time) error {
 	l.result.Changed = l.changed || l.Taken.Changed || l.Posts() && slices.ContainsFunc(l.tables, (*watchedTable).isSeen)
 	l.result.Saved = l.result.Changed
 	if l.Posts() {
-		l.announceComingRules()
 		return l.report()
 	}
 	all, err := l.Master.Rules(ctx)
@@ -263,9 +264,6 @@ func (l *Learner) report() error {
 		t.seen.Ended = l.Wrapped
 		t.seen.Explain(cmp.Or(rule.Find(res.Rules, rule.OnlyTable(t.seen.Name)), &rule.Rule{Learned: t.uses}), tasks)
 		res.Tables = append(res.Tables, t.seen)
-		if own := rule.Find(res.Rules, rule.OnlyTable(t.seen.Name)); own != nil && !l.Yes && ruleFor(l.rules, t.seen.Name) == nil {
-			res.NewRules = append(res.NewRules, *own)
-		}
 	}
 	l.offerSharedRules()
 	return l.Seen(res)

@@ -17,7 +17,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/cli/inbox"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
-	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 	"github.com/lancemaster/lancemaster/internal/test/long"
 )
@@ -90,23 +89,9 @@ func TestLearnMakesAndAnnouncesItsRuleWhileUpStarts(t *testing.T) {
 
 			all, err := master.Rules(t.Context())
 			must(err)
-			if (len(all.Rules) == 1) == (order == removed) || !result.Saved || strings.Count(said.String(), "deletes versions older than 7 days") != 1 {
+			if (len(all.Rules) == 1) == (order == removed) || !result.Saved || said.Len() > 0 {
 				t.Errorf("the rules are %+v, and learn has said:\n%s", all.Rules, &said)
 			}
 		})
-	}
-}
-
-func TestNoDeletionIsAnnouncedThatTheFlagsRuleOut(t *testing.T) {
-	for never, want := range map[string]bool{"compact": true, "cleanup": false} {
-		warned := false
-		s := &Session{Session: &local.Session{Host: &local.Host{Warn: func(string, ...any) { warned = true }}}}
-		l := NewLearner(s, LearnOptions{Edit: rule.Edit{Rule: rule.Rule{Never: []string{never}}}})
-		l.Session = s
-		l.unheard = []string{"file:///tables/items.lance"}
-		l.announceComingRules()
-		if warned != want {
-			t.Errorf("with --never %s, warned is %t", never, warned)
-		}
 	}
 }

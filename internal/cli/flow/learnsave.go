@@ -29,7 +29,6 @@ type saving struct {
 	pending inbox.Entries
 	unsure  inbox.Entries // a master may have them, so nothing is added to them
 	savedAt time.Time     // when nothing was left
-	unheard []string      // tables that may have got a rule from a report whose answer this process has not seen
 
 	followed bool // a round has begun before the end
 	changed  bool
@@ -150,7 +149,6 @@ func (l *Learner) save(ctx context.Context, ifNew bool) (err error) {
 	}
 	if l.Posts() {
 		if err = l.Inbox.Post(slices.Concat(l.unsure, l.pending)); err == nil {
-			l.noteUnheard(l.pending)
 			l.unsure = nil
 			l.pending = nil
 		}
@@ -162,7 +160,6 @@ func (l *Learner) save(ctx context.Context, ifNew bool) (err error) {
 		return err
 	}
 	if l.pending, err = receipt.Deliver(ctx, l.Master, l.pending, ifNew); err != nil {
-		l.noteUnheard(l.pending)
 		l.unsure = l.pending
 		l.pending = nil
 		return err
@@ -170,61 +167,11 @@ func (l *Learner) save(ctx context.Context, ifNew bool) (err error) {
 	if len(l.pending) == 0 {
 		l.savedAt = time.Now()
 	}
-	return l.findUnheardRules(ctx, &receipt)
-}
-
-func (l *Learner) noteUnheard(entries inbox.Entries) {
-	for _, e := range entries {
-		if e.Adopt {
-			l.unheard = append(l.unheard, e.Table)
-		}
-	}
-}
-
-// announceComingRules says what the reports in the inbox may lead to, since this process ends before a master reads them.
-func (l *Learner) announceComingRules() {
-	coming, refusal := rule.Check(rule.Rule{Tables: "local/**", Never: l.Edit.Never, KeepVersions: l.Edit.KeepVersions, EraseWithin: l.Edit.EraseWithin})
-	if len(l.unheard) > 0 && refusal == nil && coming.DeletesByDefault() {
-		l.Warn("lancemaster: each of these tables that has no rule will get one, which permanently deletes versions older than %s."+
-			" Its first cleanup waits at least a day. To keep more, run lancemaster keep with --keep-versions or --never cleanup",
-			coming.Keeps().InDays())
-	}
-}
-
-// findUnheardRules adds to a receipt the rules that were made through the inbox, or by a request whose answer was lost.
-func (l *Learner) findUnheardRules(ctx context.Context, r *inbox.Receipt) error {
-	if len(l.unheard) == 0 {
-		return nil
-	}
-	more := !l.Inbox.IsEmpty() // before the rules are read, since a master empties it afterwards
-	all, err := l.Master.Rules(ctx)
-	if err != nil {
-		return err
-	}
-	var waiting []string
-	for _, t := range l.tables {
-		if !slices.Contains(l.unheard, t.content.Locator) {
-			continue
-		}
-		own := rule.Find(all.Rules, rule.OnlyTable(t.name))
-		isAnnounced := l.Taken.Changed // by the session's own master, which has taken the inbox in
-		switch {
-		case own == nil && more:
-			waiting = append(waiting, t.content.Locator)
-		case own.IsImplied() && own.WiderIn(all.Rules) == nil && rule.Find(r.NewRules, own.Tables) == nil && !isAnnounced:
-			r.NewRules = append(r.NewRules, *own)
-			r.Changed = true
-		}
-	}
-	l.unheard = waiting
 	return nil
 }
 
 func (l *Learner) noteReceipt(r *inbox.Receipt) {
 	l.changed = l.changed || r.Changed
-	if l.Yes { // else the report has said it before the question
-		l.AnnounceRules(r)
-	}
 	l.result.Forbidden = append(l.result.Forbidden, r.Forbidden...)
 	for _, table := range r.Unruled {
 		if !slices.Contains(l.result.Unruled, table) {

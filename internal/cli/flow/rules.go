@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
@@ -58,13 +57,13 @@ func isInFile(edits []rule.Edit, tables string) bool {
 	return slices.ContainsFunc(edits, func(e rule.Edit) bool { return e.Replace && e.StoredPattern() == tables })
 }
 
-// forbids says why a rule allows no job of some kind now, or nothing.
+// forbids says why a rule stands against a request for a job now, or nothing.
 func forbids(rule *rule.Rule, do mutation.Kind, now time.Time) string {
 	switch {
 	case rule == nil:
 		return ""
-	case !rule.Allows(do):
-		return fmt.Sprintf("the rule for %s says: never %s", rule.Tables, strings.ToLower(do.String()))
+	case rule.Forbids(do):
+		return fmt.Sprintf("the rule for %s %s", rule.Tables, rule.Ban(do))
 	case rule.Opens(now).After(now):
 		return fmt.Sprintf("the rule for %s allows work only from %s", rule.Tables, rule.HoursText())
 	}

@@ -44,8 +44,13 @@ func (r *runner) summarize() {
 	for i, n := range warnings {
 		warnings[i].Reason = r.Locate(n.Reason, "", "")
 	}
-	newer := only(res.Remainder.Notices, func(n reason.Notice) bool { return n.Code == reason.NewerWriter })
-	res.Notices = slices.Concat(r.advice(), newer, r.indexAdvice(), res.Writes.Notices(), measured, warnings)
+	notes := only(res.Remainder.Notices, func(n reason.Notice) bool {
+		return n.Code == reason.NewerWriter || n.Code == reason.NoRetention || n.Code == reason.RetentionNeeded
+	})
+	for i, n := range notes {
+		notes[i].Step = r.retentionStep(n)
+	}
+	res.Notices = slices.Concat(r.advice(), notes, r.indexAdvice(), res.Writes.Notices(), measured, warnings)
 	for _, s := range res.Skipped {
 		s.Why = r.Locate(s.Why, s.Table, s.Locator)
 		res.Notices = append(res.Notices, s.Notice())
@@ -53,6 +58,14 @@ func (r *runner) summarize() {
 	for _, t := range res.Attention {
 		res.Notices = append(res.Notices, t.Notice())
 	}
+}
+
+// retentionStep returns the step of a note as the run's caller can take it. The subject of one on a retention is the rule.
+func (r *runner) retentionStep(n reason.Notice) remedy.Step {
+	if len(n.Command) > 0 && isInFile(r.edits, n.Subject) { // the next run would undo a command
+		return remedy.Do(fmt.Sprintf("%s, give the rule in %s keep_versions: %s", n.Words(), r.File, n.Command[len(n.Command)-1]))
+	}
+	return r.Locate(n.Reason, "", "").Step
 }
 
 // locate gives the commands for tables their paths.

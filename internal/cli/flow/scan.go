@@ -3,6 +3,7 @@ package flow
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
@@ -31,13 +33,14 @@ type ScanResult struct {
 	Space       *DeadSpace     `json:"space,omitzero"`
 	Writes      *WriteAdvice   `json:"scanning_writes,omitzero"`
 	Notices     reason.Notices `json:"notices,omitzero"`
+	Retention   reason.Notices `json:"retention_advice,omitzero"` // what compaction and cleanup would gain, for each rule that does neither
 
 	Ailing int `json:"-"` // tables that need maintenance
 }
 
 // Curable reports whether a command helps any table.
 func (r *ScanResult) Curable() bool {
-	return slices.ContainsFunc(r.Tables, func(t ScannedTable) bool { return len(t.Cures()) > 0 })
+	return slices.ContainsFunc(r.Tables, func(t ScannedTable) bool { return t.Ails() && len(t.Cures()) > 0 })
 }
 
 // ScanFailure is a table that could not be read.
@@ -73,7 +76,7 @@ func Scan(ctx context.Context, s *Session, listing bool, progress func(*ScanResu
 	result := &scan.result
 	result.Space = newDeadSpace(readDeadTables(ctx, place, s.Now(), scan.bloated), s.Command("reclaim"))
 	if _, maintained, _ := s.NearestJournal(s.Folder); maintained && result.Space != nil && !spaceMatters(result.Space.Dead, s.Folder) {
-		result.Space.Step = remedy.Step{} // its rules free that in time
+		result.Space.Step = remedy.Step{} // a retention frees that in time
 	}
 	result.Notices = scan.newer.Notices()
 	result.Writes = scan.findScanningWrites(ctx, &reader)
@@ -122,6 +125,7 @@ func (s *scanner) add(ctx context.Context, found discover.Found) {
 		if found.Stored == 0 && local.Folder(found.Locator).OnDisk() { // where that is cheap; a failure leaves out its dead space
 			found.Stored, _ = liveness.Stored(ctx, new(tablefs.FS), found.Locator, nil)
 		}
+		t.reclaimable, _ = guessDead(found)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,7 +155,7 @@ func (s *scanner) add(ctx context.Context, found discover.Found) {
 		s.result.Tables = append(s.result.Tables, t)
 		s.noteLarge(found, t)
 		s.newer.Add(address, t.newerWriter)
-		if len(t.Problems) > 0 {
+		if t.Ails() {
 			s.result.Ailing++
 		}
 		s.progress(&s.result)
@@ -184,7 +188,11 @@ func (s *scanner) withTableFlags(step remedy.Step) remedy.Step {
 // advise finds the run that cures the tables and indexes the columns that would gain, if there is anything to do.
 func (s *scanner) advise(ctx context.Context) {
 	result := &s.result
-	all := s.readJournal(ctx)
+	all, known := s.readJournal(ctx)
+	result.Ailing = len(only(result.Tables, ScannedTable.Ails))
+	if known {
+		result.Retention = s.retentionAdvice(&all)
+	}
 	for _, t := range result.Tables {
 		if !t.blocked {
 			result.AddUnindexed(t.Table, cmp.Or(t.rule, &all), t.buildable())
@@ -202,21 +210,22 @@ func (s *scanner) advise(ctx context.Context) {
 }
 
 // readJournal has a master on a copy of the folder's journal, if it has one, say which work its rules are refused. It
-// returns the rule for the whole folder. Without an answer, the scan advises as for a first run.
-func (s *scanner) readJournal(ctx context.Context) rule.Rule {
-	all := rule.Rule{Tables: "local/**"}
+// returns the rule for the whole folder, and whether the rules are known. If not, the scan advises as for a first run.
+func (s *scanner) readJournal(ctx context.Context) (all rule.Rule, known bool) {
+	all = rule.Rule{Tables: "local/**"}
+	_, maintained, _ := s.NearestJournal(s.Folder)
 	var tables []*ScannedTable
 	for i := range s.result.Tables {
-		if t := &s.result.Tables[i]; len(t.Problems)+len(t.Unindexed) > 0 {
+		if t := &s.result.Tables[i]; len(t.Problems)+len(t.Unindexed)+t.forgone.Fragments > 0 || t.reclaimable >= leastDeadEach {
 			tables = append(tables, t)
 		}
 	}
 	if len(tables) == 0 {
-		return all
+		return all, false
 	}
 	peek := &Session{Session: new(*s.Session.Session)}
 	peek.Peeks = true
-	_ = peek.Run(ctx, peek.StartOnCopy, func(ctx context.Context) error { // see above
+	err := peek.Run(ctx, peek.StartOnCopy, func(ctx context.Context) error {
 		rules, err := readRuleSet(ctx, peek.Master)
 		if err != nil {
 			return err
@@ -237,9 +246,43 @@ func (s *scanner) readJournal(ctx context.Context) rule.Rule {
 			if health, err := peek.Master.TableHealth(ctx, locator); err == nil && health.Rule != "" {
 				tables[i].rule = rules.protecting(health)
 				tables[i].refuse(health.Next)
+				tables[i].forgone = health.Forgone
 			}
 		})
 		return nil
 	})
-	return all
+	return all, err == nil || !maintained
+}
+
+// retentionAdvice says what the rules without a retention would gain from one. all stands in where a table has no rule.
+func (s *scanner) retentionAdvice(all *rule.Rule) (list reason.Notices) {
+	gains := map[string]*report.RetentionGain{}
+	var longest times.Duration // the rule of a table that gains nothing is not known
+	for _, t := range s.result.Tables {
+		longest = max(longest, t.ownRetention)
+		r := cmp.Or(t.rule, all)
+		if !r.NeedsOnlyRetention() {
+			continue
+		}
+		if gains[r.Tables] == nil {
+			gains[r.Tables] = report.NewRetentionGain(r)
+		}
+		gains[r.Tables].Add(t.forgone, t.reclaimable)
+	}
+	for _, tables := range slices.Sorted(maps.Keys(gains)) {
+		gain := gains[tables]
+		if gain.Heed(longest); !gain.Matters() {
+			continue
+		}
+		note := gain.Notice()
+		command := s.Command("run")
+		if tables == all.Tables {
+			note.Subject = ""
+		} else {
+			command = command.With("--tables", tables)
+		}
+		note.Step = remedy.Run(note.Words(), command.With("--keep-versions", gain.Retention.AsFlag()))
+		list = append(list, note)
+	}
+	return list
 }

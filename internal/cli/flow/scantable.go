@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -40,6 +41,16 @@ type ScannedTable struct {
 	refusals []planner.Task
 
 	newerWriter readers.LanceVersion
+
+	forgone      planner.Forgone
+	reclaimable  int64 // bytes of old versions and of deleted rows
+	ownRetention times.Duration
+}
+
+// Ails reports whether the table needs maintenance. It needs no compaction or cleanup that nobody has asked for.
+func (t ScannedTable) Ails() bool {
+	asked := t.rule != nil && t.rule.HasRetention()
+	return slices.ContainsFunc(t.Problems, func(p ScanProblem) bool { return asked || !p.problem.NeedsRetention() })
 }
 
 // ScanProblem is what is wrong with a table, and the command that helps.
@@ -59,10 +70,10 @@ func (p ScanProblem) IsMaintenance() bool {
 
 var defaultSettings = sync.OnceValue(func() settings.Settings { return job.NewLive().Settings() })
 
-// examine says what a table needs: what a first run would do for it now, if it has a problem.
+// examine says what a table needs: what a first run with a retention would do for it now, if it has a problem.
 func examine(address string, found discover.Found, now time.Time) ScannedTable {
 	input := planner.Input{
-		Table: address, Rule: &rule.Rule{}, Manifest: found.Dataset, Evidence: planner.Evidence{StoredBytes: found.Stored, Loss: found.Loss, History: found.History},
+		Table: address, Rule: &rule.Rule{KeepVersions: rule.UsualRetention}, Manifest: found.Dataset, Evidence: planner.Evidence{StoredBytes: found.Stored, Loss: found.Loss, History: found.History},
 		Settings: defaultSettings(), Now: now,
 	}
 	plan := planner.For(input)
@@ -71,6 +82,8 @@ func examine(address string, found discover.Found, now time.Time) ScannedTable {
 		locator: found.Locator, blocked: plan.Blocked.Code != "" || health.NeedsRepair(plan.Problems),
 	}
 	t.newerWriter = plan.NewerWriter
+	t.ownRetention = found.Dataset.Retention
+	t.forgone = planner.ForgoneBy(input)
 	loss := planner.Lost(found.Loss, address, plan.Report)
 	if plan.TooNew.Code != "" && loss.Code != "" {
 		loss = plan.Blocked

@@ -21,9 +21,8 @@ const (
 
 // Receipt is what masters have made of some entries.
 type Receipt struct {
-	Changed   bool        // a rule, or what was learned
-	Unruled   []string    // tables that get no index
-	NewRules  []rule.Rule // of tables that had none
+	Changed   bool     // a rule, or what was learned
+	Unruled   []string // tables that get no index
 	Forbidden []job.ForbiddenJob
 }
 
@@ -87,7 +86,6 @@ func (r *Receipt) send(ctx context.Context, c *client.Client, list Entries, ifNe
 	answer, err := c.Observe(ctx, body)
 	r.Changed = r.Changed || answer.Learned
 	r.Unruled = append(r.Unruled, answer.Unruled...)
-	r.NewRules = append(r.NewRules, answer.NewRules...)
 	return answer.Saved, err
 }
 
@@ -109,9 +107,6 @@ func (r *Receipt) editRule(ctx context.Context, c *client.Client, e Entry) error
 		return nil
 	}
 	edited, err := c.EditRules(ctx, api.EditRulesBody{Rules: edits, Plan: api.PlanNone}, false)
-	if present == nil && err == nil {
-		r.NewRules = append(r.NewRules, edited.Rules...)
-	}
 	r.Forbidden = append(r.Forbidden, edited.Forbidden...)
 	r.Changed = r.Changed || slices.ContainsFunc(edited.Rules, func(now rule.Rule) bool { return now.Changes(rule.Find(all.Rules, now.Tables)) })
 	return err

@@ -49,7 +49,7 @@ func (s *Session) ByPath(c remedy.Command, table, locator string) remedy.Command
 		return s.Command("reclaim")
 	case confirmsRules(c): // it takes no flags of a worker
 		return remedy.Lancemaster("rule", "confirm", s.Folder.String()).With(s.Options.dataFlag()...)
-	case c[name] == "keep" && (slices.Contains(c, "--index") || slices.Contains(c, "--metric") || slices.Contains(c, "--never")):
+	case c[name] == "keep" && len(c) > operand+1:
 		return s.Command("run").With("--tables").With(c[operand:]...)
 	case c[name] == "undo" && len(c) == operand+1:
 		return s.Command("undo", c[operand])

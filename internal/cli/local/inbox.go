@@ -2,18 +2,12 @@ package local
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/cli/inbox"
-	"github.com/lancemaster/lancemaster/internal/job/hint"
-	"github.com/lancemaster/lancemaster/internal/job/reason"
-	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
-	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // Manner says how a session treats a journal that no master serves.
@@ -58,33 +52,6 @@ func (s *Session) TakeInbox(ctx context.Context) {
 		s.Warn("warning: %v", err)
 		s.inboxDue = time.Now().Add(usage.Heartbeat)
 	}
-	s.AnnounceRules(&s.Taken)
-}
-
-// AnnounceRules says once what the rules will delete that learn has made.
-func (s *Session) AnnounceRules(r *inbox.Receipt) {
-	for _, n := range ExpiryWarnings(r.NewRules) {
-		why := s.Locate(n.Reason, "", "")
-		s.Warn("lancemaster: %s is now maintained. %s. %s", n.Subject, safetext.Capital(why.Detail), safetext.Capital(why.Next))
-	}
-	r.NewRules = nil
-}
-
-// ExpiryWarnings say which of some new rules delete versions, although nobody has chosen their retention. One warning stands for all.
-func ExpiryWarnings(rules []rule.Rule) reason.Notices {
-	rules = slices.DeleteFunc(slices.Clone(rules), func(r rule.Rule) bool { return !r.DeletesByDefault() })
-	if len(rules) == 0 {
-		return nil
-	}
-	why := hint.VersionsExpire(&rules[0], rules[0].Keeps())
-	var others []string
-	for _, r := range rules[1:] {
-		others = append(others, r.Table())
-	}
-	if len(others) > 0 {
-		why.Detail += ". The same applies to " + report.FirstNames(others)
-	}
-	return reason.Notices{why.As(reason.Warning).About(rules[0].Table())}
 }
 
 // followInbox is TakeInbox for the master of up, until it stops. An instance of learn that finds it sends there directly.

@@ -14,7 +14,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job/hint"
-	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -50,10 +49,6 @@ func Seen(out *output.Page, res *flow.LearnResult) {
 	out.Printf("\n")
 	lostText(out, res.Plan.Lost)
 	workWarningsText(out, res.Plan)
-	for _, warning := range local.ExpiryWarnings(res.NewRules) {
-		warning.Step = remedy.Do("to keep versions longer, add --keep-versions; to keep all of them, add --never cleanup")
-		out.Notices(output.Labelled(reason.Notices{warning}))
-	}
 	cleanupText(out, res.Plan)
 }
 

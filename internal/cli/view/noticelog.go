@@ -47,8 +47,10 @@ func keyOf(n output.Notice) string {
 	return string(n.Code) + ":" + local.Digest(strings.Join(parts, "\x00"))
 }
 
-// showsOnce reports whether a notice is not repeated, also without --quiet.
-func showsOnce(n output.Notice) bool { return n.Code == reason.MetricGuessed }
+// showsOnce reports whether a notice is shown just once, with or without --quiet.
+func showsOnce(n output.Notice) bool {
+	return n.Code == reason.MetricGuessed || n.Code == reason.RetentionNeeded
+}
 
 func (l *noticeLog) withCode(code reason.Code) []string {
 	return slices.DeleteFunc(slices.Clone(l.before), func(key string) bool { return !strings.HasPrefix(key, string(code)+":") })
@@ -70,7 +72,7 @@ func (l *noticeLog) choose(all []output.Notice, quiet, wide bool) (chosen []outp
 		show := true
 		switch n.Label {
 		case output.Note:
-			show = !quiet && (wide || !known)
+			show = !quiet && wide || !known && (!quiet || showsOnce(n))
 		case output.Deferred:
 			show = !quiet
 		case output.Warning, output.Refused, output.Skipped:

@@ -10,10 +10,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
-	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -131,8 +131,7 @@ func cleanupText(out *output.Page, p report.Plan) {
 	for _, c := range list {
 		if !slices.Contains(rules, c.Rule) {
 			rules = append(rules, c.Rule)
-			never := strings.ToLower(strings.Join(append(c.Never, mutation.Cleanup.String()), ","))
-			out.Printf("To prevent it, give a longer --keep-versions, or run: %v\n", remedy.Lancemaster("keep", c.Rule, "--never", never))
+			out.Printf("To prevent it, give a longer --keep-versions, or run: %v\n", hint.RetentionCommand(c.Rule, times.Forever))
 		}
 	}
 }

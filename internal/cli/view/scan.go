@@ -29,7 +29,7 @@ func ScanProgress(c *output.Console) func(*flow.ScanResult) {
 // Scan shows the tables that need maintenance, and the commands that help.
 func Scan(out *output.Page, r *flow.ScanResult) {
 	notable := slices.DeleteFunc(slices.Clone(r.Tables), func(t flow.ScannedTable) bool {
-		return len(t.Problems)+len(t.Notices) == 0 && t.MemWAL.Empty()
+		return !t.Ails() && (!out.Wide || len(t.Problems) == 0) && len(t.Notices) == 0 && t.MemWAL.Empty()
 	})
 	shown := output.First(out, output.Many, notable)
 	for _, t := range shown {
@@ -45,6 +45,7 @@ func Scan(out *output.Page, r *flow.ScanResult) {
 		out.Printf("%d of them are not shown; see all with -o wide\n", more)
 	}
 	gapsText(out, r.Notices, r.Skipped)
+	out.FewNotices(output.Labelled(r.Retention))
 	deadSpace(out, r.Space)
 	if r.Writes != nil {
 		section(out, "Writes without an index", r.Writes.Notices())

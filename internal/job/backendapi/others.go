@@ -4,8 +4,6 @@ package backendapi
 type Others struct {
 	// Unattended says that a rule has ordered the job. It waits for a batch writer's pause, while a person chooses the moment.
 	Unattended bool `json:"unattended,omitzero"`
-	// DefaultRetention says that the rule of a cleanup sets none. The table's own counts, also if it was lengthened just now.
-	DefaultRetention bool `json:"default_retention,omitzero"`
 	// Held is when the table's last hold in the journal began and ended, in Unix milliseconds.
 	// A writer that takes holds need not be guessed at.
 	Held [2]int64 `json:"held_ms,omitzero"`

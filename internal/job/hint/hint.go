@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
-	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -46,16 +44,9 @@ func KeepCommand(table string) remedy.Command {
 	return remedy.Lancemaster("keep", rule.OnlyTable(table))
 }
 
-// VersionsExpire says that a rule which learn has made deletes the versions of its table after a retention, and how to keep them.
-func VersionsExpire(r *rule.Rule, retention times.Duration) reason.Reason {
-	work := "builds indexes"
-	if r.Allows(mutation.Compact) {
-		work += ", compacts the table"
-	}
-	why := reason.VersionsExpire.Withf("the rule from learn %s, and permanently deletes versions older than %s. The first cleanup waits at least a day",
-		work, retention.InDays())
-	never := strings.ToLower(strings.Join(append(slices.Clip(r.Never), mutation.Cleanup.String()), ","))
-	return why.Then(remedy.Run("to keep versions longer, set --keep-versions; to keep all of them, run", remedy.Lancemaster("keep", r.Tables, "--never", never)))
+// RetentionCommand is the command that has the rule for some tables compact them and clean them up.
+func RetentionCommand(tables string, keep times.Duration) remedy.Command {
+	return remedy.Lancemaster("keep", tables, "--keep-versions", keep.AsFlag())
 }
 
 // MetricCommand is the command that has the rule for some tables index a column for a metric. has are the indexes that it keeps.

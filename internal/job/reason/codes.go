@@ -133,9 +133,7 @@ var (
 		"wait, or change the rule's --hours")
 	SpaceBudget = define("SPACE_BUDGET", "maintenance has spent the table's space budget",
 		"wait for a cleanup, or shorten --keep-versions")
-	ReadBudget   = define("READ_BUDGET", "checks have spent the table's budget of reads", "")
-	FirstCleanup = define("FIRST_CLEANUP", "the first cleanup waits for a day",
-		"to start it now, give the rule --keep-versions")
+	ReadBudget    = define("READ_BUDGET", "checks have spent the table's budget of reads", "")
 	DeletionsHeld = define("DELETIONS_HELD", "the journal was restored or is behind, so its rules delete nothing until they are confirmed",
 		"repeat the lost changes of rules, then see what would be deleted", "rule", "confirm")
 	Interval       = define("INTERVAL", "the same work was done a short while ago", "")

@@ -20,9 +20,11 @@ var (
 	FilterIgnored = define("FILTER_IGNORED", "an index is built and measured without a filter column of its rule",
 		"correct the rule's --filter")
 	RetentionOverruled = define("RETENTION_OVERRULED", "a rule removes versions that the table's own config keeps",
-		"take --keep-versions out of the rule, or shorten the table's setting")
-	VersionsExpire = define("VERSIONS_EXPIRE", "a rule that learn has made will delete the table's old versions",
-		"to keep them, give the rule --never cleanup, or a longer --keep-versions")
+		"lengthen the rule's --keep-versions, or shorten the table's setting")
+	NoRetention = define("NO_RETENTION", "compaction or cleanup would help, and the rule has no retention, so it does neither",
+		"give the rule --keep-versions")
+	RetentionNeeded = define("RETENTION_NEEDED", "a rule from release 0.8.0 or older has no retention, so it no longer compacts or cleans up",
+		"give the rule --keep-versions")
 	RuleUnused = define("RULE_UNUSED", "a rule applies to no table",
 		"correct its pattern, or remove it")
 	TableSkipped = define("TABLE_SKIPPED", "rules leave a table or a folder alone", "")

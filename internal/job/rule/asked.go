@@ -16,11 +16,11 @@ type Asked struct {
 	Repair       bool           `json:"repair,omitzero"`
 }
 
-// AskedBy returns what edits ask for. A whole rule also stands for its default retention.
+// AskedBy returns what edits ask for. A whole rule with a deadline for erasure also stands for the retention that follows.
 func AskedBy(edits []Edit) (list []Asked) {
 	for _, e := range edits {
 		a := Asked{Tables: e.StoredPattern(), KeepVersions: e.KeepVersions, EraseWithin: e.EraseWithin, Repair: e.Repair}
-		if e.Replace {
+		if e.Replace && e.HasRetention() {
 			a.KeepVersions = e.Keeps()
 		}
 		if a != (Asked{Tables: a.Tables}) {

@@ -62,6 +62,13 @@ func (r *Rule) checkHours(of string) *refuse.Refusal {
 	return nil
 }
 
+func checkFinite(d times.Duration, field, of string) *refuse.Refusal {
+	if d == times.Forever {
+		return refuse.Invalid("%s has %s %s, which only keep_versions takes", of, field, d).Then(remedy.Do("give a duration, or leave it out"))
+	}
+	return nil
+}
+
 // forbiddable are the kinds of jobs that never may list.
 var forbiddable = []string{"optimize", "replace", "compact", "cleanup", "check", "verify"}
 

@@ -33,7 +33,7 @@ type Edit struct { //nolint:recvcheck // MarshalJSON must also work on a value
 	Replace         bool          `json:"replace,omitzero" doc:"the given fields are the whole rule: nothing stays, and nothing is inherited"`
 	CopyOf          string        `json:"copy_of,omitzero" doc:"a new rule starts as a copy of the rule with this pattern, and inherits nothing"`
 	NeverMode       NeverMode     `json:"never_mode,omitzero" enum:"add_to_inherited,add,replace" doc:"what never does to the rule's list; default: add_to_inherited, which replaces the list of a stored rule"`
-	ProtectNarrower bool          `json:"protect_narrower,omitzero" doc:"narrower rules get the given protections, too, but keep their own keep_versions, hours and fresh_handles"`
+	ProtectNarrower bool          `json:"protect_narrower,omitzero" doc:"narrower rules get the given protections, too, but keep their own keep_versions, hours and fresh_handles, and one without a retention gets none"`
 	IfUpdatedAt     *times.Millis `json:"if_updated_at,omitzero" doc:"refuse to change a rule that was last changed at another time; empty: one that exists"`
 }
 

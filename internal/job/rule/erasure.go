@@ -2,7 +2,7 @@ package rule
 
 import (
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
@@ -59,9 +59,12 @@ func (r *Rule) CheckDeadline() *refuse.Refusal {
 		return refuse.With(refuse.CodeInvalid, message, cure+", or give up the deadline with --erase-within ''")
 	}
 	for _, kind := range []mutation.Kind{mutation.Compact, mutation.Cleanup, mutation.Optimize, mutation.Replace} {
-		if !r.Allows(kind) {
-			return cannot("it says never "+strings.ToLower(kind.String()), "take that out of --never")
+		if slices.Contains(r.Never, kind.String()) {
+			return cannot("it "+r.Ban(kind), "take that out of --never")
 		}
+	}
+	if r.KeepVersions == times.Forever {
+		return cannot("it "+r.Ban(mutation.Cleanup), "give --keep-versions a duration")
 	}
 	if least := r.leastDeadline(); r.EraseWithin < least {
 		why := "it keeps versions for " + r.Keeps().InDays()

@@ -44,7 +44,7 @@ var fields = []Field{
 			if r.Lag < minLag {
 				return refuse.Invalid("%s has a lag of %s; the least is %s", of, r.Lag, minLag)
 			}
-			return nil
+			return checkFinite(r.Lag, "lag", of)
 		},
 	},
 	{
@@ -64,8 +64,8 @@ var fields = []Field{
 	{
 		Name:      "keep_versions",
 		Label:     "Keep versions",
-		Help:      "how long old versions are kept, before cleanup deletes them for good",
-		Default:   "7d",
+		Help:      "compact the tables, and delete the versions that are older than this for good; forever only compacts",
+		Default:   "neither",
 		Example:   "14d",
 		OwnColumn: true,
 		stored:    single(func(r *Rule) *times.Duration { return &r.KeepVersions }),
@@ -77,17 +77,8 @@ var fields = []Field{
 			}
 			return nil
 		},
-		lacks: func(r, other *Rule) []string {
-			if r.Allows(mutation.Cleanup) && r.Keeps() < other.Keeps() {
-				return []string{"versions kept for " + other.Keeps().InDays()}
-			}
-			return nil
-		},
-		inherit: func(r, other *Rule) {
-			if other.Keeps() > r.Keeps() {
-				r.KeepVersions = other.KeepVersions
-			}
-		},
+		lacks:         (*Rule).lacksRetention,
+		inherit:       (*Rule).inheritRetention,
 		ownValueStays: true,
 	},
 	{
@@ -163,13 +154,14 @@ var fields = []Field{
 	{
 		Name:     "erase_within",
 		Label:    "Erase within",
-		Help:     "how soon deleted and overwritten values are gone from all files of a table",
+		Help:     "how soon deleted and overwritten values are gone from all files of a table, which also compacts it and deletes old versions",
 		Default:  "no deadline",
 		Example:  "30d",
 		stored:   single(func(r *Rule) *times.Duration { return &r.EraseWithin }),
 		parse:    func(r *Rule, text string) error { return parseDuration(&r.EraseWithin, text) },
 		format:   func(r *Rule) string { return r.EraseWithin.InDays() },
 		describe: func(r *Rule) []string { return []string{"erasure within " + r.EraseWithin.InDays()} },
+		check:    func(r *Rule, of string) *refuse.Refusal { return checkFinite(r.EraseWithin, "erase_within", of) },
 		lacks: func(r, other *Rule) []string {
 			if r.erasesLaterThan(other) {
 				return []string{"erasure within " + other.EraseWithin.InDays()}
@@ -177,7 +169,7 @@ var fields = []Field{
 			return nil
 		},
 		inherit: func(r, other *Rule) {
-			if r.erasesLaterThan(other) {
+			if r.HasRetention() && r.erasesLaterThan(other) { // else it would begin to delete
 				r.EraseWithin = other.EraseWithin
 			}
 		},
@@ -197,7 +189,7 @@ var fields = []Field{
 			if r.Verify < minVerify {
 				return refuse.Invalid("%s verifies every %s; the least is %s", of, r.Verify, minVerify)
 			}
-			return nil
+			return checkFinite(r.Verify, "verify", of)
 		},
 	},
 	{

@@ -3,6 +3,7 @@ package rule
 import (
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
 
@@ -32,6 +33,9 @@ func (r *Rule) HoursText() string {
 
 // FeatureLevel is the feature level of the masters that read the rule's hours.
 func (r *Rule) FeatureLevel() int32 {
+	if r.KeepVersions == times.Forever {
+		return RetentionLevel
+	}
 	if w, _ := value.ReadWindow(r.Hours); w.Zoned() {
 		return 2
 	}

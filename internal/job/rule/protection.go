@@ -2,8 +2,8 @@ package rule
 
 import "slices"
 
-// The protections of a rule are the fields that hold maintenance back: the work that it forbids, how long it keeps
-// versions, its hours, its oldest reader, and the versions that it keeps for open handles. Its deadline for
+// The protections of a rule are the fields that hold maintenance back: the work that it forbids, a long retention or
+// none, its hours, its oldest reader, and the versions that it keeps for open handles. Its deadline for
 // erasure is one too: no table may lose that unnoticed.
 
 // protect adds the protections of another rule, which this one overrides for some tables.
@@ -46,7 +46,7 @@ func Heir(rules []Rule, removed *Rule) (tables string, lost []string) {
 }
 
 // New returns what a new rule starts with: the protections of the next wider rule, and of those that count for some of
-// its tables today, which are given by their patterns.
+// its tables today, which are given by their patterns. It has a retention only if all of those have one.
 func New(tables string, rules []Rule, overridden []string) Rule {
 	r := Rule{Tables: tables}
 	var wider []*Rule
@@ -57,11 +57,17 @@ func New(tables string, rules []Rule, overridden []string) Rule {
 	}
 	// Read as a name, a pattern fits the patterns that contain it.
 	if next := For(wider, tables); next != nil {
+		r.KeepVersions = next.KeepVersions
+		r.EraseWithin = next.EraseWithin
 		r.protect(next)
 	}
 	for i := range rules {
-		if slices.Contains(overridden, rules[i].Tables) {
-			r.protect(&rules[i])
+		if !slices.Contains(overridden, rules[i].Tables) {
+			continue
+		}
+		r.protect(&rules[i])
+		if !rules[i].HasRetention() {
+			r.EraseWithin = 0
 		}
 	}
 	return r

@@ -10,12 +10,12 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 const (
-	defaultLag  = times.Duration(time.Hour)
-	defaultKeep = times.Duration(7 * times.Day)
+	defaultLag = times.Duration(time.Hour)
 
 	defaultVerify      = times.Duration(7 * times.Day)
 	defaultVerifyBytes = 1_000_000_000
@@ -30,7 +30,7 @@ type Rule struct {
 	Lag          times.Duration       `cbor:"3,keyasint,omitzero" json:"lag,omitzero" doc:"how long new rows may be missing from an index; default: 1h"`
 	Rows         int64                `cbor:"4,keyasint,omitzero" json:"rows,omitzero" minimum:"0" doc:"how many unindexed rows an index may have; default: 5 % of the table"`
 	RowsShare    float64              `cbor:"11,keyasint,omitzero" json:"rows_share,omitzero" level:"2" doc:"in place of rows: their share of the table, above 0 and at most 1; rows also takes it, as 5%"`
-	KeepVersions times.Duration       `cbor:"5,keyasint,omitzero" json:"keep_versions,omitzero" doc:"how long old versions are kept; default: 7d, or the table's own retention if that is longer"`
+	KeepVersions times.Duration       `cbor:"5,keyasint,omitzero" json:"keep_versions,omitzero" doc:"compact the tables, and delete the versions that are older than this; forever only compacts; default: neither, unless there is erase_within"`
 	Hours        string               `cbor:"6,keyasint,omitzero" json:"hours,omitzero" doc:"when work may begin, as 22:00-06:00 in UTC, or 22:00-06:00 Europe/Berlin; default: always"`
 	Never        []string             `cbor:"7,keyasint,omitzero" json:"never,omitzero" doc:"what is not done by itself: OPTIMIZE, REPLACE, COMPACT, CLEANUP, CHECK or VERIFY"`
 	OldestReader readers.LanceVersion `cbor:"10,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest library that reads the tables, as lancedb-0.30.0, node-0.26.2 or lance-3.0; older writers count, too"`
@@ -55,9 +55,6 @@ type Rule struct {
 // MaxLag is how long new rows may be missing from an index.
 func (r *Rule) MaxLag() time.Duration { return time.Duration(cmp.Or(r.Lag, defaultLag)) }
 
-// Keeps is how long old versions are kept.
-func (r *Rule) Keeps() times.Duration { return cmp.Or(r.KeepVersions, defaultKeep) }
-
 // VerifyEvery is the time between two routine verifications of a table.
 func (r *Rule) VerifyEvery() times.Duration { return cmp.Or(r.Verify, defaultVerify) }
 
@@ -65,11 +62,22 @@ func (r *Rule) VerifyEvery() times.Duration { return cmp.Or(r.Verify, defaultVer
 func (r *Rule) VerifyBudget() int64 { return cmp.Or(r.VerifyBytes, defaultVerifyBytes) }
 
 // Allows reports whether the rule lets a mutation happen by itself.
-func (r *Rule) Allows(m mutation.Kind) bool { return !slices.Contains(r.Never, m.String()) }
+func (r *Rule) Allows(m mutation.Kind) bool {
+	return !r.Forbids(m) && (r.HasRetention() || !NeedsRetention(m))
+}
 
-// DeletesByDefault reports whether the rule deletes old versions, although it says nothing of them.
-func (r *Rule) DeletesByDefault() bool {
-	return r.Allows(mutation.Cleanup) && r.KeepVersions == 0 && r.EraseWithin == 0
+// Forbids reports whether the rule stands against a mutation that somebody asks for. To have no retention does not.
+func (r *Rule) Forbids(m mutation.Kind) bool { return r.Ban(m) != "" }
+
+// Ban says how the rule forbids a mutation, as the rest of a sentence about the rule, or nothing.
+func (r *Rule) Ban(m mutation.Kind) string {
+	switch {
+	case slices.Contains(r.Never, m.String()):
+		return "says never " + safetext.Lower(m.String())
+	case m == mutation.Cleanup && r.KeepVersions == times.Forever:
+		return "keeps versions forever"
+	}
+	return ""
 }
 
 // RowLimit is how many unindexed rows are too many in a table of some rows, or 0 if the rule does not say.
@@ -98,17 +106,3 @@ func Find(rules []Rule, tables string) *Rule {
 	}
 	return nil
 }
-
-// ForRetention returns the rule as it applies to a table with a retention of its own. The longer one counts, unless the
-// rule sets one, or could not keep its deadline for erasure.
-func (r *Rule) ForRetention(own times.Duration) *Rule {
-	longer := *r
-	longer.KeepVersions = own
-	if !r.DefaultRetention() || own <= r.Keeps() || longer.CheckDeadline() != nil {
-		return r
-	}
-	return &longer
-}
-
-// DefaultRetention reports whether the rule removes old versions without anybody having chosen when.
-func (r *Rule) DefaultRetention() bool { return r.KeepVersions == 0 && r.Allows(mutation.Cleanup) }

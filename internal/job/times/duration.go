@@ -2,6 +2,7 @@ package times
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -14,8 +15,18 @@ const Day = 24 * time.Hour
 // Duration is a length of time that is written like 90s or 1h30m.
 type Duration time.Duration
 
+// Forever is the longest duration, and is written as that word.
+const Forever Duration = math.MaxInt64
+
+const foreverWord = "forever"
+
 // String returns the shortest spelling.
-func (d Duration) String() string { return FormatDuration(time.Duration(d)) }
+func (d Duration) String() string {
+	if d == Forever {
+		return foreverWord
+	}
+	return FormatDuration(time.Duration(d))
+}
 
 // InDays is String, but counts in days where there are several whole ones.
 func (d Duration) InDays() string {
@@ -25,11 +36,23 @@ func (d Duration) InDays() string {
 	return d.String()
 }
 
+// AsFlag is String, but counts in days where there are whole ones, as 7d.
+func (d Duration) AsFlag() string {
+	if d > 0 && time.Duration(d)%Day == 0 {
+		return fmt.Sprintf("%dd", time.Duration(d)/Day)
+	}
+	return d.String()
+}
+
 // MarshalText writes the text of String.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
 
 // UnmarshalText reads any spelling of a duration.
 func (d *Duration) UnmarshalText(text []byte) error {
+	if _, isForever := value.Word(string(text), foreverWord); isForever {
+		*d = Forever
+		return nil
+	}
 	v, err := value.Duration(string(text))
 	if err == nil {
 		*d = Duration(v)

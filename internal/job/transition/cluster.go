@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -79,6 +80,9 @@ func raiseLevel(v job.View, c job.RaiseLevel) (job.Change, *refuse.Refusal) {
 	var change job.Change
 	if cluster.Level < usage.Level && c.Level >= usage.Level {
 		change = separateLearned(v, c.Header)
+	}
+	if cluster.Level < rule.RetentionLevel && c.Level >= rule.RetentionLevel {
+		cluster.RetentionNeededSince = c.At
 	}
 	cluster.Level = c.Level
 	change.Settings = changes

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 // CheckPermit refuses the next commit or delete of a job's newest attempt.
@@ -40,5 +41,7 @@ func permit(v job.View, p job.Position, c job.Permit) (job.Change, *refuse.Refus
 
 // rulebook is that of the state machine, which knows no hours.
 func rulebook(v job.View) job.Rulebook {
-	return job.Rulebook{Rules: v.Rules(), Catalogs: v.Catalogs(), Observed: v.Observed(), Holds: v.Cluster().Holds}
+	return job.Rulebook{
+		Rules: v.Rules(), Catalogs: v.Catalogs(), Observed: v.Observed(), Holds: v.Cluster().Holds, ImpliesRetention: v.Cluster().Level < rule.RetentionLevel,
+	}
 }

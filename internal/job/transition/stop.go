@@ -42,6 +42,7 @@ func stopForbidden(c *job.Change, v job.View, p job.Position, cause job.ChangeRu
 		return
 	}
 	book := job.Rulebook{Rules: rulesAfter(v.Rules(), c.Rules), Catalogs: v.Catalogs(), Observed: v.Observed().After(c.Observed), ClosedHours: cause.ClosedHours}
+	book.ImpliesRetention = v.Cluster().Level < rule.RetentionLevel
 	c.Answer.Forbidden = book.Forbidden(v)
 	if v.Cluster().Level < job.MandateLevel {
 		return

@@ -53,6 +53,9 @@ func (p Problem) NeedsPerson() bool {
 	return p.Cure == Repair || p.Cure == Drop || p.Cure == Application
 }
 
+// NeedsRetention reports whether a rule cures it only if it has a retention.
+func (p Problem) NeedsRetention() bool { return p.Cure == Compact || p.Cure == Cleanup }
+
 // NeedsRepair reports whether one of some problems calls for a repair.
 func NeedsRepair(problems []Problem) bool {
 	return slices.ContainsFunc(problems, func(p Problem) bool { return p.Cure == Repair })

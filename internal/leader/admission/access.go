@@ -41,7 +41,8 @@ func checkAccess(p *plan) error {
 	return nil
 }
 
-// keepProtections holds a caller with the role maintain to the table's rule. Without a rule, the defaults protect it.
+// keepProtections holds a caller with the role maintain to the table's rule. Without a rule, the defaults protect it,
+// so that it is neither compacted nor cleaned up.
 func (s *Service) keepProtections(p *plan) error {
 	kind := p.sub.Mutation
 	if !p.sub.Access.Maintains || kind.Def().ReadOnly {
@@ -56,6 +57,9 @@ func (s *Service) keepProtections(p *plan) error {
 	}
 	if !kind.Upkeep() { // see checkReplaceable
 		return nil
+	}
+	if rule.NeedsRetention(kind) && !p.protection.HasRetention() {
+		return p.needsSubmit("the job is a %s of a table whose rule has no --keep-versions", strings.ToLower(kind.String()))
 	}
 	if err := p.checkNever(kind); err != nil || kind != mutation.Cleanup {
 		return err
@@ -78,8 +82,8 @@ func (p *plan) keepRetention(keeps times.Duration) error {
 func (p *plan) checkReplaceable() error { return p.checkNever(mutation.Replace) }
 
 func (p *plan) checkNever(kind mutation.Kind) error {
-	if p.protection == nil || p.protection.Allows(kind) {
+	if p.protection == nil || !p.protection.Forbids(kind) {
 		return nil
 	}
-	return p.needsSubmit("the job overrides --never %s of the rule for %s", strings.ToLower(kind.String()), p.protection.Tables)
+	return p.needsSubmit("the job overrides the rule for %s, which %s", p.protection.Tables, p.protection.Ban(kind))
 }

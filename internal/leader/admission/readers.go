@@ -118,13 +118,11 @@ func checkFindings(p *plan, d *lance.Dataset, reader readers.LanceVersion) *refu
 // knows which versions the job will commit, so it is told what the rule keeps.
 func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, d *lance.Dataset, rule *rule.Rule, lastWrite times.Millis) error {
 	if rule != nil {
-		stored, err := s.state.TableRecord(p.target.TableKey())
-		if err != nil {
-			return err
-		}
-		p.spec.KeepSince = stored.KeepsSince(rule, times.Millis(s.now().UnixMilli()))
+		p.spec.KeepSince = job.KeepsSince(rule, times.Millis(s.now().UnixMilli()))
 	}
-	if lastWrite != 0 && (rule == nil || !rule.FreshHandles) { // an open handle may be at that version
+	// Under a rule that says nothing of versions, the table's setting is its owner's consent, and holds up no work on indexes.
+	consented := rule != nil && p.spec.KeepSince == 0 && p.spec.Mutation.NamesIndex()
+	if lastWrite != 0 && !consented && (rule == nil || !rule.FreshHandles) { // an open handle may be at that version
 		p.spec.KeepSince = min(cmp.Or(p.spec.KeepSince, lastWrite), lastWrite)
 	}
 	if p.deletionPause.Active() && !p.sub.Asked {

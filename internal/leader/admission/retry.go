@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/authz"
@@ -70,9 +69,8 @@ func (s *Service) checkRetry(p *plan, d *lance.Dataset) error {
 	}
 	rule := s.ruleOf(p)
 	if rule != nil && rule.UpdatedAt > old.CreatedAt { // whoever asked did not know it
-		kind := strings.ToLower(old.Spec.Mutation.String())
-		if !rule.Allows(old.Spec.Mutation) {
-			return job.NotRetried(old, refuse.CodeWrongState, fmt.Sprintf("the rule for %s says never %s by now", rule.Tables, kind), remedy.Do("to do it anyway, submit a new job"))
+		if ban := rule.Ban(old.Spec.Mutation); ban != "" {
+			return job.NotRetried(old, refuse.CodeWrongState, fmt.Sprintf("the rule for %s %s by now", rule.Tables, ban), remedy.Do("to do it anyway, submit a new job"))
 		}
 		if old.Spec.Mutation == mutation.Cleanup {
 			p.spec.OlderThan = max(p.spec.OlderThan, rule.Keeps())

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/hint"
@@ -12,13 +11,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
-	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
-
-// keepVersions is how long a cleanup keeps old versions if it is not told.
-const keepVersions = 7 * 24 * time.Hour
 
 // checkUpkeep makes the checks of requests that keep a table healthy.
 func checkUpkeep(p *plan) error {
@@ -29,7 +25,7 @@ func checkUpkeep(p *plan) error {
 		return invalid("leave the table's version and what belongs to it out", "%s needs a table that the master can read", sub.Mutation)
 	}
 	if p.sub.Mutation == mutation.Cleanup && p.sub.OlderThan == 0 && !p.sub.Reclaim {
-		p.spec.OlderThan = max(times.Duration(keepVersions), job.LeastRetention(p.settings))
+		p.spec.OlderThan = max(rule.UsualRetention, job.LeastRetention(p.settings))
 	}
 	return nil
 }

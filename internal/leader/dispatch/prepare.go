@@ -213,8 +213,7 @@ func (a *attempt) others() backendapi.Others {
 	if !a.backend.Worker || !a.rec.Spec.OfRule() || m != mutation.Compact && m != mutation.Cleanup && m != mutation.Repair {
 		return backendapi.Others{}
 	}
-	mandate := a.rec.Spec.Mandate
-	others := backendapi.Others{Unattended: true, DefaultRetention: m == mutation.Cleanup && !a.rec.Spec.Erase && mandate != nil && mandate.Rule.DefaultRetention()}
+	others := backendapi.Others{Unattended: true}
 	if lastHeld := a.run.d.cfg.LastHeld; lastHeld != nil {
 		book := a.run.rulebook()
 		span := lastHeld(job.PlacesOf(book.Catalogs, a.rec.Target.Locator, a.rec.Target.Name)...)

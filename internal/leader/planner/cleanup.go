@@ -39,15 +39,6 @@ func (p *planner) retentionWarnings() reason.Notices {
 	return reason.Notices{why.As(reason.Warning)}
 }
 
-// unchosenRetention returns that of the rule of an observed table, if nobody has chosen it and no cleanup has applied it yet.
-func (p *planner) unchosenRetention() times.Duration {
-	ofLearn := p.Usage != nil && p.given.Table() != ""
-	if !ofLearn || !p.given.DeletesByDefault() || !p.last(mutation.Cleanup).IsZero() {
-		return 0
-	}
-	return p.retention()
-}
-
 // cleanup removes old versions at least once a day, if there can be some. It is overdue when it has missed a turn.
 func (p *planner) cleanup() (list []Task, overdue bool) {
 	keep := p.retention()
@@ -78,7 +69,6 @@ func (p *planner) cleanup() (list []Task, overdue bool) {
 	case !p.FirstWritten.IsZero():
 		c.At = times.MillisOf(p.FirstWritten.Add(time.Duration(keep)))
 	}
-	p.delayFirst(&c)
 	return []Task{c}, c.At != 0 && p.Now.Sub(c.At.Time()) > every
 }
 
@@ -130,13 +120,5 @@ func (p *planner) orphans(keep times.Duration) []Task {
 	c := Task{
 		Mutation: mutation.Cleanup, Text: "remove files that no version needs", Reason: "the table has files of failed writes", Options: job.Options{OlderThan: keep},
 	}
-	p.delayFirst(&c)
 	return []Task{c}
-}
-
-// FirstCleanupWaits is why a cleanup with the default retention is not due on a table's first day.
-const FirstCleanupWaits = "a table's first cleanup waits a day"
-
-func (p *planner) delayFirst(c *Task) {
-	c.notBefore(p.Record.CleanupFrom(p.given, times.MillisOf(cmp.Or(p.Retained, p.Now))).Time(), reason.FirstCleanup.With(FirstCleanupWaits))
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
-	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -57,7 +56,7 @@ func TestTheFilesOfRetiredVersionsGoAtOneTimeForAllTables(t *testing.T) {
 		now := midnight.Add(c.retired)
 
 		plan := For(Input{
-			Rule:     &rule.Rule{Tables: "lake/t", Hours: c.hours, Never: []string{"VERIFY"}},
+			Rule:     &rule.Rule{Tables: "lake/t", KeepVersions: rule.UsualRetention, Hours: c.hours, Never: []string{"VERIFY"}},
 			Manifest: &lance.Dataset{Version: 9, Timestamp: now},
 			Status:   &job.PlannerStatus{RetiredAt: times.MillisOf(now)},
 			Evidence: Evidence{CatchUp: c.catchUp},
@@ -78,8 +77,6 @@ func TestTheLongerRetentionCountsUnlessTheRuleSetsOne(t *testing.T) {
 		own, want times.Duration
 		warns     bool
 	}{
-		"the table's is longer":  {own: 90 * day, want: 90 * day},
-		"the table's is shorter": {own: day, want: 7 * day},
 		"the rule's is shorter":  {rule: rule.Rule{KeepVersions: 7 * day}, own: 90 * day, want: 7 * day, warns: true},
 		"the rule's is longer":   {rule: rule.Rule{KeepVersions: 100 * day}, own: 90 * day, want: 100 * day},
 		"a deadline leaves time": {rule: rule.Rule{EraseWithin: 30 * day, FreshHandles: true}, own: 14 * day, want: 14 * day},
@@ -95,8 +92,6 @@ func TestTheLongerRetentionCountsUnlessTheRuleSetsOne(t *testing.T) {
 		i := slices.IndexFunc(plan.Tasks, func(task Task) bool { return task.Mutation == mutation.Cleanup })
 		if i < 0 || plan.Tasks[i].Options.OlderThan != c.want || len(plan.Warnings) > 0 != c.warns {
 			t.Errorf("%s: the plan has %+v and the warnings %v", name, plan.Tasks, plan.Warnings)
-		} else if waits := plan.Tasks[i].Why.Code == reason.FirstCleanup; waits != c.rule.DefaultRetention() {
-			t.Errorf("%s: the first cleanup waits: %v", name, waits)
 		}
 	}
 }

@@ -29,6 +29,9 @@ func (t *table) worseThan(f job.Fragments) bool {
 
 // compact returns the compaction that the table needs. While there is none, or it waits, small fragments are merged.
 func (p *planner) compact(builds, optimizes []Task) []Task {
+	if !p.Rule.HasRetention() { // see Forgone
+		return nil
+	}
 	needed := p.neededCompaction(builds)
 	if len(needed) > 0 && (needed[0].State.Stopped() || needed[0].Due(p.Now) || needed[0].Why.Code != reason.SpaceBudget) {
 		return needed

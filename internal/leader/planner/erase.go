@@ -162,7 +162,7 @@ func (p *planner) erasing(cleanups []Task) []Task {
 		Mutation: mutation.Cleanup, Text: "remove versions older than " + keep.InDays(), Options: job.Options{OlderThan: keep},
 		Reason: "the rule erases removed values within " + p.Rule.EraseWithin.InDays(), At: times.MillisOf(p.nextErasingCleanup(keep)),
 	}
-	if p.delayFirst(&c); len(cleanups) > 0 && cleanups[0].At <= c.At {
+	if len(cleanups) > 0 && cleanups[0].At <= c.At {
 		c = cleanups[0]
 	}
 	c.Options.Erase = true

@@ -122,7 +122,7 @@ func (p *planner) nextVerification() time.Time {
 	case p.Manifest.Version == 1:
 		last = times.Later(p.Rule.UpdatedAt.Time(), p.Written)
 	default:
-		last = times.Later(p.Rule.UpdatedAt.Time(), cmp.Or(p.FirstWritten, p.Record.SafetyFacts().RetainedSince.Time()))
+		last = times.Later(p.Rule.UpdatedAt.Time(), p.FirstWritten)
 	}
 	return cmp.Or(last, p.Now).Add(time.Duration(p.Rule.VerifyEvery()))
 }

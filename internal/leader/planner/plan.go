@@ -50,8 +50,6 @@ type Evidence struct {
 	// FirstWritten is when version 1 was written, if it is there. OnlyVersion says that there is no old version at all.
 	FirstWritten time.Time
 	OnlyVersion  bool
-	// Retained stands in for job.SafetyFacts.RetainedSince until the journal has that.
-	Retained time.Time
 	// CatalogChanged ends backoffs as a change of the rule does, since new credentials may help.
 	CatalogChanged times.Millis
 	// StoredBytes are those of all of the table's files, if somebody has counted them.
@@ -100,8 +98,7 @@ type Plan struct {
 	Engine      readers.Engine // that writes the table, if one is known to
 	// Warnings say what a person should know of its indexes, and fail nothing.
 	Warnings reason.Notices
-	// UnchosenRetention is that of a rule which learn has made, until its first cleanup. Otherwise it is 0.
-	UnchosenRetention times.Duration
+	Forgone  Forgone
 	// AppBuilds are the application's recent builds, and AppManaged the indexes that are left to it because of them.
 	AppBuilds  []job.AppBuild
 	AppManaged []string
@@ -217,30 +214,30 @@ func (p *planner) planWith(tasks []Task) Plan {
 	blocked := p.blocked()
 	status, changed := p.nextStatus()
 	return Plan{
-		Usage:             p.Usage,
-		Holds:             p.Holds,
-		Report:            p.report,
-		Problems:          p.problems(tasks),
-		Quality:           p.qualities,
-		Tasks:             tasks,
-		Blocked:           blocked,
-		TooNew:            p.novelty.Reason,
-		Damage:            p.damage(),
-		OldestReader:      p.reader,
-		NewerWriter:       p.newerWriter(),
-		VerifyAt:          p.nextVerification(),
-		Erasure:           p.deadline(tasks),
-		Indexable:         blocked.Code == "" && p.mayIndex(),
-		IndexesKey:        len(p.keyIndexes()) > 0,
-		Application:       p.app,
-		Engine:            p.engine,
-		Warnings:          p.warnings(),
-		UnchosenRetention: p.unchosenRetention(),
-		AppBuilds:         p.appBuilds,
-		AppManaged:        p.managed,
-		Prunable:          p.prunable(),
-		Status:            status,
-		Transition:        changed,
+		Usage:        p.Usage,
+		Holds:        p.Holds,
+		Report:       p.report,
+		Problems:     p.problems(tasks),
+		Quality:      p.qualities,
+		Tasks:        tasks,
+		Blocked:      blocked,
+		TooNew:       p.novelty.Reason,
+		Damage:       p.damage(),
+		OldestReader: p.reader,
+		NewerWriter:  p.newerWriter(),
+		VerifyAt:     p.nextVerification(),
+		Erasure:      p.deadline(tasks),
+		Indexable:    blocked.Code == "" && p.mayIndex(),
+		IndexesKey:   len(p.keyIndexes()) > 0,
+		Application:  p.app,
+		Engine:       p.engine,
+		Warnings:     p.warnings(),
+		Forgone:      p.forgone(),
+		AppBuilds:    p.appBuilds,
+		AppManaged:   p.managed,
+		Prunable:     p.prunable(),
+		Status:       status,
+		Transition:   changed,
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -113,6 +114,9 @@ func (t *table) lapsed(c job.Charge) bool {
 
 // expiry is when a charge ends without a cleanup.
 func (t *table) expiry(charged times.Millis) time.Time {
+	if t.Rule.KeepVersions == times.Forever { // or the budget would never recover
+		return charged.Time().Add(time.Duration(rule.UsualRetention))
+	}
 	at := charged.Time().Add(time.Duration(t.Rule.Keeps()))
 	if t.Rule.Allows(mutation.Cleanup) {
 		return at.Add(cleanupGrace)

@@ -96,7 +96,7 @@ func (c *Task) Explain(trouble reason.Reason) reason.Reason {
 }
 
 // asAsked are the codes of waits that a person has asked for, or can expect. Waits has no next step for them.
-var asAsked = []reason.Code{reason.FirstCleanup, reason.OutsideHours, reason.RuleForbids, reason.JobUndone, reason.RunEnded}
+var asAsked = []reason.Code{reason.OutsideHours, reason.RuleForbids, reason.JobUndone, reason.RunEnded}
 
 // WaitFor says why the task is not done yet.
 func (c *Task) WaitFor(why reason.Reason) {

@@ -56,8 +56,10 @@ type Remainder struct {
 	Applications Applications `json:"applications,omitzero" doc:"those that the tables' columns show"`
 	Guessed      []string     `json:"guessed_metrics,omitzero" doc:"warnings of indexes whose metric release 0.5.0 may have taken from the table's columns; at most 100"`
 
-	Notices      reason.Notices `json:"notices,omitzero" doc:"with their codes and subjects: attention as failures, warnings and guessed_metrics as warnings, skipped as notes"`
+	Notices      reason.Notices `json:"notices,omitzero" doc:"with their codes and subjects: attention as failures, warnings and guessed_metrics as warnings, skipped and advice as notes"`
 	FreshHandles bool           `json:"fresh_handles,omitzero" doc:"for every table, its rule or its recognized application says that open handles are refreshed, or a query engine writes it"`
+
+	Advice reason.Notices `json:"-"` // it joins the notices
 
 	openHandles int // tables of which that is not known
 	newer       NewerWriters
@@ -138,8 +140,7 @@ func isPutOff(c planner.Task, now time.Time) bool {
 	return c.State.IsRefusal() || !c.Due(now) && !c.Mutation.Def().ReadOnly && (c.Mutation != mutation.Cleanup || c.Waits != "")
 }
 
-// rank puts cleanups last: on a first run every table has one that waits, and they would crowd out what slows searches.
-// Refusals come first.
+// rank puts refusals first, and cleanups last, so that those do not crowd out what slows searches.
 func (j PlannedJob) rank() int {
 	if j.State.IsRefusal() {
 		return -1
@@ -182,7 +183,7 @@ func (m *Remainder) Finish() {
 	m.Attention = m.Attention[:min(len(m.Attention), maxRemaining)]
 	m.Later = m.Later[:min(len(m.Later), maxRemaining)]
 	m.finishWarnings()
-	m.Notices = append(m.Notices, m.newer.Notices()...)
+	m.Notices = slices.Concat(m.Notices, m.newer.Notices(), m.Advice)
 	for _, u := range m.Attention {
 		m.Notices = append(m.Notices, u.Notice())
 	}

@@ -59,18 +59,17 @@ type Finding struct {
 type origin int
 
 const (
-	fromPoll      origin = iota + 1 // the last poll has failed
-	fromBlocker                     // damage or a newer Lance stops most work
-	fromLoss                        // files are missing
-	fromErasure                     // an erasure has missed its deadline
-	fromProblem                     // a problem of the table's health
-	fromLockOut                     // a problem that keeps the application from opening or writing the table
-	fromRefusal                     // a task is refused
-	fromJournal                     // an earlier leader has found it
-	fromLag                         // an index lags
-	fromRetention                   // versions expire, though nobody has chosen for how long they are kept
-	fromWarning                     // a warning of the planner
-	fromNote                        // what others have done, and what an undo keeps from being done again
+	fromPoll    origin = iota + 1 // the last poll has failed
+	fromBlocker                   // damage or a newer Lance stops most work
+	fromLoss                      // files are missing
+	fromErasure                   // an erasure has missed its deadline
+	fromProblem                   // a problem of the table's health
+	fromLockOut                   // a problem that keeps the application from opening or writing the table
+	fromRefusal                   // a task is refused
+	fromJournal                   // an earlier leader has found it
+	fromLag                       // an index lags
+	fromWarning                   // a warning of the planner
+	fromNote                      // what others have done, and what an undo keeps from being done again
 )
 
 func (f Finding) isFrom(origins ...origin) bool { return slices.Contains(origins, f.origin) }

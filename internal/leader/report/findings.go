@@ -31,9 +31,6 @@ func (t *Table) findings(d Details, now time.Time) Findings {
 	c.addProblems(func(p health.Problem) bool { return !p.NeedsPerson() }, now)
 	c.addRemembered()
 	c.addLag(now)
-	if o.UnchosenRetention != 0 && t.Rule != nil {
-		c.add(Finding{Severity: SeverityWarning, Reason: hint.VersionsExpire(t.Rule, o.UnchosenRetention), origin: fromRetention})
-	}
 	for _, warning := range o.Warnings {
 		c.addRemark(warning.Reason, fromWarning)
 	}
@@ -96,6 +93,9 @@ func (t *Table) findingOf(p health.Problem, now time.Time) Finding {
 		f.Detail += planner.LastSeen(f.SeenAt)
 	}
 	switch {
+	case p.NeedsRetention() && t.Rule != nil && t.Rule.NeedsOnlyRetention(): // nobody has asked for the cure
+		f.Severity = SeverityNote
+		f.Step = RetentionStep(t.Rule.Tables, t.Rule.AdvisedRetention(t.Outlook.Forgone.Retention))
 	case p.NeedsPerson(), p.Code == reason.IndexWrong:
 		f.Severity = SeverityAttention
 	case p.Code == reason.RecallLow, p.Code == reason.RecallPoor:

@@ -57,6 +57,8 @@ type TableHealth struct {
 
 	Holds []TableHold `json:"holds,omitzero" doc:"of batch jobs; compactions, erasures, cleanups, repairs and undos wait for them"`
 
+	Forgone planner.Forgone `json:"with_retention,omitzero" doc:"what a retention would bring; missing: its rule has one, or forbids compaction and cleanup"`
+
 	ErasedUntil times.Millis `json:"erased_until,omitzero" doc:"under erase_within: what was removed before is gone from its files"`
 }
 
@@ -122,10 +124,11 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 		Next: append([]planner.Task{}, o.Tasks...), Halted: d.Halted.Line(), HaltedWhy: d.Halted,
 		Quality: o.Quality, OldestReader: o.OldestReader, LookedAt: times.MillisOf(t.Polled), LookAt: times.MillisOf(d.NextPoll),
 		Application: o.Application.Name, Engine: o.Engine, FreshHandles: o.Application.FreshHandles(),
-		UnindexedRows: t.UnindexedRows(), Lag: times.Duration(t.lag(now)), Stored: t.stored(), Reclaimable: t.reclaimable(),
+		UnindexedRows: t.UnindexedRows(), Lag: times.Duration(t.lag(now)), Stored: t.stored(), Reclaimable: t.Reclaimable(),
 	}
 	v.Findings = slices.DeleteFunc(all, func(f Finding) bool { return f.repeats })
 	v.Observed = t.observed()
+	v.Forgone = o.Forgone
 	v.Holds = HoldsOf(o.Holds, now)
 	for i := range v.Holds {
 		v.Holds[i].Tables = []string{t.Name} // the caller may be limited to this one

@@ -57,7 +57,7 @@ func (t *Table) Rank(q Query, now time.Time) (first, second float64) {
 	case "size":
 		first = float64(t.stored())
 	case "reclaimable":
-		first = float64(t.reclaimable())
+		first = float64(t.Reclaimable())
 	case "unindexed":
 		first = float64(t.UnindexedRows())
 	case "lag":

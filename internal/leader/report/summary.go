@@ -101,7 +101,7 @@ func (s *Summary) Add(t *Table, now time.Time) {
 	s.Rows += rows
 	s.Bytes += max(t.Outlook.Report.LiveBytes, 0)
 	s.Stored += t.stored()
-	s.Reclaimable += t.reclaimable()
+	s.Reclaimable += t.Reclaimable()
 	s.Overdue = max(s.Overdue, times.Duration(late))
 	if late > 0 {
 		s.Late++

@@ -57,8 +57,8 @@ type Outlook struct {
 	StaleSince   time.Time // of the index that has waited longest for an optimize
 	Revision     int64     // of the status
 
-	ObservedIndexes   []usage.Index // those of a table that has Usage
-	UnchosenRetention times.Duration
+	ObservedIndexes []usage.Index // those of a table that has Usage
+	Forgone         planner.Forgone
 }
 
 // OutlookOf keeps of a plan what the loop and the reports need.
@@ -67,7 +67,7 @@ func OutlookOf(p planner.Plan) Outlook {
 		Report: p.Report, Problems: p.Problems, Quality: p.Quality, Tasks: p.Tasks, Blocked: p.Blocked, OldestReader: p.OldestReader, Revision: p.Status.Rev(),
 		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Engine: p.Engine, Warnings: p.Warnings, NewerWriter: p.NewerWriter,
 		StaleSince: StaleSince(p.Status, p.AppManaged), Indexable: p.Indexable, Erasure: p.Erasure, Usage: p.Usage,
-		Holds: p.Holds, ObservedIndexes: observedIndexes(p), UnchosenRetention: p.UnchosenRetention,
+		Holds: p.Holds, ObservedIndexes: observedIndexes(p), Forgone: p.Forgone,
 	}
 }
 
@@ -83,6 +83,14 @@ func StaleSince(status *job.PlannerStatus, appManaged []string) (since time.Time
 
 // RuleInForce is the table's rule, with what its last plan knew to be learned.
 func (t *Table) RuleInForce() *rule.Rule { return t.Outlook.Usage.Into(t.Rule) }
+
+// RulePattern is that of the table's rule, or empty.
+func (t *Table) RulePattern() string {
+	if t.Rule == nil {
+		return ""
+	}
+	return t.Rule.Tables
+}
 
 // UnindexedRows counts the unindexed rows of the index that has the most.
 func (t *Table) UnindexedRows() int64 { return t.Outlook.Report.UnindexedRows() }
@@ -104,4 +112,5 @@ func (t *Table) stored() int64 {
 	return t.Unused + max(t.Outlook.Report.LiveBytes, t.Outlook.Report.DeletedBytes)
 }
 
-func (t *Table) reclaimable() int64 { return t.Unused + t.Outlook.Report.DeletedBytes }
+// Reclaimable are the bytes of old versions and of deleted rows.
+func (t *Table) Reclaimable() int64 { return t.Unused + t.Outlook.Report.DeletedBytes }

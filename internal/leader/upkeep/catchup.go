@@ -269,6 +269,7 @@ func (r *run) remainder(c *catchUp, now time.Time) *report.Remainder {
 		}
 	}
 	r.reportDeletionPause(c, out)
+	out.Advice = r.retentionAdvice(func(each *rule.Rule) bool { return overlap(r.places.folder(each).Locator, c.folder) }, c.covers, true)
 	out.AddSimilar(r.similar(nil, c.covers))
 	for line, tables := range ignored {
 		out.Warn(report.FirstNames(tables), ignoredFor[line])

@@ -93,7 +93,9 @@ func (v *visit) supplement() (err error) {
 		v.OnlyVersion = false
 		return nil
 	}
-	if v.version <= 1 || !v.FirstWritten.IsZero() || v.OnlyVersion || !v.rule.Allows(mutation.Cleanup) {
+	// The first cleanup and the first verification count from version 1.
+	awaitsFirst := v.rule.Allows(mutation.Cleanup) || v.input.Status == nil || v.input.Status.Integrity.ReadAt == 0
+	if v.version <= 1 || !v.FirstWritten.IsZero() || v.OnlyVersion || !awaitsFirst {
 		return nil
 	}
 	v.FirstWritten, err = paid(v, func(ctx context.Context) (time.Time, error) { // a copy changes the time of its file

@@ -1,7 +1,6 @@
 package upkeep
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,41 +26,19 @@ func (w *world) adopt() {
 	w.wait(10 * time.Minute)
 }
 
-func TestARuleOfLearnWarnsUntilItsFirstCleanup(t *testing.T) {
+func TestARuleOfLearnOnlyAdds(t *testing.T) {
 	play(t, func(w *world) {
 		measuring(w)
 		w.fill(3)
 		w.withColumns()
 		w.adopt()
-		found := w.show("t").Findings.Actionable()
-		if !slices.Equal(w.warned(), []reason.Code{reason.VersionsExpire}) || len(found) != 1 || !strings.Contains(found[0].Line(), "keep lake/t --never cleanup") {
-			t.Fatalf("the status warns of %v, and the table has %+v", w.warned(), found)
-		}
 
 		w.wait(9 * day)
 
-		if jobs := w.jobs(); jobs["cleanup t"] == 0 || len(w.warned()) > 0 {
+		if jobs := w.jobs(); jobs["cleanup t"]+jobs["compact t"] > 0 || len(w.warned()) > 0 {
 			t.Errorf("after %v, the status warns of %v", jobs, w.warned())
 		}
 	})
-}
-
-func TestAChosenRetentionIsNoFinding(t *testing.T) {
-	for _, own := range []rule.Rule{{Tables: "lake/t", KeepVersions: times.Duration(7 * day)}, {Tables: "lake/t", Never: []string{"CLEANUP"}}, {Tables: "lake/**"}} {
-		play(t, func(w *world) {
-			measuring(w)
-			w.fill(3)
-			w.withColumns()
-			w.adopt()
-
-			w.keep(own)
-			w.wait(10 * time.Minute)
-
-			if len(w.warned()) > 0 {
-				t.Errorf("under %+v, the status warns of %v", own, w.warned())
-			}
-		})
-	}
 }
 
 func TestASmallTableRaisesNoAlarm(t *testing.T) {

@@ -172,9 +172,6 @@ func (v *visit) take(d *lance.Dataset) {
 	} else if v.version != d.Version { // the writer's clock is ahead, or behind that of an earlier commit
 		v.Written = times.Earlier(cmp.Or(d.Stored, now), now)
 	}
-	if v.Retained.IsZero() && v.rule.DefaultRetention() {
-		v.Retained = now
-	}
 	v.firstRead = cmp.Or(v.firstRead, now)
 	v.OnlyVersion = v.OnlyVersion && v.version == d.Version
 	v.CatalogChanged = v.places.catalog(v.target.Catalog).UpdatedAt
@@ -207,7 +204,7 @@ func (v *visit) planInput() planner.Input {
 // store journals a transition. While an optimize is under way it waits: the job's end credits the indexes with their rows,
 // and must find them as they were.
 func (v *visit) store(plan planner.Plan, due []planner.Task) error {
-	note := job.NoteTable{Retained: v.rule.DefaultRetention() && v.version > 1 && v.input.Record.SafetyFacts().RetainedSince == 0}
+	var note job.NoteTable
 	if facts := v.input.Record.SafetyFacts(); v.inspected.Equal(v.began) {
 		note.Writers = v.History.Recent(facts.Writers, v.read)
 		note.SetWriters = !facts.Remembers(note.Writers)
@@ -228,7 +225,7 @@ func (v *visit) store(plan planner.Plan, due []planner.Task) error {
 	if p := v.point(plan.Report); v.worthKeeping(p, note.Status != nil, due) {
 		note.Point = &p
 	}
-	if note.Status == nil && !note.Retained && !note.SetWriters && !note.SetAppBuilds && note.Point == nil {
+	if note.Status == nil && !note.SetWriters && !note.SetAppBuilds && note.Point == nil {
 		return nil
 	}
 	return v.run.note(v.target.TableKey(), note)

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
@@ -24,6 +25,9 @@ func lostProtections(before, after places, found []tables.Found) (list []report.
 			continue
 		}
 		for _, what := range next.Lacks(old) {
+			if what == rule.AddsOnly && (old.IsImplied() || old.Tables == next.Tables) { // the caller has asked for just that
+				continue
+			}
 			i := slices.IndexFunc(list, func(l report.LostProtection) bool { return l.Protection == what && l.Rule == old.Tables })
 			if i < 0 {
 				i = len(list)

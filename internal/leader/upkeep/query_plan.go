@@ -28,6 +28,9 @@ import (
 // mostWork is how many jobs a plan lists.
 const mostWork = 1000
 
+// cleanupsAhead is how far ahead a plan counts what cleanups delete.
+const cleanupsAhead = 2 * times.Day
+
 // fewTables is for how many tables a plan has the time to look for old writers and missing files, and to ask admission.
 const fewTables = 100
 
@@ -250,7 +253,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, a
 
 func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 	p.Tables++
-	if v.History.AutoCleanup && !v.rule.DefaultRetention() && (!v.rule.Allows(mutation.Cleanup) || v.input.Manifest.Retention < v.rule.Keeps()) {
+	if v.History.AutoCleanup && (v.rule.Forbids(mutation.Cleanup) || v.rule.HasRetention() && v.input.Manifest.Retention < v.rule.Keeps()) {
 		p.SelfCleaning = append(p.SelfCleaning, name)
 	}
 	if v.ignoredFilters.Code != "" && len(p.IgnoredFilters) < mostWork {
@@ -276,7 +279,7 @@ func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 		p.AddUnindexed(name, v.rule, plan.Report)
 	}
 	for _, c := range plan.Tasks {
-		if c.Mutation == mutation.Cleanup && c.At.Time().Sub(v.read) <= 2*job.FirstCleanupWait {
+		if c.Mutation == mutation.Cleanup && c.At.Time().Sub(v.read) <= cleanupsAhead {
 			spec := job.Spec{Options: job.Options{OlderThan: c.Options.OlderThan, FreshHandles: v.rule.FreshHandles}}
 			p.Cleanups = append(p.Cleanups, report.PlannedCleanup{Table: name, Rule: v.rule.Tables, Never: v.rule.Never, At: c.At, Target: v.target, Spec: spec})
 		}

@@ -87,7 +87,7 @@ func (r *run) noteGone(key job.TableKey, stored *job.TableRecord) error {
 		note.Status.Next()
 	case status != nil && now.Sub(status.GoneAt.Time()) > keepGone:
 		note.Forget = true
-	case facts.RetainedSince == 0 && len(facts.Creations) == 0:
+	case len(facts.Creations) == 0:
 		return nil
 	}
 	return r.note(key, note)

@@ -26,7 +26,6 @@ class Others:
     """What the master knows beside the table's files, about others; see internal/job/backendapi/others.go."""
 
     unattended: bool = False
-    default_retention: bool = False
     held_ms: Sequence[int] = (0, 0)  # when the last hold began and ended
 
 

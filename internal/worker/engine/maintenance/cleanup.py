@@ -39,7 +39,7 @@ from engine.outcome import Failure, Outcome, size
 from engine.protocol import Result
 from engine.report import counted, some
 from engine.request import CleanupRequest
-from engine.safety import autocleanup, formats, links, liveness, orphans, uncommitted, writers
+from engine.safety import formats, links, liveness, orphans, uncommitted, writers
 from engine.safety.liveness import Liveness, unit
 
 FOLDERS = ("_versions", "_transactions", "data", "_deletions", "_indices", "_blobs")
@@ -71,9 +71,6 @@ class Run:
         self.job = job
         self.retention = timedelta(milliseconds=job.request.older_than_ms)
         self.ds = job.table.open()
-        if job.request.others.default_retention:
-            own = autocleanup.settings(self.ds).get("older_than", "")
-            self.retention = max(self.retention, autocleanup.duration(own))
         files = job.table.files.inventory(self.ds)
         self._finder = Finder(job.table.files)
         references = References(job.table, files, self._see)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 
 import lance
 import pyarrow as pa
@@ -97,11 +96,3 @@ def test_a_declaration_during_the_job_counts(tmp_path, stage):
     write(uri, [[day] for day in range(4)])
     compact_while(uri, stage, lambda: DECLARATIONS["config"](lance.dataset(uri)))
     assert len(layout(uri)) == 4
-
-
-@pytest.mark.parametrize("default", [True, False])
-def test_a_retention_that_was_set_after_the_admission_counts_unless_the_rule_has_one(tmp_path, default):
-    uri = str(tmp_path)
-    write(uri, [[1]] * 3).update_config({"lance.auto_cleanup.older_than": "90d"})
-    keep(uri, "CLEANUP", others_json=json.dumps({"default_retention": default}))
-    assert (lance.dataset(uri).versions()[0]["version"] == 1) == default

@@ -1,5 +1,5 @@
 {{- if .Values.run.enabled -}}
-# The journal. Without it, each run would forget what was measured, and no first cleanup would ever be due.
+# The journal. Without it, each run would forget what was measured.
 apiVersion: v1
 kind: PersistentVolumeClaim
 {{ include "lancemaster.metadata" (dict "root" $ "name" "lancemaster-run" "annotations" (dict "helm.sh/resource-policy" "keep")) }}
