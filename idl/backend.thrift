@@ -142,7 +142,7 @@ struct TLanceIndexJobDispatch {
   20034: optional bool files_only
   /** COMPACT: the space budget has room for all fragments with many deleted rows, so none waits for the small ones. */
   20035: optional bool all_worn
-  /** With choose and filter_columns: how many of 100 searches have a prefilter. Unset: half. */
+  /** With choose: how many of 100 searches have a prefilter. Unset: half. */
   20036: optional i32 filtered_percent
   /**
    * The build of an index that nobody has named: a JSON object with the application's calls. Unless
@@ -167,8 +167,7 @@ struct TLanceIndexJobDispatch {
   20044: optional string others_json
   /**
    * With choose: the evidence that no search has a prefilter. With "watched" or "stated", the index need
-   * not hold its recall under one. "so_far" only overrules what the table's columns suggest, and "refuted"
-   * says that a search has had a prefilter on columns that are not known.
+   * not hold its recall under one. "refuted" says that a search has had a prefilter on columns that are not known.
    */
   20045: optional string unfiltered
   /**
@@ -176,6 +175,10 @@ struct TLanceIndexJobDispatch {
    * what was "measured" of it so far. With "never_rebuild", an index whose optimize fails its test stays as it is.
    */
   20046: optional string recalls_json
+  /** In place of max_index_bytes: a share of the column's bytes. With choose, only one of the two allows compression. */
+  20050: optional double max_index_share
+  /** With choose: a person has named the oldest reader, so no older one has to be served. That allows an HNSW graph. */
+  20051: optional bool knows_readers
 }
 
 /**

@@ -107,7 +107,7 @@ var _ = shared.GoUnusedProtection__
 //   - RechecksClones: CLEANUP: keep_versions may be outdated, so call findLanceIndexJobClones before deleting the files of any version.
 //   - FilesOnly: CLEANUP: remove no further version, only the files of those that are retired.
 //   - AllWorn: COMPACT: the space budget has room for all fragments with many deleted rows, so none waits for the small ones.
-//   - FilteredPercent: With choose and filter_columns: how many of 100 searches have a prefilter. Unset: half.
+//   - FilteredPercent: With choose: how many of 100 searches have a prefilter. Unset: half.
 //   - CallsJSON: The build of an index that nobody has named: a JSON object with the application's calls. Unless
 //
 // one of them uses the index and none gets worse, build nothing, and report nothing_to_do.
@@ -122,11 +122,12 @@ var _ = shared.GoUnusedProtection__
 // a writer that cannot retry, unless its last commit fell into "held_ms", the span of the last hold.
 //   - Unfiltered: With choose: the evidence that no search has a prefilter. With "watched" or "stated", the index need
 //
-// not hold its recall under one. "so_far" only overrules what the table's columns suggest, and "refuted"
-// says that a search has had a prefilter on columns that are not known.
+// not hold its recall under one. "refuted" says that a search has had a prefilter on columns that are not known.
 //   - RecallsJSON: OPTIMIZE and COMPACT: a JSON object. "indexes" has for each vector index the "target" that it must keep, and
 //
 // what was "measured" of it so far. With "never_rebuild", an index whose optimize fails its test stays as it is.
+//   - MaxIndexShare: In place of max_index_bytes: a share of the column's bytes. With choose, only one of the two allows compression.
+//   - KnowsReaders: With choose: a person has named the oldest reader, so no older one has to be served. That allows an HNSW graph.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -193,6 +194,9 @@ type TLanceIndexJobDispatch struct {
 	OthersJSON       *string  `thrift:"others_json,20044" db:"others_json" json:"others_json,omitempty"`
 	Unfiltered       *string  `thrift:"unfiltered,20045" db:"unfiltered" json:"unfiltered,omitempty"`
 	RecallsJSON      *string  `thrift:"recalls_json,20046" db:"recalls_json" json:"recalls_json,omitempty"`
+	// unused fields # 20047 to 20049
+	MaxIndexShare *float64 `thrift:"max_index_share,20050" db:"max_index_share" json:"max_index_share,omitempty"`
+	KnowsReaders  *bool    `thrift:"knows_readers,20051" db:"knows_readers" json:"knows_readers,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -687,6 +691,24 @@ func (p *TLanceIndexJobDispatch) GetRecallsJSON() string {
 	}
 	return *p.RecallsJSON
 }
+
+var TLanceIndexJobDispatch_MaxIndexShare_DEFAULT float64
+
+func (p *TLanceIndexJobDispatch) GetMaxIndexShare() float64 {
+	if !p.IsSetMaxIndexShare() {
+		return TLanceIndexJobDispatch_MaxIndexShare_DEFAULT
+	}
+	return *p.MaxIndexShare
+}
+
+var TLanceIndexJobDispatch_KnowsReaders_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetKnowsReaders() bool {
+	if !p.IsSetKnowsReaders() {
+		return TLanceIndexJobDispatch_KnowsReaders_DEFAULT
+	}
+	return *p.KnowsReaders
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -889,6 +911,14 @@ func (p *TLanceIndexJobDispatch) IsSetUnfiltered() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetRecallsJSON() bool {
 	return p.RecallsJSON != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetMaxIndexShare() bool {
+	return p.MaxIndexShare != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetKnowsReaders() bool {
+	return p.KnowsReaders != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1553,6 +1583,26 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20046:
 			if fieldTypeId == thrift.STRING {
 				if err := p.ReadField20046(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20050:
+			if fieldTypeId == thrift.DOUBLE {
+				if err := p.ReadField20050(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20051:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20051(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -2269,6 +2319,24 @@ func (p *TLanceIndexJobDispatch) ReadField20046(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20050(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadDouble(ctx); err != nil {
+		return thrift.PrependError("error reading field 20050: ", err)
+	} else {
+		p.MaxIndexShare = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20051(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20051: ", err)
+	} else {
+		p.KnowsReaders = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -2461,6 +2529,12 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20046(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20050(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20051(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -3448,6 +3522,36 @@ func (p *TLanceIndexJobDispatch) writeField20046(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20050(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetMaxIndexShare() {
+		if err := oprot.WriteFieldBegin(ctx, "max_index_share", thrift.DOUBLE, 20050); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20050:max_index_share: ", p), err)
+		}
+		if err := oprot.WriteDouble(ctx, float64(*p.MaxIndexShare)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.max_index_share (20050) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20050:max_index_share: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20051(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetKnowsReaders() {
+		if err := oprot.WriteFieldBegin(ctx, "knows_readers", thrift.BOOL, 20051); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20051:knows_readers: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.KnowsReaders)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.knows_readers (20051) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20051:knows_readers: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -3901,6 +4005,22 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.RecallsJSON) != (*other.RecallsJSON) {
+			return false
+		}
+	}
+	if p.MaxIndexShare != other.MaxIndexShare {
+		if p.MaxIndexShare == nil || other.MaxIndexShare == nil {
+			return false
+		}
+		if (*p.MaxIndexShare) != (*other.MaxIndexShare) {
+			return false
+		}
+	}
+	if p.KnowsReaders != other.KnowsReaders {
+		if p.KnowsReaders == nil || other.KnowsReaders == nil {
+			return false
+		}
+		if (*p.KnowsReaders) != (*other.KnowsReaders) {
 			return false
 		}
 	}

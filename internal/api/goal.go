@@ -16,7 +16,8 @@ import (
 func SetGoal(s *intake.Submission, g rule.IndexGoal) {
 	var x rule.Index
 	g.Set(&x)
-	s.Recall, s.MaxSize = x.Recall, x.MaxSize
+	s.Recall = x.Recall
+	s.MaxSize, s.MaxShare = x.MaxSize, x.MaxShare
 	s.Filters = g.Filters
 	if len(x.Set) > 0 {
 		given := x.Properties()

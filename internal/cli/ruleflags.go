@@ -74,7 +74,7 @@ func (a *cli) goalFlags(cmd *cobra.Command, g *rule.IndexGoal) {
 	f.Var(optionalFlag[float64]{&g.Recall, text.ParseRecall}, "recall",
 		"of a vector index: the least recall@10 of a query without options; default: 0.95 for a new index without a type")
 	filterFlag(cmd, &g.Filters, "its recall must hold under such filters, too")
-	f.Var(optionalFlag[int64]{&g.MaxSize, text.ParseSize}, "max-size", "the most that the index may take, as 500MB or 2GiB")
+	f.Var(boundFlag{g}, "max-size", "the most that the index may take, as 2GiB, or as 25% of the column; a vector index is compressed only to fit that")
 	f.Var(optionalFlag[string]{&g.Metric, func(s string) (string, error) { return strings.ToLower(strings.TrimSpace(s)), nil }}, "metric",
 		strings.Join(indextype.Metrics(), ", ")+": the one that your queries send; those that send none adopt it in place of l2, which changes their scores;"+
 			" default: that of a recognized application, or l2")
@@ -97,6 +97,18 @@ func (f columnsFlag) String() string { return strings.Join(*f.columns, ",") }
 func (f columnsFlag) Set(s string) error {
 	*f.columns = append(append([]string{}, *f.columns...), text.ParseColumns(s)...)
 	return nil
+}
+
+type boundFlag struct{ goal *rule.IndexGoal }
+
+func (boundFlag) Type() string { return "string" }
+
+func (boundFlag) String() string { return "" }
+
+func (f boundFlag) Set(s string) error {
+	bound, err := indextype.ParseSizeBound(s)
+	f.goal.SetBound(bound)
+	return err
 }
 
 // optionalFlag is nil until it is given.

@@ -184,6 +184,7 @@ func TestEverySpellingThroughEveryDoor(t *testing.T) {
 		{booleans, "TRUE|true|yes|1", "=true;"},
 		{shares, "95%|0.95|95 %", `"recall":0.95\D`},
 		{shares, "95", "write0.95"},
+		{sizes, "25%|25 %|25.0%", `"max_share":0.25\D`},
 		{sizes, "4G|4 gb|4000000000|4e9", `"max_size":4000000000\D`},
 		{[]door{flag("job-memory", "up"), flag("job-memory", "worker")}, "4Gi|4,096|4 GiB", "=4096;"},
 		{types, "IvfFlat|ivf-flat|IVF FLAT", `"IVF_FLAT"`},

@@ -25,7 +25,7 @@ import (
 
 // aim puts the flags into a request for a build.
 func (s *submission) aim(g rule.IndexGoal) error {
-	if g.Recall != nil && *g.Recall == 0 || g.MaxSize != nil && *g.MaxSize == 0 || g.Metric != nil && *g.Metric == "" {
+	if g.Recall != nil && *g.Recall == 0 || g.HasBound() && g.Bound().IsZero() || g.Metric != nil && *g.Metric == "" {
 		return exit.Usagef("--recall, --max-size or --metric is empty; give it a value or leave it out") // as by a script's unset variable
 	}
 	if g.Filters != nil && len(g.Filters) == 0 && s.Mutation != mutation.Replace {

@@ -37,7 +37,7 @@ type Quality struct {
 
 	// ChosenRows are those of the table when a worker chose the definition. 0: it did not, or a release up to 0.4.0 did.
 	ChosenRows int64 `cbor:"9,keyasint,omitzero" level:"4"`
-	// AskedExact says that its build was to choose a type with exact distances, which an older worker does not do.
+	// AskedExact is no longer set or read. Records of earlier releases have it.
 	AskedExact bool `cbor:"10,keyasint,omitzero" level:"5"`
 
 	// MetricSource is that of its build. Empty: a release up to 0.5.0 has built it, or somebody else.
@@ -145,11 +145,19 @@ func (q Quality) Newest() *Sample {
 func (q Quality) Built() bool { return q.Set != "" }
 
 // Partitions returns how many the index was built with; 0 is not known.
-func (q Quality) Partitions() int {
+func (q Quality) Partitions() int { return q.setting("num_partitions") }
+
+// unsplitRows is a size of partitions at which Lance never splits one. The engine's flat.py has the same.
+const unsplitRows = 1 << 30
+
+// IsUnsplit reports whether it keeps its few partitions however the table grows, so that no filter leads a search astray.
+func (q Quality) IsUnsplit() bool { return q.setting("target_partition_size") >= unsplitRows }
+
+func (q Quality) setting(name string) int {
 	for setting := range strings.FieldsSeq(q.Set) {
-		if value, found := strings.CutPrefix(setting, "num_partitions="); found {
-			count, _ := strconv.Atoi(value)
-			return count
+		if value, found := strings.CutPrefix(setting, name+"="); found {
+			number, _ := strconv.Atoi(value)
+			return number
 		}
 	}
 	return 0
@@ -208,7 +216,6 @@ func (q Quality) afterBuild(r *Record) Quality {
 	next := q.Voided()
 	next.Set = safetext.Cut(strings.Join(m.Set, " "), maxSampleText)
 	next.BuiltFor = goal.Recall
-	next.AskedExact = goal.Choose && goal.ExactDistances
 	next.FilteredPercent = goal.FilteredPercent
 	next.Unfiltered = goal.Unfiltered
 	next.StandsIn, next.HadProof = standsIn(&r.Spec, m)
@@ -226,12 +233,12 @@ func (q Quality) afterBuild(r *Record) Quality {
 	switch {
 	case goal.Inherited:
 		next.Goal.Choose = goal.Choose || q.Goal.Choose
-		next.Goal.MaxSize = goal.MaxSize
+		next.Goal.SetBound(goal.Bound())
 		next.Goal.Filters = q.filtersAfter(goal)
 	case r.Creator == ActorSystem || same && !goal.Binding():
 		next.Goal.Choose = goal.Choose || same && q.Goal.Choose
 	default:
-		next.Goal = indextype.Goal{Choose: goal.Choose, Recall: goal.Recall, MaxSize: goal.MaxSize, Filters: q.filtersAfter(goal)}
+		next.Goal = indextype.Goal{Choose: goal.Choose, Recall: goal.Recall, MaxSize: goal.MaxSize, MaxShare: goal.MaxShare, Filters: q.filtersAfter(goal)}
 	}
 	if goal.NoFilters {
 		next.Goal.Filters = nil

@@ -38,6 +38,9 @@ func (v Veto) asked(r *rule.Rule) int64 {
 	for _, x := range r.Indexes {
 		if v.Covers(x.IndexName()) || x.Name == "" && strings.EqualFold(x.Column, v.Column) {
 			said = fmt.Appendf(said, "%q %q %q %g %d %q;", x.Column, string(x.Type), x.Set, x.Recall, x.MaxSize, x.Filters)
+			if x.MaxShare != 0 { // stored sums have none
+				said = fmt.Appendf(said, "%g;", x.MaxShare)
+			}
 		}
 	}
 	return int64(crc32.ChecksumIEEE(said))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
@@ -23,7 +24,7 @@ func goalOf(r rule.Rule) (f goalFields) {
 	for _, x := range r.Indexes {
 		f.Recall = cmp.Or(f.Recall, recallText(x.Recall))
 		f.Filters = cmp.Or(f.Filters, text.FormatColumns(x.Filters))
-		f.MaxSize, f.Metric = cmp.Or(f.MaxSize, text.Size(x.MaxSize)), cmp.Or(f.Metric, strings.ToLower(x.Properties()["metric"]))
+		f.MaxSize, f.Metric = cmp.Or(f.MaxSize, x.Bound().String()), cmp.Or(f.Metric, strings.ToLower(x.Properties()["metric"]))
 	}
 	return f
 }
@@ -31,7 +32,7 @@ func goalOf(r rule.Rule) (f goalFields) {
 // changes reads the fields that differ from those that were shown.
 func (f goalFields) changes(shown goalFields) (g rule.IndexGoal, err error) {
 	recall, badRecall := text.ParseRecall(f.Recall)
-	size, badSize := text.ParseSize(f.MaxSize)
+	size, badSize := indextype.ParseSizeBound(f.MaxSize)
 	if err := errors.Join(badRecall, badSize); err != nil {
 		return g, badValue(err)
 	}
@@ -42,7 +43,7 @@ func (f goalFields) changes(shown goalFields) (g rule.IndexGoal, err error) {
 		g.Filters = text.ParseColumns(f.Filters)
 	}
 	if f.MaxSize != shown.MaxSize {
-		g.MaxSize = &size
+		g.SetBound(size)
 	}
 	if f.Metric != shown.Metric {
 		g.Metric = &f.Metric

@@ -119,9 +119,13 @@ var indexFields = []field[rule.Index]{
 		func(x *rule.Index, s string) error { x.Filters = text.ParseColumns(s); return nil },
 	},
 	{
-		input{Name: "max_size", Label: "Largest size", Default: "no limit"},
-		func(x *rule.Index) string { return text.Size(x.MaxSize) },
-		func(x *rule.Index, s string) (err error) { x.MaxSize, err = text.ParseSize(s); return err },
+		input{Name: "max_size", Label: "Largest size", Default: "no limit", Hint: "as 2GB or 25%; a vector index is compressed only to fit that"},
+		func(x *rule.Index) string { return x.Bound().String() },
+		func(x *rule.Index, s string) error {
+			bound, err := indextype.ParseSizeBound(s)
+			x.SetBound(bound)
+			return err
+		},
 	},
 	{
 		input{Name: "set", Label: "Parameters", Default: "as metric=cosine", Hint: "queries that send no metric adopt the index's, which changes their scores", Lines: true},

@@ -73,8 +73,8 @@ func indexText(x rule.Index) string {
 	if len(x.Filters) > 0 {
 		says = append(says, indextype.FilterWords(x.Filters))
 	}
-	if x.MaxSize != 0 {
-		says = append(says, "at most "+text.Size(x.MaxSize))
+	if !x.Bound().IsZero() {
+		says = append(says, "at most "+x.Bound().Words())
 	}
 	return strings.Join(slices.DeleteFunc(says, func(s string) bool { return s == "" }), ", ")
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
@@ -27,8 +28,15 @@ func field(given any, name string, t reflect.Type, path string) (stored string, 
 			return "rows_share", r.RowsShare, err
 		}
 		canonical = r.Rows
-	case (name == "recall" || name == "rows_share") && isString:
+	case (name == "recall" || name == "rows_share" || name == "max_share") && isString:
 		canonical, err = value.Share(text)
+	case name == "max_size" && isString && text != "":
+		var bound indextype.SizeBound
+		bound, err = indextype.ParseSizeBound(text)
+		if bound.Share != 0 {
+			return "max_share", bound.Share, err
+		}
+		canonical = bound.Bytes
 	case (name == "max_size" || name == "verify_bytes") && isString:
 		canonical, err = value.Size(text)
 	case t == reflect.TypeFor[[]rule.Index]() && isString:

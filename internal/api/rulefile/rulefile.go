@@ -93,7 +93,7 @@ func decode(top *yaml.Node) (d document, err error) {
 
 // insteadOfZero has what people may mean by a zero, which would be stored as the default.
 var insteadOfZero = map[string]string{
-	"lag": "10s", "rows": "1", "rows_share": "rows: 1", "recall": "a target, as 0.9", "max_size": "a size, as 2GB",
+	"lag": "10s", "rows": "1", "rows_share": "rows: 1", "recall": "a target, as 0.9", "max_size": "a size, as 2GB", "max_share": "a share, as 25%",
 	"keep_versions": "a short time, as 1h", "verify": "never: [verify]", "verify_bytes": "never: [verify]", "erase_within": "a time, as 30d",
 }
 

@@ -31,14 +31,6 @@ func ParseRecall(s string) (float64, error) {
 	return recall, nil
 }
 
-// ParseSize reads a size bound, as 500MB or 2GiB. Nothing stands for none.
-func ParseSize(s string) (int64, error) {
-	if s == "" {
-		return 0, nil
-	}
-	return value.Size(s)
-}
-
 // ParseColumns reads columns with commas between them. As in CSV, a name with a comma is in double quotes. The list is never
 // nil, so that an empty one counts as given.
 func ParseColumns(s string) []string {
@@ -67,11 +59,8 @@ func FormatColumns(columns []string) string {
 	return strings.Join(fields, ", ")
 }
 
-// Size is a size bound in its shortest exact spelling, which ParseSize reads.
-func Size(n int64) string { return value.FormatSize(n) }
-
 // bounds says what an index has to achieve.
-func bounds(recall float64, maxSize int64, filters []string) (says []string) {
+func bounds(recall float64, size indextype.SizeBound, filters []string) (says []string) {
 	if recall != 0 {
 		says = append(says, fmt.Sprintf("recall at least %v", recall))
 	}
@@ -80,8 +69,8 @@ func bounds(recall float64, maxSize int64, filters []string) (says []string) {
 	} else if len(filters) > 0 {
 		says = append(says, "recall also under "+indextype.FilterWords(filters))
 	}
-	if maxSize != 0 {
-		says = append(says, "size at most "+Size(maxSize))
+	if !size.IsZero() {
+		says = append(says, "size at most "+size.Words())
 	}
 	return says
 }

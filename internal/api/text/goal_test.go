@@ -9,21 +9,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-func TestSizes(t *testing.T) {
-	for text, want := range map[string]int64{
-		"500MB": 500e6, "2 gib": 2 << 30, "1.5GB": 15e8, "1001B": 1001,
-		"500": 0, "0MB": 0, "-1MB": 0, "1M": 1e6, "MB": 0, "9999999999TiB": 0,
-	} {
-		got, err := ParseSize(text)
-		if got != want || (err != nil) != (want == 0) {
-			t.Errorf("%s: got %d, %v", text, got, err)
-		}
-		if again, _ := ParseSize(Size(got)); again != got {
-			t.Errorf("%d is written as %s", got, Size(got))
-		}
-	}
-}
-
 func TestARetentionIsNotRounded(t *testing.T) {
 	for keep, want := range map[time.Duration]string{0: "7d", 48 * time.Hour: "2d", 71 * time.Hour: "71h", 36*time.Hour + 30*time.Minute: "36h30m"} {
 		if got := Retention(rule.Rule{KeepVersions: times.Duration(keep)}); got != want {

@@ -54,7 +54,7 @@ func RuleExtras(r rule.Rule) string {
 	var says []string
 	for i, x := range r.Indexes {
 		words := []string{"index", x.Name, "on", x.Column, string(x.Type)}
-		goal := strings.Join(bounds(x.Recall, x.MaxSize, x.Filters), ", ")
+		goal := strings.Join(bounds(x.Recall, x.Bound(), x.Filters), ", ")
 		switch conditional := ForVectors(x); {
 		case conditional == "":
 			words = append(words, x.Set...)
@@ -89,7 +89,7 @@ func learned(uses []rule.Use) string {
 // ForVectors says what a rule asks of an index only if its column holds vectors, or nothing. A rule does not know the
 // columns, so it has such settings on every index whose type it leaves open.
 func ForVectors(x rule.Index) string {
-	settings := slices.Concat(x.Set, bounds(x.Recall, x.MaxSize, x.Filters))
+	settings := slices.Concat(x.Set, bounds(x.Recall, x.Bound(), x.Filters))
 	if len(settings) == 0 || !indextype.LeavesChoice(string(x.Type), x.Properties()) {
 		return ""
 	}

@@ -36,7 +36,7 @@ func Change(j api.Job) string {
 	} else {
 		text += named(j)
 	}
-	for _, bound := range bounds(j.Spec.Goal.Recall, j.Spec.Goal.MaxSize, j.Spec.Goal.Filters) {
+	for _, bound := range bounds(j.Spec.Goal.Recall, j.Spec.Goal.Bound(), j.Spec.Goal.Filters) {
 		text += ", " + bound
 	}
 	if j.Spec.NeedsOldTextFormat() {

@@ -151,9 +151,9 @@ func goalOf(x rule.Index) (goal rule.IndexGoal, flags []string) {
 		goal.Recall = &x.Recall
 		flags = append(flags, "--recall", fmt.Sprint(x.Recall))
 	}
-	if x.MaxSize != 0 {
-		goal.MaxSize = &x.MaxSize
-		flags = append(flags, "--max-size", text.Size(x.MaxSize))
+	if bound := x.Bound(); !bound.IsZero() {
+		goal.SetBound(bound)
+		flags = append(flags, "--max-size", bound.String())
 	}
 	for _, column := range x.Filters {
 		goal.Filters = append(goal.Filters, column)

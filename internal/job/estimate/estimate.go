@@ -23,8 +23,6 @@ type Estimate struct {
 }
 
 const (
-	// LosslessRows is the size of a table up to which a worker chooses an index that loses nothing.
-	LosslessRows = 10_000
 	// textBytes stands for the stored bytes of a string, where the data files do not tell.
 	textBytes = 60
 	// startSeconds is what a job takes on any table.
@@ -77,17 +75,25 @@ func Of(b Build, c indextype.Column) *Estimate {
 	if vector {
 		row = vectorCost(kind, properties, c)
 		sample := min(rows, trainingRate*row.partitions) * row.memory
+		if b.Goal.Choose && kind == indextype.IVFFlat { // its segments fit the budget
+			row.partitions = max(row.partitions, copies*rows*row.bytes/b.room())
+		}
 		memory = vectorMemory(b.room(), rows*row.memory, rows*row.bytes, sample, row.partitions)
 		fixed += trialSeconds
 	}
-	if vector && b.Goal.Choose && c.Rows > LosslessRows {
+	if vector && b.Goal.Choose && (kind != indextype.IVFFlat || b.Goal.Unfiltered.IsKnown()) {
 		fixed += trialSeconds
 	}
 	return &Estimate{
 		Type: kind, Seconds: math.Round(fixed + rows*row.micros/1e6), Memory: int64(memory), Bytes: int64(rows * row.bytes),
-		TooLarge:   b.Goal.MaxSize > 0 && rows*row.bytes > float64(b.Goal.MaxSize),
+		TooLarge:   !b.fits(rows*row.bytes, c),
 		OverBudget: b.JobMemory > 0 && int64(memory) > b.JobMemory,
 	}
+}
+
+func (b Build) fits(size float64, c indextype.Column) bool {
+	width := cmp.Or(float64(c.Dimension)*c.ElementBytes(), b.StoredWidth, textBytes)
+	return b.Goal.Bound().IsZero() || size <= b.Goal.Bound().For(float64(c.Rows)*width)
 }
 
 type candidate struct {
@@ -99,18 +105,20 @@ type candidate struct {
 func likelyChoice(b Build, c indextype.Column) candidate {
 	size := func(x candidate) float64 { return vectorCost(x.kind, x.properties, c).bytes * float64(c.Rows) }
 	all := candidates(b, c)
-	if i := slices.IndexFunc(all, func(x candidate) bool { return b.Goal.MaxSize == 0 || size(x) <= float64(b.Goal.MaxSize) }); i >= 0 {
+	if i := slices.IndexFunc(all, func(x candidate) bool { return b.fits(size(x), c) }); i >= 0 {
 		return all[i]
 	}
 	return slices.MinFunc(all, func(x, y candidate) int { return cmp.Compare(size(x), size(y)) })
 }
 
 func candidates(b Build, c indextype.Column) (all []candidate) {
-	if c.ElementBytes() == 1 || b.Goal.ExactDistances {
-		return []candidate{{kind: indextype.IVFFlat}}
+	exact := candidate{kind: indextype.IVFFlat}
+	if !b.Goal.Unfiltered.IsKnown() {
+		exact.properties = map[string]string{"num_partitions": "1"}
 	}
-	if c.Rows <= LosslessRows || b.Goal.Recall == 1 {
-		all = append(all, candidate{kind: indextype.IVFFlat})
+	all = append(all, exact)
+	if c.ElementBytes() == 1 || b.Goal.ExactDistances {
+		return all
 	}
 	if c.Dimension%8 != 0 || b.OldestReader.Before(readers.Since(indextype.IVFRQ, b.Mutation)) {
 		all = append(all, candidate{kind: indextype.IVFSQ})

@@ -33,6 +33,7 @@ func TestEstimatesWithASizeBound(t *testing.T) {
 		want       indextype.Type
 		tooLarge   bool
 	}{
+		{2_000_000, 0, 0, indextype.IVFFlat, false},
 		{10_000, 20e6, 0, indextype.IVFFlat, false},
 		{10_000, 2e6, 0, indextype.IVFRQ, false},
 		{20_000, 2e6, 0, indextype.IVFRQ, false},
@@ -42,7 +43,7 @@ func TestEstimatesWithASizeBound(t *testing.T) {
 	} {
 		spec := estimate.Build{Mutation: mutation.Create, Type: indextype.IVFPQ, OldestReader: c.reader, Goal: indextype.Goal{Choose: true, MaxSize: c.most}}
 		got := estimate.Of(spec, indextype.Column{Type: "fixed_size_list of float32", Dimension: 384, Rows: c.rows})
-		if got.Type != c.want || got.TooLarge != c.tooLarge || got.Bytes > c.most != c.tooLarge {
+		if got.Type != c.want || got.TooLarge != c.tooLarge || (c.most > 0 && got.Bytes > c.most) != c.tooLarge {
 			t.Errorf("%+v: got %+v", c, got)
 		}
 	}

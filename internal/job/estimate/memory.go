@@ -8,6 +8,8 @@ const (
 	usualBudget = 8 << 30
 	// libraries is the part of a budget that no job plans with.
 	libraries = 300 * mb
+	// copies is how many times the size of a partition a worker plans with.
+	copies = 4
 	// vectorBase and scalarBase are what any such build holds. Like the worker, an estimate does not count mapped libraries.
 	vectorBase = 160 * mb
 	scalarBase = 80 * mb

@@ -21,6 +21,8 @@ type Goal struct {
 	Choose  bool    `cbor:"1,keyasint,omitzero" json:"choose,omitzero" doc:"the worker chooses the type and its parameters; the result says which"`
 	Recall  float64 `cbor:"2,keyasint,omitzero" json:"recall,omitzero" doc:"the least recall@10 of a query without options; an index below it is not committed"`
 	MaxSize int64   `cbor:"3,keyasint,omitzero" json:"max_size,omitzero" doc:"bytes; a larger index is not committed"`
+	// MaxShare is in place of MaxSize; see SizeBound.
+	MaxShare float64 `cbor:"16,keyasint,omitzero" json:"max_share,omitzero" level:"8" doc:"the same as a share of the column"`
 	// NoWorse is set where nobody asked for the rebuild.
 	NoWorse bool `cbor:"4,keyasint,omitzero" json:"no_worse,omitzero" doc:"an index with a lower recall than the old one is not committed"`
 	// Inherited keeps the job from setting a target: one that came from a rule or the default must end with that.
@@ -43,6 +45,8 @@ type Goal struct {
 	FilteredPercent int32 `cbor:"11,keyasint,omitzero" json:"filtered_percent,omitzero" level:"6" doc:"of the application's searches, how many have a prefilter; missing: half"`
 	SkipGraphs      bool  `cbor:"12,keyasint,omitzero" json:"skip_graphs,omitzero" level:"6" doc:"an HNSW graph of the whole table has missed this target before, so the worker builds none"`
 
+	KnowsReaders bool `cbor:"17,keyasint,omitzero" json:"knows_readers,omitzero" level:"8" doc:"a person has named the oldest reader, so the worker may choose an HNSW graph"`
+
 	// Upgradable says that a BLOOMFILTER, if the trial of Calls leads to one, may later give way to a BTREE.
 	Upgradable bool `cbor:"15,keyasint,omitzero" json:"-" level:"7"`
 
@@ -52,12 +56,12 @@ type Goal struct {
 // IsZero reports whether nothing is asked for.
 func (g Goal) IsZero() bool {
 	return !g.Choose && !g.Binding() && !g.NoWorse && !g.Inherited && !g.InheritedFilters && !g.NoFilters && g.Calls == nil &&
-		len(g.Limits) == 0 && !g.ExactDistances && g.FilteredPercent == 0 && !g.SkipGraphs && g.Unfiltered == ""
+		len(g.Limits) == 0 && !g.ExactDistances && g.FilteredPercent == 0 && !g.SkipGraphs && !g.KnowsReaders && g.Unfiltered == ""
 }
 
 // Binding reports whether somebody has set a bound, which only a worker can keep. Choose alone aims at DefaultRecall on a
 // worker, and lets other backends build what they always did.
-func (g Goal) Binding() bool { return g.Recall != 0 || g.MaxSize != 0 || len(g.Filters) > 0 }
+func (g Goal) Binding() bool { return g.Recall != 0 || !g.Bound().IsZero() || len(g.Filters) > 0 }
 
 // CheckGoal refuses a goal that is malformed, or that the job cannot take.
 func CheckGoal(m mutation.Kind, g Goal) *refuse.Refusal {
@@ -66,7 +70,7 @@ func CheckGoal(m mutation.Kind, g Goal) *refuse.Refusal {
 		return nil
 	case len(g.Filters) > 0 && !m.Builds() && m != mutation.Check:
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s takes no filter columns", m), "leave them out")
-	case !m.Builds() && (g.Choose || g.Recall != 0 || g.MaxSize != 0 || len(g.Filters)+len(g.Limits) == 0 && !g.NoFilters):
+	case !m.Builds() && (g.Choose || g.Recall != 0 || !g.Bound().IsZero() || len(g.Filters)+len(g.Limits) == 0 && !g.NoFilters):
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s takes no recall target or size bound", m), "leave them out")
 	case (g.NoWorse || g.Inherited) && m != mutation.Replace:
 		return refuse.Invalid("only a REPLACE has an old index to compare with")
@@ -84,6 +88,10 @@ func (g Goal) CheckBounds() *refuse.Refusal {
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf(share, g.Recall), "write it as 0.95")
 	case g.MaxSize < 0:
 		return refuse.Invalid("the size bound is negative")
+	case !(g.MaxShare >= 0 && g.MaxShare <= 1):
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("max_share is above 0 and at most 1, not %v", g.MaxShare), "write it as 0.25")
+	case g.MaxShare != 0 && g.MaxSize != 0:
+		return refuse.With(refuse.CodeInvalid, "the size bound is given in bytes and as a share", "keep one")
 	case g.FilteredPercent < 0 || g.FilteredPercent > 100:
 		return refuse.Invalid("filtered_percent takes a number from 1 to 100, not %d", g.FilteredPercent)
 	}

@@ -39,7 +39,8 @@ type Submission struct {
 	IndexType       string                 `json:"index_type,omitempty" doc:"default: follows from the column"`
 	Properties      map[string]string      `json:"properties,omitempty" doc:"parameters of the index type; what is left out follows from the table"`
 	Recall          float64                `json:"recall,omitempty" doc:"of a vector index: the least recall@10 of a query without options; default: 0.95 if no type or parameter is named"`
-	MaxSize         int64                  `json:"max_size,omitempty" doc:"the most bytes that the index may have"`
+	MaxSize         int64                  `json:"max_size,omitempty" doc:"the most bytes that the index may have; a vector index is compressed only if its full vectors exceed that"`
+	MaxShare        float64                `json:"max_share,omitzero" doc:"in place of max_size: a share of the column, above 0 and at most 1; max_size also takes it, as 25%"`
 	Filters         []string               `json:"filters,omitzero" doc:"of a vector index: up to 4 columns by which queries filter; the recall must hold under such filters, too. REPLACE and CHECK: default: those of the index; an empty list: none"`
 	Queries         [][]float32            `json:"queries,omitempty" doc:"CHECK: up to 200 vectors to measure recall with, 73,728 numbers in all; default: a sample of the table's own"`
 	Engine          string                 `json:"engine,omitempty" enum:"ray" doc:"CREATE and REPLACE: ray: only a worker that spreads builds over a Ray cluster; default: any worker"`

@@ -142,7 +142,7 @@ func checkIndex(x *Index, of string) *refuse.Refusal {
 		}
 		x.Type = kind
 	}
-	if refusal := (indextype.Goal{Recall: x.Recall, MaxSize: x.MaxSize, Filters: x.Filters}).CheckBounds(); refusal != nil {
+	if refusal := (indextype.Goal{Recall: x.Recall, MaxSize: x.MaxSize, MaxShare: x.MaxShare, Filters: x.Filters}).CheckBounds(); refusal != nil {
 		refusal.Message = of + ": " + refusal.Message
 		return refusal
 	}

@@ -6,22 +6,42 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // IndexGoal is what a command or a form says of vector indexes. What is nil stays, and a zero value brings back the default.
 type IndexGoal struct {
-	Recall  *float64 `json:"recall,omitzero" doc:"0 brings back the default"`
-	MaxSize *int64   `json:"max_size,omitzero" doc:"in bytes; 0 brings back the default"`
-	Metric  *string  `json:"metric,omitzero" doc:"an empty one brings back the default"`
+	Recall   *float64 `json:"recall,omitzero" doc:"0 brings back the default"`
+	MaxSize  *int64   `json:"max_size,omitzero" doc:"in bytes; 0 brings back the default"`
+	MaxShare *float64 `json:"max_share,omitzero" doc:"in place of max_size: a share of the column; max_size also takes it, as 25%"`
+	Metric   *string  `json:"metric,omitzero" doc:"an empty one brings back the default"`
 
 	Filters []string `json:"filters,omitzero" doc:"columns by which queries filter; an empty list: none"`
 }
 
 // IsZero reports whether the goal changes nothing.
 func (g IndexGoal) IsZero() bool {
-	return g.Recall == nil && g.MaxSize == nil && g.Metric == nil && g.Filters == nil
+	return g.Recall == nil && g.MaxSize == nil && g.MaxShare == nil && g.Metric == nil && g.Filters == nil
+}
+
+// HasBound reports whether it sets or removes the size bound.
+func (g IndexGoal) HasBound() bool { return g.MaxSize != nil || g.MaxShare != nil }
+
+// Bound returns that.
+func (g IndexGoal) Bound() indextype.SizeBound {
+	return indextype.SizeBound{Bytes: *cmp.Or(g.MaxSize, new(int64)), Share: *cmp.Or(g.MaxShare, new(float64))}
+}
+
+// SetBound makes it set one, or remove it if that is zero.
+func (g *IndexGoal) SetBound(b indextype.SizeBound) {
+	g.MaxSize = &b.Bytes
+	g.MaxShare = nil
+	if b.Share != 0 {
+		g.MaxSize = nil
+		g.MaxShare = &b.Share
+	}
 }
 
 // Schema is what a goal needs to know of a table.
@@ -40,7 +60,7 @@ func (s Schema) checkFilter(column string) *refuse.Refusal {
 }
 
 func (g IndexGoal) setsAny() bool {
-	return g.Recall != nil && *g.Recall != 0 || g.MaxSize != nil && *g.MaxSize != 0 || g.Metric != nil && *g.Metric != "" || len(g.Filters) > 0
+	return g.Recall != nil && *g.Recall != 0 || !g.Bound().IsZero() || g.Metric != nil && *g.Metric != "" || len(g.Filters) > 0
 }
 
 // Set changes one index.
@@ -48,8 +68,8 @@ func (g IndexGoal) Set(x *Index) {
 	if g.Recall != nil {
 		x.Recall = *g.Recall
 	}
-	if g.MaxSize != nil {
-		x.MaxSize = *g.MaxSize
+	if g.HasBound() {
+		x.SetBound(g.Bound())
 	}
 	if g.Filters != nil {
 		x.Filters = append([]string(nil), g.Filters...)
@@ -71,7 +91,7 @@ func (g IndexGoal) SetDefaults(r *Rule) *refuse.Refusal {
 	for i, x := range own {
 		to := &r.Indexes[i]
 		to.Recall = cmp.Or(x.Recall, to.Recall)
-		to.MaxSize = cmp.Or(x.MaxSize, to.MaxSize)
+		to.SetBound(cmp.Or(x.Bound(), to.Bound()))
 		if x.Filters != nil {
 			to.Filters = x.Filters
 		}

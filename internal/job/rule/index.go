@@ -16,15 +16,27 @@ type Index struct {
 	Type   indextype.Type `cbor:"3,keyasint,omitzero" json:"type,omitzero" doc:"default: follows from the column"`
 	Set    []string       `cbor:"4,keyasint,omitzero" json:"set,omitzero" doc:"parameters, as metric=cosine"`
 
-	Recall  float64 `cbor:"5,keyasint,omitzero" json:"recall,omitzero" level:"2" doc:"of a vector index: the recall to reach and to keep; default: 0.95 for a new index without a type"`
-	MaxSize int64   `cbor:"6,keyasint,omitzero" json:"max_size,omitzero" level:"2" doc:"the most bytes that the index may have when it is built"`
+	Recall   float64 `cbor:"5,keyasint,omitzero" json:"recall,omitzero" level:"2" doc:"of a vector index: the recall to reach and to keep; default: 0.95 for a new index without a type"`
+	MaxSize  int64   `cbor:"6,keyasint,omitzero" json:"max_size,omitzero" level:"2" doc:"the most bytes that the index may have when it is built; a vector index is compressed only if its full vectors exceed that"`
+	MaxShare float64 `cbor:"8,keyasint,omitzero" json:"max_share,omitzero" level:"8" doc:"in place of max_size: a share of the column, above 0 and at most 1; max_size also takes it, as 25%"`
 
 	Filters []string `cbor:"7,keyasint,omitzero" json:"filters,omitzero" level:"3" doc:"of a vector index: up to 4 columns by which queries filter; its recall must hold under such filters, too"`
 }
 
 func sameIndex(a, b Index) bool {
 	return a.Column == b.Column && a.Name == b.Name && a.Type == b.Type && slices.Equal(a.Set, b.Set) &&
-		a.Recall == b.Recall && a.MaxSize == b.MaxSize && slices.Equal(a.Filters, b.Filters)
+		a.Recall == b.Recall && a.Bound() == b.Bound() && slices.Equal(a.Filters, b.Filters)
+}
+
+// Bound returns the most that the index may take.
+func (x Index) Bound() indextype.SizeBound {
+	return indextype.SizeBound{Bytes: x.MaxSize, Share: x.MaxShare}
+}
+
+// SetBound replaces it.
+func (x *Index) SetBound(b indextype.SizeBound) {
+	x.MaxSize = b.Bytes
+	x.MaxShare = b.Share
 }
 
 // IndexName is the name that the index gets.

@@ -27,8 +27,6 @@ func (t *Table) Unfiltered(r *rule.Rule, column string, now times.Millis) indext
 		return indextype.UnfilteredStated
 	case isLong && now.Time().Sub(all.LastAt.Time()) <= longWatch:
 		return indextype.UnfilteredWatched
-	case count > 0:
-		return indextype.UnfilteredSoFar
 	}
 	return ""
 }

@@ -33,7 +33,7 @@ func checkGoal(p *plan) error {
 
 // asked is the goal as the request states it.
 func (p *plan) asked() indextype.Goal {
-	goal := indextype.Goal{Recall: p.sub.Recall, MaxSize: p.sub.MaxSize}
+	goal := indextype.Goal{Recall: p.sub.Recall, MaxSize: p.sub.MaxSize, MaxShare: p.sub.MaxShare}
 	if len(p.sub.Filters) > 0 {
 		goal.Filters = p.sub.Filters
 	}
@@ -105,12 +105,15 @@ func (p *plan) inheritTarget(kept indextype.Goal, old lance.Index) {
 	}
 	goal.Inherited = true
 	goal.Recall = kept.Recall
-	goal.MaxSize = cmp.Or(goal.MaxSize, kept.MaxSize)
+	goal.SetBound(cmp.Or(goal.Bound(), kept.Bound()))
 	if kept.Choose && len(goal.Filters) > 0 { // the usual number of partitions would miss the target
 		goal.Choose = true
 	}
 	for _, metric := range p.sub.Properties { // the only one; what was chosen for another metric may not suit it
 		goal.Choose = goal.Choose || kept.Choose && !strings.EqualFold(metric, string(old.Metric))
+	}
+	if goal.Choose && !p.asked().Binding() && old.Type.Estimates() { // nobody has asked for another kind
+		goal.SetBound(cmp.Or(goal.Bound(), indextype.BelowColumn()))
 	}
 	if kept.Recall != 0 && !goal.Choose {
 		p.detail = fmt.Sprintf("%s keeps its type and its recall target; to let the worker choose the type, add --recall %g", old.Name, kept.Recall)

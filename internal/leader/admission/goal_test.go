@@ -38,11 +38,12 @@ func TestGoalOfARequest(t *testing.T) {
 	}{
 		"nothing named":     {request{Table: "typed", Column: "vec"}, choose, indextype.IVFPQ},
 		"a scalar column":   {request{Table: "typed", Column: "id"}, choose, indextype.BTree},
-		"only the metric":   {request{Table: "typed", Column: "vec", Properties: cosine, Options: job.Options{OldestReader: readers.CurrentLance}}, choose, indextype.IVFPQ},
+		"a named reader":    {request{Table: "typed", Column: "vec", Properties: cosine, Options: job.Options{OldestReader: readers.CurrentLance}}, indextype.Goal{Choose: true, KnowsReaders: true}, indextype.IVFPQ},
 		"a type":            {request{Table: "typed", Column: "vec", IndexType: "ivf_pq"}, indextype.Goal{}, indextype.IVFPQ},
 		"a parameter":       {request{Table: "typed", Column: "vec", Properties: map[string]string{"num_partitions": "2"}}, indextype.Goal{}, indextype.IVFPQ},
 		"a target":          {request{Table: "typed", Column: "vec", Recall: 1}, indextype.Goal{Choose: true, Recall: 1}, indextype.IVFPQ},
 		"a type and a size": {request{Table: "typed", Column: "id", IndexType: "btree", MaxSize: 9}, indextype.Goal{MaxSize: 9}, indextype.BTree},
+		"a share":           {request{Table: "typed", Column: "vec", MaxShare: 0.25}, indextype.Goal{Choose: true, MaxShare: 0.25}, indextype.IVFPQ},
 		"an old reader":     {request{Table: "typed", Column: "vec", Properties: cosine}, choose, indextype.IVFPQ},
 		"rows unknown": {
 			request{Catalog: "lake", Table: "s3://bucket/t.lance", Column: "vec", DatasetVersion: 7, SchemaContract: vecContract},
@@ -82,6 +83,8 @@ func TestGoalsThatAreRefused(t *testing.T) {
 		"at most 1, not NaN":       {Column: "vec", Recall: math.NaN()},
 		"at most 1, not +Inf":      {Column: "vec", Recall: math.Inf(1)},
 		"at most 1, not -0.5":      {Column: "vec", Recall: -0.5},
+		"at most 1, not 25":        {Column: "vec", MaxShare: 25},
+		"in bytes and as a share":  {Column: "vec", MaxSize: 9, MaxShare: 0.5},
 		"size bound is negative":   {Column: "vec", MaxSize: -1},
 		"with vector indexes only": {Column: "id", Recall: 0.9},
 		"CHECK takes no recall":    {Mutation: mutation.Check, Recall: 0.9},

@@ -45,7 +45,8 @@ func requestOf(old *job.Record) intake.Submission {
 	sub.OldestReader = 0 // it would override the table's; see plan.oldestReader
 	sub.Mandate.AnyHour = spec.Mandate != nil && spec.Mandate.AnyHour
 	if spec.Goal.Choose || !spec.Goal.Inherited {
-		sub.Recall, sub.MaxSize = spec.Goal.Recall, spec.Goal.MaxSize
+		sub.Recall = spec.Goal.Recall
+		sub.MaxSize, sub.MaxShare = spec.Goal.MaxSize, spec.Goal.MaxShare
 	}
 	if spec.Goal.NoFilters {
 		sub.Filters = []string{}

@@ -23,7 +23,8 @@ func (s *Service) takeUse(p *plan, d *lance.Dataset) {
 		goal.Limits = indextype.OtherLimits(use.Limits)
 		goal.FilteredPercent = use.FilteredPercent
 		rescores := d != nil && d.Application().NeedsExactHits(p.spec.Column)
-		goal.ExactDistances = use.ExactDistances || rescores
+		goal.ExactDistances = (use.ExactDistances || rescores) && goal.Bound() != indextype.BelowColumn()
+		goal.KnowsReaders = goal.Choose && s.knowsReaders(p)
 		if goal.Choose && len(goal.Filters) == 0 {
 			goal.Unfiltered = s.usageOf(p).Unfiltered(s.ruleOf(p), p.spec.Column, times.MillisOf(s.now()))
 		}
@@ -32,6 +33,15 @@ func (s *Service) takeUse(p *plan, d *lance.Dataset) {
 	case p.sub.Mutation == mutation.Check && d != nil:
 		goal.Limits = checkedLimits(p, d, s.ruleOf(p))
 	}
+}
+
+// knowsReaders reports whether a person has named the oldest reader. The table's history shows only its writers.
+func (s *Service) knowsReaders(p *plan) bool {
+	var level int32
+	s.state.Read(func(l *job.Live) { level = l.Cluster().Level })
+	r := s.ruleOf(p)
+	isNamed := p.sub.OldestReader != 0 || r != nil && r.OldestReader != 0
+	return isNamed && level >= job.LevelOf(indextype.Goal{KnowsReaders: true})
 }
 
 // isTried reports whether the job gives a column a scalar or full-text index for a rule: its first, or a BTREE for its BLOOMFILTER.

@@ -13,15 +13,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
 // When a new choice of a vector index clearly pays. Costs are multiples of the time of any query.
 const (
-	// uncompressedCost is that of a search of all vectors as they are, from which codes are clearly faster.
-	uncompressedCost = 1.25
-	// onePartitionCost is clearly more than a worker pays for a single partition. Below onePartitionRows, the probes of
-	// a query would cover all partitions anyway.
-	onePartitionCost, onePartitionRows = 1.75, 100_000
+	// onePartitionCost is clearly more than a worker pays for a single partition.
+	onePartitionCost = 1.75
 	// choiceLasts is by what factor a table grows before a choice that has tried the alternatives is made again. All
 	// builds of a table's life then cost less than twice the last one.
 	choiceLasts = 2
@@ -61,8 +59,11 @@ func (p *planner) choosingAgain(q IndexQuality, st job.IndexStatus) (short, why 
 		return "its recall has fallen to its target", fmt.Sprintf("the index has recall %s, down from %s, and its target is %g",
 			job.FormatRecall(*now.Recall), job.FormatRecall(*built.Recall), q.Target)
 	}
+	if bound := p.exceededBound(q, st); !bound.IsZero() {
+		return "it is larger than allowed", fmt.Sprintf("the index keeps the full vectors, and may take only %s", bound.Words())
+	}
 	column, err := p.Manifest.Column(st.Column)
-	if err != nil || q.Target == 1 || p.report.Rows <= estimate.LosslessRows {
+	if err != nil || q.Target == 1 {
 		return "", ""
 	}
 	if waste := p.readsTooMuch(q, st, int64(column.Type().Dimension)); waste != "" {
@@ -75,42 +76,52 @@ func (p *planner) choosingAgain(q IndexQuality, st job.IndexStatus) (short, why 
 	return "the table has outgrown it", fmt.Sprintf("the index was chosen for %d rows, and %s", cmp.Or(st.Quality.ChosenRows, st.TrainedRows), drawback)
 }
 
-// estimatesDespiteRule reports whether a worker has chosen a compressed index before the rule asked for exact distances. One
-// rebuild is all that it gets, since a backend that ignores this goal would choose the same again.
-func (p *planner) estimatesDespiteRule(q IndexQuality, st job.IndexStatus) bool {
+// exceededBound returns the bound by which the owner has asked to compress an exact index, if any. One in bytes counts only for
+// the size at its build, so growth alone changes no distances. A share leaves only the smallest tables an exact index.
+func (p *planner) exceededBound(q IndexQuality, st job.IndexStatus) (none indextype.SizeBound) {
 	built := st.Quality.Baseline
-	ours := q.Goal.Choose && st.Quality.Built() && q.Current != nil && built != nil
-	return ours && p.measures() && p.needsExact(st.Column) && !st.Quality.AskedExact && indextype.Type(built.Type).Estimates()
+	bound := cmp.Or(askedFor(p.Rule, st.Column, st.Name).Bound(), q.Goal.Bound())
+	exceeds := bound.Bytes != 0 && built.Bytes > bound.Bytes || bound.Share != 0 && q.Current.Bytes > indextype.LeastBound
+	if !exceeds || !q.Goal.Choose || indextype.Type(built.Type).Estimates() || p.needsExact(st.Column) {
+		return none
+	}
+	return bound
 }
 
-// staysExact reports whether a worker would choose the same exact index again, which has nothing to train.
-func (p *planner) staysExact(st job.IndexStatus) bool {
+// staysExact reports whether a worker has chosen the single flat partition, which has nothing to train.
+func staysExact(st job.IndexStatus) bool {
 	q := st.Quality
-	exact := q.Goal.Choose && q.Baseline.Type == string(indextype.IVFFlat) && q.Partitions() == 1
-	return exact && (p.report.Rows <= estimate.LosslessRows || p.quality(st.Name).Target == 1)
+	return q.Goal.Choose && q.Baseline != nil && q.Baseline.Type == string(indextype.IVFFlat) && q.Partitions() == 1
 }
 
-// drawback says what makes an index costly at the table's size, or nothing.
+// drawback says what makes an index unfit at the table's size, or nothing.
 func (p *planner) drawback(q IndexQuality, st job.IndexStatus, dimension int64) string {
 	kind, rows := indextype.Type(st.Quality.Baseline.Type), p.report.Rows
 	chosenFor := cmp.Or(st.Quality.ChosenRows, st.TrainedRows)
 	grown := rows >= choiceLasts*chosenFor
-	// Releases up to 0.4.0 held a choice to the recall of an exact predecessor, which ruled out all codes.
-	codesUntried := chosenFor <= estimate.LosslessRows || st.Quality.ChosenRows == 0 && rows <= manyRows
+	partitions := st.Quality.Partitions()
 	switch {
-	case strings.HasSuffix(string(kind), "FLAT") && (grown || codesUntried) && p.mayCompress(st) &&
-		estimate.ScanCost(indextype.IVFFlat, dimension, rows) >= uncompressedCost:
-		return fmt.Sprintf("is as large as %d vectors now; a compressed one estimates its distances", rows)
-	case grown && len(q.Filters) == 0 && st.Quality.Partitions() == 1 &&
-		rows >= onePartitionRows && estimate.ScanCost(kind, dimension, rows) >= onePartitionCost:
-		return fmt.Sprintf("has one partition, so each query goes through %d rows now", rows)
-	case len(q.Filters) > 0 && p.mayTakeGraph(q, st):
+	case p.noFilters(q, st).IsKnown():
+		if grown && partitions == 1 && estimate.ScanCost(kind, dimension, rows) >= onePartitionCost {
+			return fmt.Sprintf("has one partition, so each query goes through %d rows now", rows)
+		}
+	case grown && mayBeSplit(st.Quality):
+		return fmt.Sprintf("would lose rows under a filter, as Lance splits its partitions for %d", rows)
+	case partitions <= health.AlwaysProbed && p.mayTakeGraph(q, st):
 		now := unfiltered(rows, p.Rule.UseOf(st.Column).FilteredPercent)
 		if now >= choiceLasts*unfiltered(chosenFor, st.Quality.FilteredPercent) && estimate.ScanCost(kind, dimension, now) >= onePartitionCost {
 			return fmt.Sprintf("each search without a filter goes through %d rows now", rows)
 		}
 	}
 	return ""
+}
+
+// mayBeSplit reports whether an earlier release has chosen the index, with partitions whose number follows the table. A compressed
+// one that has many already stays as it is.
+func mayBeSplit(q job.Quality) bool {
+	kind := indextype.Type(q.Baseline.Type)
+	follows := strings.Contains(q.Set, "target_partition_size=") && !q.IsUnsplit() && !kind.Takes("m")
+	return follows && !q.Unfiltered.IsKnown() && (q.Partitions() <= health.AlwaysProbed || !kind.Estimates())
 }
 
 // unfiltered weighs a table's rows by the share of the searches that have no filter. Only those gain from a graph.
@@ -123,15 +134,6 @@ var goodGraphsSince = readers.Lance(11, 0)
 
 // mayTakeGraph reports whether a worker would try a graph, which alone holds recall under filters without a search of all rows.
 func (p *planner) mayTakeGraph(q IndexQuality, st job.IndexStatus) bool {
-	return !p.reader.Before(goodGraphsSince) && p.mayChoose(indextype.IVFHNSWFlat) && !st.Quality.RulesOutGraphs(q.Target) &&
+	return p.Rule.OldestReader != 0 && !p.reader.Before(goodGraphsSince) && p.mayChoose(indextype.IVFHNSWFlat) && !st.Quality.RulesOutGraphs(q.Target) &&
 		!p.needsExact(st.Column)
-}
-
-// mayCompress reports whether the column and the table's application allow an index of codes. Bits are their own code.
-func (p *planner) mayCompress(st job.IndexStatus) bool {
-	have := slices.Concat(p.Manifest.Features(), strings.Fields(st.Quality.Set), readers.Features{readers.Chosen})
-	if p.needsExact(st.Column) {
-		return false
-	}
-	return !slices.Contains(have, "metric=hamming") && have.Check(p.reader, mutation.Replace, indextype.IVFSQ) == nil
 }

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,49 +20,60 @@ import (
 )
 
 func TestWhenAnIndexIsChosenAgain(t *testing.T) {
-	const one, many = "num_partitions=1", "num_partitions=60"
+	const one, many = "num_partitions=1 target_partition_size=1073741824", "num_partitions=60 target_partition_size=4096"
+	const splittable = "num_partitions=1 target_partition_size=20000" // as earlier releases chose it
+	const flat, codes = indextype.IVFFlat, indextype.IVFRQ
+	const exact, same, bounded = "exact", "100%", "25%"
 	for name, c := range map[string]struct {
-		kind          indextype.Type
-		set           string
-		trained, rows int64
-		legacy, named bool // 0.4.0 has chosen it; a person has
-		target        float64
-		recall        float64
-		reader        readers.LanceVersion
-		slowed, again bool
+		kind                indextype.Type
+		set                 string
+		trained, rows       int64
+		named, unfiltered   bool // a person has named the type; the rule says so
+		asked               rule.Index
+		recall, underFilter float64
+		reader              readers.LanceVersion
+		slowed              bool
+		want                string // the size bound of the rebuild, if there is one
 	}{
-		"a small table stays exact":           {kind: indextype.IVFFlat, set: one, trained: 300, rows: 10_000},
-		"however slow its queries get":        {kind: indextype.IVFFlat, set: one, trained: 300, rows: 10_000, slowed: true},
-		"slow partitions are trained again":   {kind: indextype.IVFRQ, set: many, trained: 400_000, rows: 4_000_000, slowed: true, again: true},
-		"a larger one gets codes":             {kind: indextype.IVFFlat, set: one, trained: 9000, rows: 11_000, again: true},
-		"unless it is to be exact":            {kind: indextype.IVFFlat, set: one, trained: 9000, rows: 900_000, target: 1, slowed: true},
-		"or a person has named the type":      {kind: indextype.IVFFlat, set: one, trained: 9000, rows: 900_000, named: true},
-		"or its reader doubles their scores":  {kind: indextype.IVFFlat, set: one + " metric=cosine", trained: 9000, rows: 50_000, reader: readers.Lance(12, 0)},
-		"codes were tried, and fell short":    {kind: indextype.IVFHNSWFlat, set: one, trained: 100_000, rows: 190_000},
-		"they are tried at twice the size":    {kind: indextype.IVFHNSWFlat, set: one, trained: 100_000, rows: 200_000, again: true},
-		"0.4.0 may have ruled them out":       {kind: indextype.IVFHNSWFlat, set: one, trained: 100_000, rows: 100_000, legacy: true, again: true},
-		"one partition is still fast":         {kind: indextype.IVFRQ, set: one, trained: 20_000, rows: 250_000, legacy: true},
-		"one partition has become slow":       {kind: indextype.IVFRQ, set: one, trained: 20_000, rows: 400_000, again: true},
-		"several follow the table":            {kind: indextype.IVFRQ, set: many, trained: 400_000, rows: 4_000_000},
-		"recall has fallen just below 0.95":   {kind: indextype.IVFRQ, set: one, trained: 20_000, rows: 90_000, recall: 0.947, again: true},
-		"recall has fallen, and still is met": {kind: indextype.IVFRQ, set: one, trained: 20_000, rows: 90_000, recall: 0.951},
+		"an exact index stays":                {kind: flat, set: one, trained: 300, rows: 9_000_000, slowed: true},
+		"also beyond a bound that it has met": {kind: flat, set: one, trained: 300, rows: 900_000, asked: rule.Index{MaxSize: 2e6}},
+		"until its owner sets a lower one":    {kind: flat, set: one, trained: 9000, rows: 9000, asked: rule.Index{MaxSize: 2e6}, want: "2MB"},
+		"or a share":                          {kind: flat, set: one, trained: 20, rows: 9000, asked: rule.Index{MaxShare: 0.25}, want: bounded},
+		"which a compressed one has met":      {kind: codes, set: one, trained: 9000, rows: 9000, asked: rule.Index{MaxShare: 0.25}},
+		"a named reader allows a graph":       {kind: flat, set: one, trained: 9000, rows: 200_000, reader: readers.Lance(12, 0), want: exact},
+		"unless it is too old for one":        {kind: flat, set: one, trained: 9000, rows: 200_000, reader: readers.Lance(10, 0)},
+		"without filters, partitions pay":     {kind: flat, set: one, trained: 9000, rows: 200_000, unfiltered: true, want: exact},
+		"its application has split it":        {kind: flat, set: one, trained: 9000, rows: 9000, underFilter: 0.7, want: exact},
+		"an old choice would soon be split":   {kind: flat, set: splittable, trained: 9000, rows: 18_000, want: exact},
+		"but not yet":                         {kind: flat, set: splittable, trained: 9000, rows: 17_000},
+		"and a compressed one stays so":       {kind: codes, set: splittable, trained: 20_000, rows: 40_000, want: same},
+		"a person has named the type":         {kind: flat, set: splittable, trained: 9000, rows: 900_000, named: true},
+		"many compressed partitions stay":     {kind: codes, set: many, trained: 400_000, rows: 4_000_000, underFilter: 0.7},
+		"slow ones are trained again":         {kind: codes, set: many, trained: 400_000, rows: 4_000_000, slowed: true, want: same},
+		"recall has fallen just below 0.95":   {kind: codes, set: one, trained: 20_000, rows: 90_000, recall: 0.947, want: same},
+		"recall has fallen, and still is met": {kind: codes, set: one, trained: 20_000, rows: 90_000, recall: 0.951},
+		"the owner asks for a higher one":     {kind: codes, set: one, trained: 9000, rows: 9000, recall: 0.96, asked: rule.Index{Recall: 0.99}, want: exact},
 	} {
 		now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-		built := job.Sample{Built: true, Version: 2, Type: string(c.kind), Rows: c.trained, Recall: new(1.0), RecallError: 0.007}
+		built := job.Sample{Built: true, Version: 2, Type: string(c.kind), Rows: c.trained, Bytes: 3080 * c.trained, Recall: new(1.0), RecallError: 0.007}
 		checked := built
-		if checked.Built, checked.Rows = false, c.rows; c.recall != 0 {
-			checked.Recall = &c.recall
-		}
+		checked.Built = false
+		checked.Rows, checked.Bytes = c.rows, 3080*c.rows
+		checked.Recall = new(cmp.Or(c.recall, 1))
+		checked.FilteredRecall = new(cmp.Or(c.underFilter, 1))
 		if c.slowed {
 			built.QueryMillis, checked.QueryMillis = 3, 30
 			checked.At = times.MillisOf(now)
 		}
-		quality := job.Quality{Goal: indextype.Goal{Choose: !c.named, Recall: c.target}, Set: c.set, Baseline: &built, History: []job.Sample{checked, checked}}
-		if !c.legacy {
-			quality.ChosenRows = c.trained
+		quality := job.Quality{Goal: indextype.Goal{Choose: !c.named}, Set: c.set, Baseline: &built, History: []job.Sample{checked, checked}}
+		quality.ChosenRows = c.trained
+		quality.BuiltFor = indextype.DefaultRecall
+		if c.unfiltered {
+			quality.Unfiltered = indextype.UnfilteredStated
 		}
+		c.asked.Column = "vec"
 		plan := For(Input{
-			Rule: &rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec"}}, OldestReader: c.reader},
+			Rule: &rule.Rule{Tables: "lake/t", Indexes: []rule.Index{c.asked}, OldestReader: c.reader, Unfiltered: c.unfiltered},
 			Manifest: &lance.Dataset{
 				Version: 3, Rows: c.rows, Fragments: []lance.Fragment{{Rows: c.rows}},
 				Fields:  []lance.Field{{ParentID: -1, Name: "vec", LogicalType: "fixed_size_list:float:768"}},
@@ -72,8 +84,14 @@ func TestWhenAnIndexIsChosenAgain(t *testing.T) {
 			}},
 			Settings: job.NewLive().Settings(), Now: now,
 		})
-		if slices.ContainsFunc(plan.Tasks, func(c Task) bool { return c.Mutation == mutation.Replace && c.Due(now) }) != c.again {
-			t.Errorf("%s: the tasks are %+v", name, plan.Tasks)
+		var got string
+		for _, task := range plan.Tasks {
+			if task.Mutation == mutation.Replace && task.Due(now) {
+				got = cmp.Or(task.build.Bound().String(), exact)
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, and the tasks are %+v", name, got, plan.Tasks)
 		}
 	}
 }

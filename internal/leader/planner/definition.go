@@ -49,7 +49,8 @@ func (t *table) restore(m *missing, was job.IndexStatus, choose func(rule.Index)
 		return
 	}
 	if kind.Takes("metric") {
-		x.Recall, x.MaxSize = cmp.Or(x.Recall, goal.Recall), cmp.Or(x.MaxSize, goal.MaxSize)
+		x.Recall = cmp.Or(x.Recall, goal.Recall)
+		x.SetBound(cmp.Or(x.Bound(), goal.Bound()))
 		x.Filters = filtersOf(t.Manifest, x.Filters, goal.Filters)
 	}
 	for _, pair := range was.Set {

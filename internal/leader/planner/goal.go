@@ -18,7 +18,9 @@ import (
 // It also leaves out the filter columns that the table lacks.
 func forColumn(x rule.Index, d *lance.Dataset) rule.Index {
 	if !hasVectors(d, x.Column) {
-		x.Recall, x.MaxSize, x.Set = 0, 0, slices.DeleteFunc(slices.Clone(x.Set), isMetric)
+		x.Recall = 0
+		x.SetBound(indextype.SizeBound{})
+		x.Set = slices.DeleteFunc(slices.Clone(x.Set), isMetric)
 		x.Filters = nil
 	}
 	x.Filters, _ = usableFilters(d, x.Filters)
@@ -35,7 +37,7 @@ func isMetric(pair string) bool { return sets([]string{pair}, "metric") }
 // leftToWorker reports whether the worker chooses the definition of an index that has been there: the rule names none,
 // and either has a goal, or the worker chose the last one.
 func leftToWorker(x rule.Index, remembered indextype.Goal) bool {
-	return indextype.LeavesChoice(string(x.Type), x.Properties()) && (x.Recall != 0 || x.MaxSize != 0 || len(x.Filters) > 0 || remembered.Choose)
+	return indextype.LeavesChoice(string(x.Type), x.Properties()) && (x.Recall != 0 || !x.Bound().IsZero() || len(x.Filters) > 0 || remembered.Choose)
 }
 
 // targetOf returns the recall to keep, or 0: that of the rule, else a person's, else the default if the worker chooses or there are
@@ -100,10 +102,22 @@ func (p *planner) aimed(x rule.Index) rule.Index {
 	if goal.Binding() && !leftToWorker(x, goal) && !p.escapes(x) {
 		x.Type = cmp.Or(x.Type, indextype.Type(st.Type))
 	}
-	x.Recall, x.MaxSize = targetOf(x, goal), cmp.Or(x.MaxSize, goal.MaxSize)
+	x.SetBound(cmp.Or(x.Bound(), goal.Bound()))
+	if x.Bound().IsZero() && leftToWorker(x, goal) && p.staysCompressed(x, st) {
+		x.SetBound(indextype.BelowColumn())
+	}
+	x.Recall = targetOf(x, goal)
 	x.Filters = filtersOf(p.Manifest, x.Filters, goal.Filters)
 	if len(x.Filters) == 0 {
 		x.Filters = filtersOf(p.Manifest, appFilters(p.Manifest, x, goal))
 	}
 	return x
+}
+
+// staysCompressed reports whether an index is compressed, and its owner has not asked for another. A higher target does, and
+// one that cannot take new rows needs whichever type can.
+func (p *planner) staysCompressed(x rule.Index, st job.IndexStatus) bool {
+	has, _ := p.health(x.Name)
+	isRaised := askedFor(p.Rule, st.Column, st.Name).Recall > st.Quality.BuiltFor
+	return p.typeOf(has).Estimates() && !isRaised && !p.escapes(x)
 }

@@ -36,7 +36,7 @@ func (p *planner) isNarrow(st job.IndexStatus) bool {
 func (p *planner) expectsFilters(q IndexQuality, st job.IndexStatus) string {
 	built := st.Quality.Unfiltered
 	hasFilters := len(q.Filters) > 0 || p.Usage.HasFilters(p.Rule, st.Column)
-	// A large table gets narrow partitions on less evidence. A check shows what they do to a named filter, but to no other.
+	// Earlier releases gave a large table narrow partitions on less evidence. A check shows what they do to a named filter, but to no other.
 	isUnchecked := p.isNarrow(st) && p.noFilters(q, st) == indextype.UnfilteredRefuted && built != indextype.UnfilteredRefuted
 	switch {
 	case st.Quality.Partitions() <= health.AlwaysProbed || !p.measures() || !q.Goal.Choose || q.Current == nil:

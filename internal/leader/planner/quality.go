@@ -112,8 +112,9 @@ func Qualities(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) (list 
 			q.Limits = indextype.OtherLimits(r.UseOf(st.Column).Limits)
 			q.Ignored = ignoredFilters(d, slices.Concat(askedFor(r, st.Column, st.Name).Filters, st.Quality.Goal.Filters))
 			q.Goal = indextype.Goal{
-				Choose: leftToWorker(wanted[st.Name], st.Quality.Goal), Recall: q.Target, MaxSize: st.Quality.Goal.MaxSize, Filters: q.Filters,
+				Choose: leftToWorker(wanted[st.Name], st.Quality.Goal), Recall: q.Target, Filters: q.Filters,
 			}
+			q.Goal.SetBound(st.Quality.Goal.Bound())
 		}
 		q.Empty = isEmpty(st, d)
 		if !q.Empty && describes(st.Quality.OwnQueries, d, st.Name) {
@@ -126,7 +127,7 @@ func Qualities(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) (list 
 				q.OwnScale = q.Wrong
 				q.Wrong = ""
 			}
-			q.Low = cmp.Or(low(newest, st.Quality.Baseline, q.Target), q.lowUnderFilters(), q.lowAtLimits())
+			q.Low = cmp.Or(low(newest, st.Quality.Baseline, q.Target), q.lowUnderFilters(st.Quality), q.lowAtLimits())
 		}
 		if q.Target != 0 || len(q.History) > 0 || q.OwnQueries != nil || q.Ignored != "" {
 			list = append(list, q)
@@ -179,14 +180,21 @@ func low(s, baseline *job.Sample, target float64) string {
 	return ""
 }
 
-// lowUnderFilters is low for the filter columns that somebody has named. Other filters are only shown.
-func (q IndexQuality) lowUnderFilters() string {
+// lowUnderFilters is low for the filter columns that somebody has named, and for any filter if the index was chosen to hold under
+// those. An application's optimize can split its partitions. Of other indexes, such filters are only shown.
+func (q IndexQuality) lowUnderFilters(built job.Quality) string {
 	s := q.Current
-	if len(q.Filters) == 0 || !s.MeasuredUnder(q.Filters) || s.FilteredRecall == nil || *s.FilteredRecall+s.FilteredRecallError >= q.Target {
+	if s.FilteredRecall == nil || *s.FilteredRecall+s.FilteredRecallError >= q.Target {
 		return ""
 	}
-	return fmt.Sprintf("filtered recall %s, and its target is %g, also under %s",
-		job.FormatRecall(*s.FilteredRecall), q.Target, indextype.FilterWords(q.Filters))
+	missed := fmt.Sprintf("filtered recall %s, and its target is %g, also under ", job.FormatRecall(*s.FilteredRecall), q.Target)
+	switch {
+	case len(q.Filters) > 0 && s.MeasuredUnder(q.Filters):
+		return missed + indextype.FilterWords(q.Filters)
+	case len(q.Filters) == 0 && built.Goal.Choose && built.IsUnsplit() && !built.Unfiltered.IsKnown():
+		return missed + "filters"
+	}
+	return ""
 }
 
 // lowAtLimits is low for the limits of the application's queries.

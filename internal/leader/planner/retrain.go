@@ -30,8 +30,6 @@ func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
 	case p.report.Rows < health.FewRows:
 	case p.outgrewTarget(st):
 		return "it cannot take new rows", "with the new rows, the index would miss its recall target"
-	case p.estimatesDespiteRule(q, st):
-		return "its distances are estimates", "the application's queries need exact distances, and " + st.Quality.Baseline.Type + " estimates distances"
 	case expected != "":
 		return expected, "the index was chosen for searches without a filter, and would lose rows under one"
 	case !p.measures(), !p.Rule.Allows(mutation.Check) && q.Low == "", q.Current != nil && !known:
@@ -68,7 +66,7 @@ func asGoodAsBuilt(q IndexQuality, kept job.Quality) bool {
 func (p *planner) mostlyNew(st job.IndexStatus) (short, reason string) {
 	rows := p.report.Rows
 	newer := max(rows-st.TrainedRows, st.AddedRows)
-	if !sets(st.Set, "metric") || st.TrainedRows == 0 || float64(newer) < muchChanged*float64(rows) {
+	if !sets(st.Set, "metric") || st.TrainedRows == 0 || staysExact(st) || float64(newer) < muchChanged*float64(rows) {
 		return "", ""
 	}
 	return "half of its rows are new", fmt.Sprintf("the index was trained on %d rows, and %d of %d are newer", st.TrainedRows, min(newer, rows), rows)
@@ -78,7 +76,7 @@ func (p *planner) mostlyNew(st job.IndexStatus) (short, reason string) {
 // they count only once much of the table has changed.
 func (p *planner) slowSamples(st job.IndexStatus) (n int) {
 	first := st.Quality.Baseline
-	if first == nil || first.QueryMillis <= 0 || p.staysExact(st) || !p.changedMuch(st, first.Rows, first.AddedRows) {
+	if first == nil || first.QueryMillis <= 0 || staysExact(st) || !p.changedMuch(st, first.Rows, first.AddedRows) {
 		return 0
 	}
 	for _, s := range slices.Backward(st.Quality.History) {

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/estimate"
 	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -20,6 +19,9 @@ import (
 )
 
 // What the application was seen to get from its indexes.
+
+// quicklyScanned are the rows below which an index is hardly faster than a scan.
+const quicklyScanned = 10_000
 
 // bypassedIndexes returns a problem for each index beside which searches still scan.
 func (p *planner) bypassedIndexes() (list []health.Problem) {
@@ -40,7 +42,7 @@ func (p *planner) bypassing(x health.IndexHealth) (_ usage.Searches, found bool)
 	}
 	empty, _ := health.CoversNothing(p.Manifest, x.Name)
 	scans, found := st.Bypassing(p.Usage, since, times.MillisOf(p.Now))
-	harmless := p.report.Rows < estimate.LosslessRows && scans.Metric == metricIn(st.Set) // the index of so few rows is hardly faster
+	harmless := p.report.Rows < quicklyScanned && scans.Metric == metricIn(st.Set)
 	return scans, found && !empty && !harmless && !p.differs(x.Name)
 }
 

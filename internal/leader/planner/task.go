@@ -166,7 +166,8 @@ func (c *Task) Submission(table job.Target, rule *rule.Rule) intake.Submission {
 	}
 	if c.build != nil {
 		s.Column, s.IndexType, s.Properties = c.build.Column, string(c.build.Type), c.build.Properties()
-		s.Recall, s.MaxSize = c.build.Recall, c.build.MaxSize
+		s.Recall = c.build.Recall
+		s.MaxSize, s.MaxShare = c.build.MaxSize, c.build.MaxShare
 		s.Filters = c.build.Filters
 		s.MetricSource = c.MetricSource
 	}

@@ -141,8 +141,14 @@ func TestRecallOfHarderQueries(t *testing.T) {
 	}
 }
 
-func TestASinglePartitionIsChosenAgainUnlessFiltersNeedIt(t *testing.T) {
-	for builds, r := range map[int]rule.Rule{2: filtering(), 1: filtering("id")} {
+func unfiltered() rule.Rule {
+	r := filtering()
+	r.Unfiltered = true
+	return r
+}
+
+func TestASinglePartitionIsChosenAgainOnlyWithoutFilters(t *testing.T) {
+	for builds, r := range map[int]rule.Rule{2: unfiltered(), 1: filtering()} {
 		play(t, func(w *world) {
 			measuring(w).set = []string{"num_partitions=1"}
 			w.fill(10)
@@ -186,7 +192,7 @@ func TestTheFirstCheckAfterAnUpgradeKeepsTheRowsOfTheChoice(t *testing.T) {
 		e := measuring(w)
 		e.set = []string{"num_partitions=1"}
 		w.fill(10)
-		w.keep(filtering())
+		w.keep(unfiltered())
 		for i := range 12 {
 			w.wait(day)
 			w.locked(func() { e.fetches = i >= 5 })

@@ -29,9 +29,8 @@ func TestAnIndexFollowsTheLearnedQueriesOnce(t *testing.T) {
 		"the usual limit":               {rule.Use{Limits: []int64{10}}, 0.8, 0, 1, "IVF_RQ"},
 		"recall holds there":            {rule.Use{Limits: []int64{1, 50}}, 0.945, 1, 1, "IVF_RQ"},
 		"recall is low there":           {rule.Use{Limits: []int64{10, 50}}, 0.8, 1, 2, "IVF_RQ"},
-		"distance ranges":               {rule.Use{ExactDistances: true}, 0.98, 0, 2, "IVF_FLAT"},
+		"ranges change no index":        {rule.Use{ExactDistances: true}, 0.98, 0, 1, "IVF_RQ"},
 		"limits that a backend ignores": {rule.Use{Limits: []int64{1, 50}}, ignored, 1, 1, "IVF_RQ"},
-		"ranges that a backend ignores": {rule.Use{ExactDistances: true}, ignored, 0, 2, "IVF_RQ"},
 	} {
 		play(t, func(w *world) {
 			e := measuring(w)

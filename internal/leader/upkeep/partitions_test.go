@@ -55,7 +55,7 @@ func (w *world) choosingPartitions(coldBytes int64) {
 }
 
 func TestRecallUnderFiltersIsGivenUpOnlyOnEvidence(t *testing.T) {
-	const soFar, watched, stated = indextype.UnfilteredSoFar, indextype.UnfilteredWatched, indextype.UnfilteredStated
+	const watched, stated = indextype.UnfilteredWatched, indextype.UnfilteredStated
 	const safe, refuted = indextype.Unfiltered(""), indextype.UnfilteredRefuted
 	const many, large = 100_000, 40_000_000
 	says := func(w *world, unfiltered bool) {
@@ -80,7 +80,7 @@ func TestRecallUnderFiltersIsGivenUpOnlyOnEvidence(t *testing.T) {
 		"an unreadable one":         {large, func(w *world) { w.watch(9, many); w.watch(1, 1, "") }, []indextype.Unfiltered{watched, refuted}},
 		"the owner says so":         {large, func(w *world) { says(w, true) }, []indextype.Unfiltered{stated}},
 		"of a tiny index":           {100_000, func(w *world) { says(w, true) }, nil},
-		"and takes it back":         {large, func(w *world) { says(w, true); says(w, false) }, []indextype.Unfiltered{stated, soFar}},
+		"and takes it back":         {large, func(w *world) { says(w, true); says(w, false) }, []indextype.Unfiltered{stated, safe}},
 		"and is wrong":              {large, func(w *world) { says(w, true); w.watch(1, 1, "tenant") }, []indextype.Unfiltered{stated, safe}},
 	} {
 		play(t, func(w *world) {
@@ -95,7 +95,7 @@ func TestRecallUnderFiltersIsGivenUpOnlyOnEvidence(t *testing.T) {
 			for _, spec := range w.builds() {
 				got = append(got, spec.Goal.Unfiltered)
 			}
-			if want := append([]indextype.Unfiltered{soFar}, c.want...); !slices.Equal(got, want) {
+			if want := append([]indextype.Unfiltered{safe}, c.want...); !slices.Equal(got, want) {
 				t.Errorf("%s: the builds have %q, want %q", name, got, want)
 			}
 		})
@@ -123,7 +123,7 @@ func TestALargeTableGivesUpNarrowPartitionsOnceForAFilterThatNamesNoColumn(t *te
 }
 
 func TestAWatchThatHasEndedIsNoEvidenceForANewBuild(t *testing.T) {
-	for pause, want := range map[time.Duration]indextype.Unfiltered{day: indextype.UnfilteredWatched, 10 * day: indextype.UnfilteredSoFar} {
+	for pause, want := range map[time.Duration]indextype.Unfiltered{day: indextype.UnfilteredWatched, 10 * day: ""} {
 		play(t, func(w *world) {
 			w.choosingPartitions(0)
 			w.watch(9, 1000)

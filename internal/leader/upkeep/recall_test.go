@@ -411,26 +411,20 @@ func TestAPersonsRebuildMustMeetTheTarget(t *testing.T) {
 	}
 }
 
-// It gets slow, unless optimize splits its partitions. Then it is only large.
-func TestAnIndexForFewRowsIsChosenAgain(t *testing.T) {
-	for reason, millisPerRow := range map[string]float64{"a query takes": 0.001, "was chosen for 1000 rows": 0} {
-		play(t, func(w *world) {
-			measuring(w).times = func(m job.Measurement) (float64, float64) {
-				if m.Type == string(indextype.IVFFlat) {
-					return 1 + millisPerRow*float64(m.Rows), float64(m.Rows) / 500
-				}
-				return 5, float64(m.Rows) / 500
-			}
-			w.keep(aiming(0, "vec"))
-			for range 120 {
-				w.write("t", 1000)
-				w.wait(2 * hour)
-			}
-			if builds := w.builds(); len(builds) != 2 || !strings.Contains(builds[1].Origin.Reason, reason) || w.quality().Current.Type != string(indextype.IVFRQ) {
-				t.Errorf("the builds were %+v", builds)
-			}
-		})
-	}
+func TestAnExactIndexStaysHoweverSlowItGets(t *testing.T) {
+	play(t, func(w *world) {
+		e := measuring(w)
+		e.set = []string{"num_partitions=1", "target_partition_size=1073741824"}
+		e.times = func(m job.Measurement) (float64, float64) { return 1 + float64(m.Rows)/1000, float64(m.Rows) / 500 }
+		w.keep(aiming(0, "vec"))
+		for range 120 {
+			w.write("t", 1000)
+			w.wait(2 * hour)
+		}
+		if builds := w.builds(); len(builds) != 1 || w.quality().Current.Type != string(indextype.IVFFlat) {
+			t.Errorf("the builds were %+v", builds)
+		}
+	})
 }
 
 func TestAChosenIndexIsChosenAgainAfterAnOverwrite(t *testing.T) {

@@ -288,6 +288,12 @@ func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 	if goal := spec.Goal; !goal.IsZero() && spec.Mutation.Builds() {
 		d.Choose, d.MinRecall, d.MaxIndexBytes, d.NoWorse = &goal.Choose, &goal.Recall, &goal.MaxSize, &goal.NoWorse
 	}
+	if spec.Goal.MaxShare != 0 {
+		d.MaxIndexShare = new(spec.Goal.MaxShare)
+	}
+	if spec.Goal.KnowsReaders {
+		d.KnowsReaders = new(true)
+	}
 	d.FilterColumns = spec.Goal.Filters
 	d.Limits = spec.Goal.Limits
 	if spec.Goal.ExactDistances {

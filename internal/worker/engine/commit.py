@@ -47,7 +47,7 @@ from engine.outcome import Failure, Outcome, Refusal
 from engine.quality import vectors
 from engine.readback import indexes, rewrites
 from engine.readback.indexes import WrongAnswersError
-from engine.safety import autocleanup, flags, formats, memwal, owner, readers, store, writers
+from engine.safety import autocleanup, division, flags, formats, memwal, owner, readers, store, writers
 from engine.safety.discard import ERRORS, NEVER_OFFERED, discard, named
 from engine.safety.liveness import Liveness
 from engine.safety.permit import Permit
@@ -197,7 +197,7 @@ def optimize(job: Job, ds: LanceDataset, index: IndexDescription, merged: int | 
     check(job, ds, change)
     try:
         with writers.unnamed_indexes(job):
-            made = Optimized.of(ds, index.name, merged)
+            made = Optimized.of(job.table, ds, index, merged, division.suits_optimize(job.request, ds, index))
     except BaseException as error:  # a panic in Lance is no Exception
         if errors.says(error, errors.TRAINED_APART) or not failures.is_fault_of_lance(error, job.table):
             raise

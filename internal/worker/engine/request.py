@@ -93,6 +93,7 @@ class Goal:
     routine: bool = False
     min_recall: float = 0
     max_index_bytes: int = 0
+    max_index_share: float = 0  # of the column
     no_worse: bool = False
     queries: str = ""
     filter_columns: Sequence[str] = ()
@@ -101,6 +102,7 @@ class Goal:
     limits: Sequence[int] = ()
     exact_distances: bool = False
     skip_graphs: bool = False
+    knows_readers: bool = False  # a person has named the oldest one
     metric_is_sent: bool = False
     metric_is_named: bool = False
     guards_keys: bool = False
@@ -112,6 +114,11 @@ class Goal:
     def is_unfiltered(self) -> bool:
         """Say whether the searches are known to have no prefilter; see indextype.Unfiltered."""
         return self.unfiltered in ("watched", "stated")
+
+    @property
+    def binds_filters(self) -> bool:
+        """Say whether the target must hold under filters."""
+        return bool(self.filter_columns) or (self.choose and not self.is_unfiltered)
 
 
 @dataclass(frozen=True)
@@ -288,7 +295,7 @@ EMBEDDED = ("properties", "calls", "erasure", "others", "recalls", "mark", "inte
 # What the choice of an index depends on. A checkpoint stores a digest of these fields as they were sent.
 CHOICE_INPUTS = (
     "choose", "properties_json", "min_recall", "max_index_bytes", "no_worse", "filter_columns", "oldest_reader",
-    "max_num_partitions", "limits", "exact_distances",
+    "max_num_partitions", "limits", "exact_distances", "max_index_share", "unfiltered", "knows_readers",
 )  # fmt: skip
 
 

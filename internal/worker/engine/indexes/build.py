@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import uuid
 from typing import Any
 
 from lance import Index, LanceDataset
 
 from engine import budget
-from engine.indexes import definition, parts
+from engine.indexes import definition, parts, streamed
 from engine.indexes.assembly import Assembly
 from engine.indexes.checkpoint import Checkpoint
 from engine.indexes.parameters import column_of, parameters
@@ -16,15 +17,15 @@ from engine.indexes.training import Trainer
 from engine.job import Job
 from engine.lancelib import descriptions, disk, errors, pages, widths
 from engine.lancelib.errors import brief
+from engine.lancelib.flat import COPIES
 from engine.lancelib.kinds import KINDS
 from engine.lancelib.sizes import of_index
 from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome, Refusal
 from engine.request import BuildRequest
-from engine.safety import exposure, readers
+from engine.safety import division, exposure, readers
 
 REFUSALS = (KeyError, NotImplementedError, TypeError, ValueError)  # of arguments or a column
-COPIES = 4  # of a partition, while Lance builds it
 
 
 def requested(job: Job[BuildRequest], ds: LanceDataset, name: str = "") -> Recipe:
@@ -40,40 +41,43 @@ def requested(job: Job[BuildRequest], ds: LanceDataset, name: str = "") -> Recip
 
 def build(
     job: Job[BuildRequest], ds: LanceDataset, recipe: Recipe | None = None, checkpoint: Checkpoint | None = None
-) -> Index:
-    """Write the files of an index over all rows. Nobody sees them before the commit."""
+) -> list[Index]:
+    """Write the segments of an index over all rows. Nobody sees them before the commit."""
     recipe = recipe or requested(job, ds)
     column, name, settings = job.request.column_name, recipe.type, recipe.settings
     readers.check_build(job, ds, name, settings)
     fragments = exposure.fragments_to_index(job, ds, name, settings)
     try:
         width = widths.of_row(ds, column)
-        job.supervisor.memory(least_memory(recipe, width * ds.count_rows()))
+        job.supervisor.memory(least_memory(job, ds, recipe))
         with budget.batches(width):
-            segment = written(checkpoint or Checkpoint(job, ds), recipe, width * ds.count_rows())
+            segments = written(checkpoint or Checkpoint(job, ds), recipe, width * ds.count_rows())
     except REFUSALS as error:
         if errors.about_storage(error):
             raise
         raise Failure(Outcome.UNSUPPORTED, f"{name} cannot be built on column {column!r}: {brief(error)}") from error
-    if not set(segment.fragment_ids).issuperset(fragments):
+    if not {number for segment in segments for number in segment.fragment_ids}.issuperset(fragments):
         raise Refusal(
             Reason.TOO_FEW_ROWS, f"{name} needs at least {KINDS[name].rows} rows where {column!r} is not null"
         )
-    definition.verify(job, segment, name, settings)
-    return segment
+    definition.verify(job, segments[0], name, settings)
+    return segments
 
 
-def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> Index:
+def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> list[Index]:
     """Build in parts if the column is large or there is a cluster, unless Lance cannot."""
     job, ds = checkpoint.job, checkpoint.ds
     column = job.request.column_name
     job.resumed = 0
     need = of_index(ds, column, recipe.type, recipe.settings)
     disk.require_for_index(job.table.uri, recipe.type, need, checkpoint.shelf.size() if job.checkpointed else 0)
+    too_large = streamed.applies(job, ds, recipe, size)
     spread = job.cluster and ds.count_rows() >= parts.ROWS and recipe.type not in parts.NOT_SPREAD
-    sizes = widths.of_fragments(ds, column) if spread or size > parts.PART // 2 else {}
+    sizes = widths.of_fragments(ds, column) if spread or too_large or size > parts.PART // 2 else {}
     large = sum(sizes.values()) > parts.PART
-    obstacle = parts.obstacle(job, ds, recipe.type, recipe.settings) if large or spread else "it is small"
+    obstacle = parts.obstacle(job, ds, recipe.type, recipe.settings) if large or spread or too_large else "it is small"
+    if too_large and not division.suits_build(job.request):
+        obstacle = obstacle or "the application's Lance needs the index in one segment"
     if "HNSW" in recipe.type and not job.cluster:
         obstacle = obstacle or "Lance builds the graphs again when it merges parts"
     if len(exposure.fragments_to_index(job, ds, recipe.type, recipe.settings)) < len(ds.get_fragments()):
@@ -86,21 +90,25 @@ def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> Index:
                 raise
             obstacle = f"Lance cannot build it in parts ({brief(error)})"
             checkpoint.clear()
+    if too_large:
+        job.supervisor.progress("building")
+        fragments = exposure.fragments_to_index(job, ds, recipe.type, recipe.settings)
+        return [streamed.build(job, ds, recipe, fragments, str(uuid.uuid4()))]
     if descriptions.is_vector(recipe.type) and size > budget.current().sample:
         recipe = Trainer(job, ds, recipe.metric).for_one_piece(recipe)
     if not large:
-        return in_one_piece(job, ds, recipe)
+        return [in_one_piece(job, ds, recipe)]
     loss = "was not spread over Ray" if job.cluster else "would have started over after an interruption"
     job.warnings.append(Message(Reason.BUILD_LIMITED, f"the build {loss}: {obstacle}"))
     checkpoint.begin(recipe)  # at least the choice is kept
-    return in_one_piece(job, ds, recipe, "build_whole")
+    return [in_one_piece(job, ds, recipe, "build_whole")]
 
 
-def in_parts(checkpoint: Checkpoint, recipe: Recipe, sizes: dict[int, int]) -> Index:
+def in_parts(checkpoint: Checkpoint, recipe: Recipe, sizes: dict[int, int]) -> list[Index]:
     if descriptions.is_vector(recipe.type):
         recipe = Trainer(checkpoint.job, checkpoint.ds, recipe.metric).for_parts(recipe)
     assembly = Assembly(checkpoint, recipe, sizes)
-    if assembly.job.cluster and assembly.left:
+    if assembly.job.cluster and assembly.left and not assembly.is_divided:  # that is a mere copy
         assembly.job.cluster.build(assembly)
     assembly.build_here()
     return assembly.merged()
@@ -128,16 +136,23 @@ def in_one_piece(job: Job[BuildRequest], ds: LanceDataset, recipe: Recipe, stage
     return segment
 
 
-def check_files(job: Job, segment: Index) -> None:
+def check_files(job: Job, segments: list[Index]) -> None:
     """Look for the new files. If a cleanup took them, the commit would succeed, and queries would fail ever after."""
-    paths = [file.path for file in segment.files or []]
-    if missing := [path for path in paths if not job.table.files.contains(f"_indices/{segment.uuid}/{path}")]:
+    files = [(segment.uuid, file.path) for segment in segments for file in segment.files or []]
+    if missing := [path for name, path in files if not job.table.files.contains(f"_indices/{name}/{path}")]:
         raise Failure(Outcome.FAILED, f"a cleanup removed files of the new index: {', '.join(missing)}", retry=True)
 
 
-def least_memory(recipe: Recipe, column: int) -> int:
-    """Estimate what no smaller buffer saves on a column of so many bytes: a partition must fit. 0 is not known."""
+def folders(segments: list[Index]) -> list[str]:
+    return [f"_indices/{segment.uuid}" for segment in segments]
+
+
+def least_memory(job: Job[BuildRequest], ds: LanceDataset, recipe: Recipe) -> int:
+    """Estimate what no smaller buffer saves: a partition must fit. 0 is not known."""
     if not descriptions.is_vector(recipe.type):
+        return 0
+    column = widths.of_row(ds, job.request.column_name) * ds.count_rows()
+    if streamed.applies(job, ds, recipe, column):
         return 0
     share = 1 if recipe.type.endswith(("FLAT", "HNSW_PQ")) else 1 / 4
     return int(budget.LIBRARIES + COPIES * share * column / recipe.settings["num_partitions"])

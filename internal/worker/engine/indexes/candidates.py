@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from engine.lancelib import sizes
+from engine.lancelib.kinds import ALWAYS_PROBED as ALWAYS_PROBED  # noqa: PLC0414
 from engine.quality.space import Space
 
 NARROW, WIDE, WIDER, WHOLE = 1 << 12, 1 << 14, 1 << 16, 1 << 20  # rows in a partition
-ALWAYS_PROBED = 4  # partitions: Lance searches at least so many, so a filter cannot lead it astray
 # Codes by size. Those of IVF_RQ are searched fastest; with 8 bits they are as large as IVF_SQ's, and slow to build.
 CODES = (*(("IVF_RQ", bits) for bits in range(1, 8)), ("IVF_SQ", 8), ("IVF_RQ", 8))
 # Rows times dimensions that a search compares in the time that the rest of a query in LanceDB takes. A choice by the
@@ -37,6 +37,7 @@ class Candidate:
     partition: int
     bits: float = 0  # for each dimension; 0: the vectors as they are
     density: Density | None = None  # of a graph; None: Lance's default
+    unsplit: bool = False  # it gets no further partitions as the table grows
 
     @property
     def graph(self) -> bool:
@@ -56,9 +57,9 @@ class Candidate:
         """Say whether it takes four times the space, or twice the build time, of the next coarser one."""
         return not self.bits or self.finest_code or bool(self.density)
 
-    def unpruned(self, rows: int) -> Candidate:
+    def unpruned(self, rows: int, partitions: int = 1) -> Candidate:
         """Return the same code in so few partitions that each query searches all of them."""
-        return replace(self, partition=max(WHOLE, rows // ALWAYS_PROBED))
+        return replace(self, partition=max(WHOLE, rows) if partitions == 1 else rows // partitions, unsplit=True)
 
     def cost(self, space: Space, rows: float) -> float:
         """Estimate the time of a query that searches so many rows, as a multiple of the time of any query."""
@@ -87,7 +88,8 @@ def ladder(rows: int) -> Iterator[Candidate]:
         yield from coded(WIDER)
     yield from (Candidate("IVF_FLAT", NARROW), Candidate("IVF_FLAT", WIDE))
     yield from coded(WIDER, WHOLE)
-    yield from (Candidate("IVF_HNSW_FLAT", WHOLE), Candidate("IVF_FLAT", WIDER), Candidate("IVF_FLAT", WHOLE))
+    yield from (Candidate("IVF_HNSW_FLAT", WHOLE), Candidate("IVF_FLAT", WIDER))
+    yield Candidate("IVF_FLAT", WHOLE).unpruned(rows)
 
 
 def slow_builds(rows: int) -> Iterator[Candidate]:
@@ -97,5 +99,5 @@ def slow_builds(rows: int) -> Iterator[Candidate]:
     """
     yield Candidate("IVF_RQ", WHOLE, 9).unpruned(rows)
     for density in DENSITIES:
-        yield Candidate("IVF_HNSW_SQ", max(WHOLE, rows), 8, density)
-        yield Candidate("IVF_HNSW_FLAT", max(WHOLE, rows), 0, density)
+        yield Candidate("IVF_HNSW_SQ", max(WHOLE, rows), 8, density, unsplit=True)
+        yield Candidate("IVF_HNSW_FLAT", max(WHOLE, rows), 0, density, unsplit=True)

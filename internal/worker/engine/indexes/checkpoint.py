@@ -165,16 +165,21 @@ class Checkpoint:
             metadata=note["metadata"],
         )
 
+    def expect_merged(self, segment: str) -> None:
+        self.shelf.write(MERGED, segment, {})
+
     @contextlib.contextmanager
-    def verifying(self, segment: Index) -> Iterator[None]:
+    def verifying(self, segments: list[Index]) -> Iterator[None]:
         """Note the whole index while it is tested, so that the next attempt removes it if this one is killed."""
         if not self._owner:
             yield
             return
-        self.shelf.write(MERGED, segment.uuid, {})
+        for segment in segments:
+            self.expect_merged(segment.uuid)
         yield
-        with contextlib.suppress(FileNotFoundError):
-            self.shelf.forget(MERGED, segment.uuid)
+        for segment in segments:
+            with contextlib.suppress(FileNotFoundError):
+                self.shelf.forget(MERGED, segment.uuid)
         if self._owner not in [plan.get("owner") for _, plan in self.shelf.notes(PLAN)]:  # see Shelf.take_over
             raise Failure(Outcome.CONFLICT, "another build of this index or a cleanup has taken over", retry=True)
 

@@ -1,38 +1,42 @@
-"""Chooses a vector index for a recall target, by trying candidates on a sample."""
+"""Chooses a vector index for a recall target, by trying candidates on a sample.
+
+It keeps the full vectors, unless those exceed a size bound. Its target holds under any filter, unless the searches are
+known to have none. The single flat partition meets all of that on any table, and needs no trial.
+"""
 
 from __future__ import annotations
 
 import functools
 import itertools
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 
 import pyarrow as pa
 
 from engine import budget
-from engine.indexes import parts
-from engine.indexes.build import COPIES
+from engine.indexes import definition, parts
 from engine.indexes.candidates import CODES, NARROW, WHOLE, WIDE, Candidate, ladder, slow_builds
 from engine.indexes.forecast import forecast
 from engine.indexes.narrowing import Narrowing
+from engine.indexes.parameters import size_bound
 from engine.indexes.prices import Prices
 from engine.indexes.recipe import Recipe
 from engine.indexes.training import Trainer
 from engine.indexes.trials import HEADROOM, Bar, Sample, Trial, unless_refused
 from engine.job import Job
+from engine.lancelib import flat
 from engine.lancelib.descriptions import Parameters
-from engine.lancelib.kinds import SPLIT_FACTOR
+from engine.lancelib.flat import COPIES
+from engine.lancelib.kinds import ALWAYS_PROBED
 from engine.message import Message, Reason
 from engine.outcome import Failure, LackOfMemory, Outcome, Refusal, size
-from engine.quality import prefilters
 from engine.quality.space import GOOD_GRAPHS, Space
 from engine.quality.workload import Workload
 from engine.report import counted
 from engine.request import BuildRequest
 from engine.safety import applications, readers
 
-SMALL = 10_000  # rows; so few are searched exactly in about the time that any query takes
 BUILDS = 4  # of the whole table, if the sample has promised too much
 LARGEST_GRAPH = 4 << 30  # bytes; a search needs all of it, and an application caches 6 GiB of indexes by default
 ALL_FOUND = 0.995
@@ -41,31 +45,44 @@ RATE, ITERATIONS = 128, 15
 # From so many values in all centroids, Lance assigns rows to them through a graph. That halves the time of a build,
 # which is worth a few more partitions.
 CENTROID_GRAPH, STRETCH = 1_000_000, 1.5
-PRICE = 1.5  # times the query time, which a recall that holds under filters may cost unasked
+PRICE = 1.5  # times the query time, which a recall that holds under filters may cost where none is expected
 GRAPH_PRICE = 3  # times the query time, up to which codes come first: each optimize and merge of a graph is slow
 NARROW_BUILDS = 2  # the others are kept for wider partitions
 
 
 class Chooser:
     def __init__(
-        self, job: Job[BuildRequest], space: Space, workload: Workload, target: float, floor: float = 0
+        self, job: Job[BuildRequest], space: Space, workload: Callable[[], Workload], target: float, floor: float = 0
     ) -> None:
         self.job = job
         self.space = space
         self.workload = workload
-        self.bar = Bar(target, floor, binds_filters=bool(job.request.goal.filter_columns))
+        self.bar = Bar(target, floor, binds_filters=job.request.goal.binds_filters)
         self.rows = space.ds.count_rows()
         self.readers = readers.Build(job, space.ds)
+        self.most_bytes = size_bound(job, space.ds)
+        self.old = definition.replaced(job, space.ds)
         self.recalls: dict[Candidate, float] = {}  # on the sample, or on the table once it was built
         self.offered: list[Candidate] = []
         self.centroids = functools.cache(self._centroids)
         self.trial = functools.cache(self._trial)
         self.forecast = functools.cache(self._forecast)
-        self.sample = functools.cache(functools.partial(Sample, space, workload))
+        self.sample = functools.cache(lambda filters: Sample(space, workload(), filters))
 
     @functools.cached_property
     def narrowing(self) -> Narrowing:
         return Narrowing(self.space, self.rows, self.bar, NARROW, self.probes)
+
+    @property
+    def exact(self) -> Candidate:
+        return Candidate(flat.TYPE, WHOLE).unpruned(self.rows)
+
+    @functools.cached_property
+    def compresses(self) -> bool:
+        """Only a size bound allows that, and only where the full vectors are no option."""
+        if not self.most_bytes or self.job.request.goal.exact_distances:
+            return False
+        return not self.fits(self.exact) or bool(self.objection(self.exact))
 
     def probes(self, partition: int) -> Trial | None:
         """Try uncompressed partitions, which miss only what a search does not probe."""
@@ -73,7 +90,9 @@ class Chooser:
 
     def recipes(self) -> Iterator[Recipe]:
         """Yield what is worth building, the best first."""
-        for candidate in self.candidates():
+        for found in self.candidates():
+            is_last = len(self.offered) == BUILDS - 1 and self.exact in self.allowed()
+            candidate = self.exact if is_last else found
             if all(self.identity(candidate) != self.identity(other) for other in self.offered):
                 self.offered.append(candidate)
                 self.sample.cache_clear()  # the build needs the memory
@@ -84,21 +103,18 @@ class Chooser:
         self.recalls[self.offered[-1]] = recall
 
     def candidates(self) -> Iterator[Candidate]:
-        exact = Candidate("IVF_FLAT", WHOLE).unpruned(self.rows)
-        needs_no_trial = self.rows <= SMALL or self.bar.target >= 1 or not self.workload.plain
-        if needs_no_trial and self.usable(exact) and self.fits(exact):
-            if self.bar.target >= 1 and self.exceeds_budget(exact):
-                raise self.lack_of_memory(exact)
-            yield self.within_budget(exact)
-            return
         allowed = self.allowed()
-        unpruned = self.distinct(c.unpruned(self.rows) for c in allowed if not c.graph)
+        if self.exact in allowed and (self.bar.target >= 1 or not self.has_rivals() or not self.workload().plain):
+            if self.exceeds_budget(self.exact):
+                raise self.lack_of_memory(self.exact)
+            yield self.exact
+            return
+        unpruned = self.distinct(self.unpruned(c) for c in allowed if not c.graph)
         wanted = unpruned if self.bar.binds_filters else allowed
         if self.bar.binds_filters:
             yield from self.cheapest(unpruned)
         else:
-            if self.job.request.goal.is_unfiltered:
-                yield from self.search(self.sparing(allowed), filters=False)
+            yield from self.search(self.sparing(allowed), filters=False)
             yield from self.search((c for c in unpruned if self.affordable(c, allowed[0])), filters=True)
             yield from self.partitioned(allowed)
         too_large = [c for c in wanted if self.exceeds_budget(c)]
@@ -106,7 +122,9 @@ class Chooser:
             raise self.lack_of_memory(next((c for c in too_large if c.type == "IVF_SQ"), too_large[0]))
         if not self.recalls:
             why = f"no vector index can be built on {self.space.column!r}"
-            if objection := self.objection(exact):
+            if objection := self.objection(self.exact):
+                if not self.most_bytes and self.readers.flawless("IVF_SQ", self.parameters(self.exact)):
+                    objection = replace(objection, action=f"{objection.action}, or allow compression with --max-size")
                 raise Failure(Outcome.REFUSED, objection).within(why)
             raise Refusal(Reason.INVALID, why, "name a --type")
         if not self.offered:  # the table itself has the last word
@@ -114,20 +132,36 @@ class Chooser:
             enough = most if most >= self.bar.target else most - HEADROOM
             yield next(candidate for candidate, recall in self.recalls.items() if recall >= enough)
 
+    def has_rivals(self) -> bool:
+        """Say whether another index may be cheaper than the exact one, which takes test queries to find out."""
+        return not self.bar.binds_filters or bool(self.slow_builds())
+
+    def slow_builds(self) -> list[Candidate]:
+        """Return those that are worth a trial. A graph has to be cheaper than the vectors as they are."""
+        slow = [c for c in slow_builds(self.rows) if self.usable(c) and self.fits(c) and not self.exceeds_budget(c)]
+        return [c for c in slow if self.compresses or self.price(c) < self.price(self.exact)]
+
+    def price(self, candidate: Candidate) -> float:
+        return Prices(self.rows, self.space.dimension, self.job.request.goal.filtered_percent / 100).of(candidate)
+
+    def unpruned(self, candidate: Candidate) -> Candidate:
+        """Return it in the fewest partitions that fit the memory, or else in the most that each query searches."""
+        counts = (1,) if candidate.type == flat.TYPE else (1, ALWAYS_PROBED)
+        options = [candidate.unpruned(self.rows, count) for count in counts]
+        return next((option for option in options if not self.exceeds_budget(option)), options[-1])
+
     def cheapest(self, unpruned: list[Candidate]) -> Iterator[Candidate]:
-        """Yield those that hold under filters, by their price. The last build is kept for one that cannot miss."""
-        filtered = self.job.request.goal.filtered_percent / 100
-        price = Prices(self.rows, self.space.dimension, filtered).of
-        slow = [c for c in slow_builds(self.rows) if self.usable(c) and self.fits(c)]
-        ranked = sorted((c for c in unpruned + slow if not self.exceeds_budget(c)), key=price)
-        exact = [c for c in ranked if c.type == "IVF_FLAT"]
-        # Codes save three quarters of the space, so only a graph has to be cheaper than the vectors as they are.
-        others = [c for c in ranked if c not in exact and not (c.graph and exact and price(c) > price(exact[0]))]
-        for candidate in self.search(others, filters=True):
-            yield candidate
-            if len(self.offered) >= BUILDS - len(exact):
-                break
-        yield from self.search(exact, filters=True)
+        """Yield those that hold under filters, by their price. The last is the one that cannot miss."""
+        fitting = [c for c in unpruned + self.slow_builds() if not self.exceeds_budget(c)]
+        rivals = sorted((c for c in fitting if c != self.exact), key=lambda c: (self.changes_type(c), self.price(c)))
+        yield from self.search(rivals, filters=True)
+        if self.exact in fitting:
+            self.recalls[self.exact] = 1
+            yield self.exact
+
+    def changes_type(self, candidate: Candidate) -> bool:
+        """The table's readers are known to cope with the code that they have."""
+        return self.compresses and self.old is not None and self.old.type != candidate.type
 
     def partitioned(self, allowed: list[Candidate]) -> Iterator[Candidate]:
         """Yield those that hold without filters, in the order of the ladder."""
@@ -146,20 +180,13 @@ class Chooser:
                 yield candidate
 
     def narrowed(self, ladder: Iterable[Candidate]) -> Iterator[Candidate]:
-        """Put narrower partitions before the ladder's narrowest. They find still less under a filter."""
-        is_wary = self.expects_filters()
+        """Put narrower partitions before the ladder's narrowest."""
         for (partition, _), alike in itertools.groupby(ladder, lambda c: (c.partition, bool(c.bits))):
             group = list(alike)
-            if partition == NARROW and not is_wary:
+            if partition == NARROW:
                 narrow = filter(self.fits, self.narrowing.candidates(group))
                 yield from itertools.takewhile(lambda _: len(self.offered) < NARROW_BUILDS, narrow)
             yield from group
-
-    def expects_filters(self) -> bool:
-        """Go by the searches that were watched, or else by the table's columns."""
-        if evidence := self.job.request.goal.unfiltered:
-            return evidence == "refuted"
-        return any(case.column for case in self.workload.filtered) or prefilters.has_groups(self.space.ds)
 
     def search(self, candidates: Iterable[Candidate], filters: bool) -> Iterator[Candidate]:
         """Yield those that clear the bar. One that barely does comes before a costly one, and before none."""
@@ -214,7 +241,9 @@ class Chooser:
         return probes is not None and cost <= PRICE * fastest.cost(self.space, probes.probed * self.rows)
 
     def exceeds_budget(self, candidate: Candidate) -> bool:
-        """Lance builds and searches a partition as a whole."""
+        """Lance builds and searches a partition as a whole. The exact index gets segments that fit."""
+        if candidate == self.exact and flat.can_write(self.space.ds, self.space.column):
+            return False
         return self.memory(candidate) > budget.current().partitions
 
     def memory(self, candidate: Candidate) -> float:
@@ -251,8 +280,10 @@ class Chooser:
             partitions = counted(self.partitions(best), "partition")
             why += f"; the best is {best.type} in {partitions}, with {self.recalls[best]:.2f}"
             cure += f", or ask for --recall {max(0.01, math.floor(100 * (self.recalls[best] - HEADROOM)) / 100):g}"
-        elif self.bar.binds_filters:
+        if self.job.request.goal.filter_columns:
             cure += ", or leave out --filter"
+        elif self.bar.binds_filters:
+            cure += ", or give the table's rule --unfiltered"
         return LackOfMemory(why, cure)
 
     def identity(self, candidate: Candidate) -> tuple[str, float, int]:
@@ -261,7 +292,7 @@ class Chooser:
     def allowed(self) -> list[Candidate]:
         """Return the candidates that the readers can use and that fit the size, without those that repeat another."""
         usable = list(filter(self.usable, ladder(self.rows)))
-        if self.job.request.goal.max_index_bytes and not any(c.type == "IVF_RQ" and self.fits(c) for c in usable):
+        if self.compresses and not any(c.type == "IVF_RQ" and self.fits(c) for c in usable):
             widths = [width for width in (2, 4, 8, 16, 32, 64) if self.space.dimension % width == 0]
             small = [Candidate("IVF_PQ", WIDE, 8 / width) for width in widths]  # no better, and slow to train
             usable += filter(self.usable, [candidate for candidate in small if self.fits(candidate)][:1] or small[-1:])
@@ -269,24 +300,27 @@ class Chooser:
             raise Failure(
                 Outcome.REJECTED,
                 f"the smallest index of {self.rows:,} such vectors has about {size(min(map(self.size, usable)))}, "
-                f"and {size(self.job.request.goal.max_index_bytes)} are allowed",
+                f"and {size(self.most_bytes)} are allowed",
             ).then("raise --max-size")
         spread = bool(self.job.cluster) and not parts.obstacle(self.job, self.space.ds, "IVF_FLAT", {})
 
-        def rank(c: Candidate) -> tuple[bool, bool]:
+        def rank(c: Candidate) -> tuple[bool, bool, bool]:
             """The last resorts are what the worker would have to build alone."""
             cheap = (c.type, c.bits) in CODES and (c.partition <= WIDE or c.cost(self.space, self.rows) <= GRAPH_PRICE)
-            return spread and c.type in parts.NOT_SPREAD, not cheap
+            return self.changes_type(c), spread and c.type in parts.NOT_SPREAD, not cheap
 
         return sorted(self.distinct(usable), key=rank)
 
     def distinct(self, candidates: Iterable[Candidate]) -> list[Candidate]:
         found: dict[tuple[str, float, int], Candidate] = {}
         for candidate in filter(self.fits, candidates):
-            found.setdefault(self.identity(candidate), candidate)
+            is_exact = self.identity(candidate) == self.identity(self.exact)
+            found.setdefault(self.identity(candidate), self.exact if is_exact else candidate)
         return list(found.values())
 
     def usable(self, candidate: Candidate) -> bool:
+        if bool(candidate.bits) != self.compresses:
+            return False
         # A graph of whole vectors is exact too, but a distance range with few hits walks all of it.
         if self.job.request.goal.exact_distances and candidate.type != "IVF_FLAT":
             return False
@@ -301,7 +335,10 @@ class Chooser:
         return self.readers.flawless(candidate.type, self.parameters(candidate))
 
     def takes_graph(self, graph: Candidate) -> bool:
-        if self.space.reader < GOOD_GRAPHS or self.job.request.goal.skip_graphs:
+        """An old reader loses up to half of its neighbours in any graph, and leaves no trace in the table."""
+        goal = self.job.request.goal
+        is_accepted = goal.knows_readers or (self.compresses and not self.changes_type(graph) and bool(self.old))
+        if not is_accepted or self.space.reader < GOOD_GRAPHS or goal.skip_graphs:
             return False
         if applications.searching(self.space.ds, self.space.column).get("rescores"):  # any miss moves its scores
             return False
@@ -315,15 +352,14 @@ class Chooser:
         return {"metric": self.space.metric, **bits}
 
     def fits(self, candidate: Candidate) -> bool:
-        most = self.job.request.goal.max_index_bytes
-        return not most or self.size(candidate) <= most
+        return not self.most_bytes or self.size(candidate) <= self.most_bytes
 
     def size(self, candidate: Candidate) -> float:
         return candidate.size(self.space, self.rows, self.partitions(candidate))
 
     def partitions(self, candidate: Candidate) -> int:
         count, with_graph = round(self.rows / candidate.partition), math.ceil(CENTROID_GRAPH / self.space.dimension)
-        if count < with_graph <= STRETCH * count:
+        if count < with_graph <= STRETCH * count and not candidate.unsplit:
             count = with_graph
         return max(1, min(count, self.job.request.goal.max_num_partitions))
 
@@ -344,11 +380,10 @@ class Chooser:
         partitions = self.partitions(candidate)
         settings = {"metric": self.space.metric, "num_partitions": partitions, **candidate.graph_settings}
         # As the table grows, Lance splits a partition at four times this size, and a rebuild keeps it.
-        if partitions > 1 or self.bar.binds_filters:
+        if candidate.unsplit or partitions == 1:
+            settings["target_partition_size"] = flat.UNSPLIT
+        else:
             settings["target_partition_size"] = max(candidate.partition, self.rows // partitions // 2)
-        elif not candidate.graph:  # a split would encode all rows again, shortly before a new choice does
-            affordable = min(candidate.rows_at(self.space, PRICE), self.fitting_rows(candidate) // SPLIT_FACTOR)
-            settings["target_partition_size"] = max(NARROW, self.rows, affordable)
         if candidate.type == "IVF_RQ":
             settings["num_bits"] = candidate.bits
         if candidate.type == "IVF_PQ":
@@ -385,6 +420,6 @@ class Chooser:
     def _forecast(self, graph: Candidate) -> Trial | None:
         def among(crowd: int) -> Trial | None:
             self.job.supervisor.progress("choosing")
-            return Sample(self.space, self.workload, True, crowd).trial(self.recipe(graph), self.bar)
+            return Sample(self.space, self.workload(), True, crowd).trial(self.recipe(graph), self.bar)
 
         return forecast(among, self.rows, self.bar)

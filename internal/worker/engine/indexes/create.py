@@ -10,7 +10,7 @@ from engine import commit, figures
 from engine.attempts import Attempts, success
 from engine.commit import Change
 from engine.indexes import checkpoint, overtaken
-from engine.indexes.build import check_files
+from engine.indexes.build import check_files, folders
 from engine.indexes.parameters import column_of
 from engine.indexes.verified import Verifier
 from engine.job import ROUNDS, Job
@@ -51,7 +51,7 @@ def abandon(job: Job) -> Result:
 def rounds(job: Job[BuildRequest], drafts: Drafts) -> Result:
     """When others win the commit, restart, but build only what has to be built."""
     attempts = Attempts(job)
-    segment = None
+    segments: list[Index] = []
     built = 0
     for _ in range(ROUNDS):
         ds = job.table.open()  # before the look at the history: the other order lets two attempts land
@@ -67,18 +67,18 @@ def rounds(job: Job[BuildRequest], drafts: Drafts) -> Result:
             raise Failure(Outcome.STALE, why).then("submit it again")
         commit.check(job, ds, Change())
         exposure.check_rebuild(job, ds)
-        if not segment or not fits(attempts, ds, built):
-            segment, built = Verifier(job, ds).build(drafts), ds.version
-        tx = attempt(attempts, ds, segment)
+        if not segments or not fits(attempts, ds, built):
+            segments, built = Verifier(job, ds).build(drafts), ds.version
+        tx = attempt(attempts, ds, segments)
         try:
             send = commit.prepare(job, ds, tx, indexes_of=ds if repairs_search(job) else None)
         finally:
             attempts.check_history(job.table.open())
-        check_files(job, segment)
+        check_files(job, segments)
         job.supervisor.ready()
         drafts.offer(ds.version, index=job.index)  # it stands after a conflict, which may be with its own commit
         if version := attempts.commit(tx, send):
-            drafts.settle([f"_indices/{segment.uuid}"])
+            drafts.settle(folders(segments))
             resumed = f"; resumed at {int(100 * job.resumed)} %" if job.resumed else ""
             return committed(job, ds, summary(job.measurements[0]) + resumed, version, tx)
         job.supervisor.again()
@@ -91,9 +91,9 @@ def repairs_search(job: Job[BuildRequest]) -> bool:
     return bool(job.damaged) and (is_vector(kind) or kind == "INVERTED")
 
 
-def attempt(attempts: Attempts, ds: LanceDataset, segment: Index) -> Transaction:
+def attempt(attempts: Attempts, ds: LanceDataset, segments: list[Index]) -> Transaction:
     old = [*attempts.segments(ds), stub(attempts.guard, attempts.job.index)]
-    return Transaction(ds.version, LanceOperation.CreateIndex([segment], old), uuid=attempts.ids[-1])
+    return Transaction(ds.version, LanceOperation.CreateIndex(segments, old), uuid=attempts.ids[-1])
 
 
 def fits(attempts: Attempts, ds: LanceDataset, built: int) -> bool:
@@ -129,7 +129,8 @@ def committed(job: Job, ds: LanceDataset, message: str, version: int, tx: Transa
     if overtaken.applies(job, ds):
         overtaken.catch_up(job, tx.read_version)
     with contextlib.suppress(OSError, ValueError):  # the commit stands all the same
-        after, covered = ds.checkout_version(version), set(added(tx)[0].fragment_ids)
+        after = ds.checkout_version(version)
+        covered = {number for segment in added(tx) for number in segment.fragment_ids}
         rows = sum(f.count_rows() for f in after.get_fragments() if f.fragment_id in covered)
         figures.count(job, figures.segments_before(after, figures.segments(ds)), figures.segments(after), rows=rows)
     return success(message, version, tx)

@@ -14,11 +14,11 @@ from lance.indices import IndexConfig
 
 from engine.damage import diagnosis
 from engine.job import Job
-from engine.lancelib import errors, private, protobuf
+from engine.lancelib import errors, flat, private, protobuf
 from engine.lancelib.descriptions import VECTOR_DETAILS, Parameters, flattened, is_vector, type_of
 from engine.lancelib.errors import DENIED, UNREACHABLE
 from engine.lancelib.files import open_store
-from engine.lancelib.kinds import STREAMING
+from engine.lancelib.kinds import ALWAYS_PROBED, STREAMING
 from engine.message import Reason
 from engine.outcome import Failure, Refusal
 from engine.request import BuildRequest
@@ -222,6 +222,9 @@ def partitioning(old: Definition | None, new_type: str, rows: int, usual: int, m
     """Choose the partitions of a vector index. They keep their size, so their number follows the table's."""
     count = rows // usual
     if old and old.type == new_type:
+        if old.partition_rows >= flat.UNSPLIT:
+            count = old.partitions if 0 < old.partitions <= ALWAYS_PROBED and new_type != flat.TYPE else 1
+            return {"num_partitions": min(count, max(1, rows)), "target_partition_size": old.partition_rows}
         # Lance also notes a size that merely followed from the rows. That of a single partition says nothing.
         if old.partition_rows and (old.partitions != 1 or old.partition_rows >= min(rows, usual)):
             count = max(1, round(rows / old.partition_rows))

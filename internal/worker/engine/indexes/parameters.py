@@ -10,7 +10,7 @@ from lance import LanceDataset
 from engine.indexes import definition, stop_words
 from engine.indexes.definition import Definition
 from engine.job import Job
-from engine.lancelib import fieldpaths, tokenizers
+from engine.lancelib import fieldpaths, tokenizers, widths
 from engine.lancelib.descriptions import Parameters
 from engine.lancelib.kinds import ARGUMENTS, KINDS
 from engine.message import Reason, note
@@ -20,6 +20,7 @@ from engine.request import BuildRequest
 from engine.safety import readers
 
 HALF_BYTE = 4  # bits of the codes of which two share a byte
+LEAST_BOUND = 100_000  # bytes that any share allows, since even an empty index has some
 
 
 def column_of(job: Job[BuildRequest], ds: LanceDataset) -> Any:  # the stub of LanceField lacks to_arrow
@@ -27,6 +28,15 @@ def column_of(job: Job[BuildRequest], ds: LanceDataset) -> Any:  # the stub of L
     if column is None:
         raise Failure(Outcome.STALE, f"the table has no column {job.request.column_name!r}")
     return column
+
+
+def size_bound(job: Job[BuildRequest], ds: LanceDataset) -> int:
+    """Return the most bytes that the index may have, or 0 for any."""
+    goal = job.request.goal
+    if not goal.max_index_share:
+        return goal.max_index_bytes
+    column = ds.count_rows() * (widths.of_row(ds, job.request.column_name) - widths.ROW_ID)
+    return max(LEAST_BOUND, int(goal.max_index_share * column))
 
 
 def parameters(job: Job[BuildRequest], name: str, ds: LanceDataset, rows: int, old: Definition | None) -> Parameters:

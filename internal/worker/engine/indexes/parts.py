@@ -13,7 +13,7 @@ from engine.budget import MB, Budget
 from engine.indexes import definition, deltas, training
 from engine.indexes.parameters import column_of, extension_of
 from engine.job import Job
-from engine.lancelib import descriptions
+from engine.lancelib import descriptions, flat
 from engine.lancelib.descriptions import Parameters
 from engine.lancelib.kinds import KINDS
 from engine.request import BuildRequest
@@ -64,27 +64,32 @@ def obstacle(job: Job[BuildRequest], ds: LanceDataset, index_type: str, settings
         return "a build in parts would lose some of its parameters"
     if len(ds.get_fragments()) == 1:
         return "the table has only one fragment"
-    return vector_obstacle(job, ds, settings) if descriptions.is_vector(index_type) else ""
+    return vector_obstacle(job, ds, index_type, settings) if descriptions.is_vector(index_type) else ""
 
 
-def vector_obstacle(job: Job[BuildRequest], ds: LanceDataset, settings: Parameters) -> str:
-    if ds.count_rows() < max(ROWS, settings.get("sample_rate", training.RATE) * settings.get("num_partitions", 0)):
+def vector_obstacle(job: Job[BuildRequest], ds: LanceDataset, index_type: str, settings: Parameters) -> str:
+    least = 0 if flat.is_unsplit(index_type, settings) else ROWS  # it has no codebook
+    if ds.count_rows() < max(least, settings.get("sample_rate", training.RATE) * settings.get("num_partitions", 0)):
         return "the table has too few rows"
     if not training.separable(job, ds):
         return "its vectors are nested, or neither float16 nor float32"
     return ""
 
 
-def consecutive(fragments: Mapping[int, int], total: int, least: int = 0) -> list[list[int]]:
+def consecutive(fragments: Mapping[int, int], total: int, least: int, most: int) -> list[list[int]]:
     """Divide what is left of so many bytes for one machine. A compaction of neighbours then spoils few parts."""
-    limit = min(max(PART, least, total // MOST_PARTS), total - 1)  # a merge needs two
+    return runs(fragments, min(max(PART, least, total // MOST_PARTS), most))
+
+
+def runs(sizes: Mapping[int, int], limit: int) -> list[list[int]]:
+    """Group neighbours up to so many bytes. Only a single one exceeds that."""
     groups: list[list[int]] = []
     room = 0
-    for fragment, size in fragments.items():
+    for number, size in sizes.items():
         if not groups or size > room:
             groups.append([])
             room = limit
-        groups[-1].append(fragment)
+        groups[-1].append(number)
         room -= size
     return groups
 

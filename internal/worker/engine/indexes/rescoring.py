@@ -27,13 +27,14 @@ def warnings(job: Job[BuildRequest], exam: Exam, recipe: Recipe) -> Iterator[Mes
     column = fieldpaths.spelled(ds, job.request.column_name)
     old = next((x for x in ds.describe_indices() if x.field_names[:1] == [column] and vectors.is_vector(x)), None)
     space = vectors.space_of(job.request, ds, old) if old else unindexed(Space(ds, column, "l2"))
+    was_exact = bool(old and descriptions.type_of(old).endswith("FLAT"))
     if space.metric != metric:
         yield from other_metric(job, space, metric, replaces=bool(old))
-    elif old and old.num_rows_indexed and (factor := old_scale(job, exam, space, old)):
+    elif old and old.num_rows_indexed and not was_exact and (factor := old_scale(job, exam, space, old)):
         what = f"the old index gave {factor:.1f} times the exact distances"
         yield Message(Reason.SCORES_CHANGE, what, "adjust thresholds on _distance")
-    if old and descriptions.type_of(old).endswith("FLAT") and not recipe.type.endswith("FLAT"):
-        cure = "for exact ones, query with .refine_factor(1), or rebuild with --recall 1"
+    if was_exact and not recipe.type.endswith("FLAT"):
+        cure = "for exact ones, query with .refine_factor(1), or rebuild without a type and without --max-size"
         yield Message(Reason.SCORES_CHANGE, "_distance was exact, and is now an estimate", cure)
     if descriptions.optimize_ruins(recipe.type, metric):
         what = f"any optimize() ruins the recall of {recipe.type} with the metric dot, so new rows need a rebuild"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import json
 import math
@@ -14,13 +15,14 @@ from lance import Index, LanceDataset
 from engine import budget
 from engine.calls import trial
 from engine.indexes import definition, rescoring, scalars
-from engine.indexes.build import build, check_files, least_memory, requested
+from engine.indexes.build import build, check_files, folders, least_memory, requested
 from engine.indexes.checkpoint import Checkpoint
 from engine.indexes.choice import BUILDS, Chooser
+from engine.indexes.parameters import size_bound
 from engine.indexes.recipe import Recipe
 from engine.job import Job
 from engine.keys import faults
-from engine.lancelib import descriptions, fieldpaths, widths
+from engine.lancelib import descriptions, fieldpaths
 from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome, share, size
 from engine.protocol import Measurement
@@ -46,8 +48,12 @@ class Verifier:
         self.checkpoint = Checkpoint(job, ds)
         self._old: dict[str, Measurement] = {}
 
-    def build(self, passed: Drafts) -> Index:
-        """Return a segment that has passed. The job has its measurement, or that of the last one that failed."""
+    @functools.cached_property
+    def most_bytes(self) -> int:
+        return size_bound(self.job, self.ds)
+
+    def build(self, passed: Drafts) -> list[Index]:
+        """Return an index that has passed. The job has its measurement, or that of the last one that failed."""
         try:
             return self.first_passing(self.recipes(), passed)
         except trial.HarmsUpserts as declined:
@@ -62,25 +68,25 @@ class Verifier:
     def bloom_filter(self) -> Iterator[Recipe]:
         yield self.checkpoint.resumed(requested(self.job, self.ds, "BLOOMFILTER"))
 
-    def first_passing(self, recipes: Iterator[Recipe], passed: Drafts) -> Index:
+    def first_passing(self, recipes: Iterator[Recipe], passed: Drafts) -> list[Index]:
         objection = Message(Reason.INDEX_REJECTED, "")
         for recipe in itertools.islice(recipes, BUILDS):
             trial.require(self.job, self.ds, recipe.arguments())
             faults.check_build(self.job, self.ds, recipe.type)
             with contextlib.closing(Drafts.of_build(self.job)) as drafts:
                 with drafts.watching():
-                    segment = build(self.job, self.ds, recipe, self.checkpoint)
-                drafts.add([f"_indices/{segment.uuid}"])
-                check_files(self.job, segment)
-                with self.checkpoint.verifying(segment):
-                    found = self.measure(recipe, segment)
+                    segments = build(self.job, self.ds, recipe, self.checkpoint)
+                drafts.add(folders(segments))
+                check_files(self.job, segments)
+                with self.checkpoint.verifying(segments):
+                    found = self.measure(recipe, segments)
                 self.job.measurements = [found]
                 against = self.objection(recipe, found)
                 if not against:
                     trial.confirm(self.job, self.ds, recipe.arguments())
-                    passed.add([f"_indices/{segment.uuid}"])
-                    drafts.release([f"_indices/{segment.uuid}"])
-                    return segment
+                    passed.add(folders(segments))
+                    drafts.release(folders(segments))
+                    return segments
                 objection = against
             if "wrong" in found and self.job.resumed:  # a part may have been damaged while it waited
                 self.checkpoint.clear()
@@ -116,7 +122,7 @@ class Verifier:
             checkpoint.missed[label(earlier)] = self.binding_recall(self.job.measurements[0])
         space = Space(self.ds, fieldpaths.spelled(self.ds, request.column_name), metric, vectors.reader_of(request))
         floor = self.old(metric).get("recall", 0) - LEAST_ERROR / 2
-        chooser = Chooser(self.job, space, self.exam.workload(space), self.target, floor)
+        chooser = Chooser(self.job, space, functools.partial(self.exam.workload, space), self.target, floor)
         for recipe in chooser.recipes():
             if label(recipe) not in checkpoint.missed:
                 yield checkpoint.resumed(recipe)
@@ -131,17 +137,16 @@ class Verifier:
         granted = budget.current()
         if not granted.retries or (granted.retries == 1 and self.checkpoint.parts()):
             return True
-        column = widths.of_row(self.ds, self.job.request.column_name) * self.ds.count_rows()
-        return least_memory(recipe, column) <= budget.LIBRARIES + granted.partitions
+        return least_memory(self.job, self.ds, recipe) <= budget.LIBRARIES + granted.partitions
 
     def binding_recall(self, found: Measurement) -> float:
-        """Return the recall that has to reach the target: also at other limits, and under named filters."""
-        filtered = found.get("filtered_recall", 1) if self.job.request.goal.filter_columns else 1
+        """Return the recall that has to reach the target: also at other limits, and under filters."""
+        filtered = found.get("filtered_recall", 1) if self.job.request.goal.binds_filters else 1
         return min(found.get("recall", 1), filtered, limits.lowest(found.get("limits", [])))
 
-    def measure(self, recipe: Recipe, segment: Index) -> Measurement:
+    def measure(self, recipe: Recipe, segments: list[Index]) -> Measurement:
         partitions = recipe.settings.get("num_partitions", 0)
-        previewed = preview.with_segment(self.job, self.ds, segment, recipe.type, partitions)
+        previewed = preview.with_segments(self.job, self.ds, segments, recipe.type, partitions)
         with self.exam.timed(), previewed as (ds, index):
             found = self.exam.measure(ds, index)
             warnings = list(self.job.warnings)
@@ -184,14 +189,14 @@ class Verifier:
         return self._old[metric]
 
     def too_large(self, found: Measurement) -> bool:
-        return found["bytes"] > (self.job.request.goal.max_index_bytes or math.inf)
+        return found["bytes"] > (self.most_bytes or math.inf)
 
     def objection(self, recipe: Recipe, found: Measurement) -> Message | None:
         """Say why an index must not be committed, and what to do about it."""
         if "wrong" in found:
             return rejected(found["wrong"], "check the table with Lance itself, or choose another --type")
         if self.too_large(found):
-            most = size(self.job.request.goal.max_index_bytes)
+            most = size(self.most_bytes)
             what = f"as {recipe.type} it has {size(found['bytes'])}, and {most} are allowed"
             return rejected(what, "raise --max-size")
         return self.shortfall(recipe, found) if "recall" in found else None
@@ -218,12 +223,13 @@ class Verifier:
             f"{worst['filter']}, and the target is {self.target:g}"
         )
         line = options.advice([found["filter_options"]], self.target)
-        return rejected(what, f"{self.way_out()}, or leave out --filter: {line}" if line else self.way_out())
+        other = "leave out --filter" if self.job.request.goal.filter_columns else "give the table's rule --unfiltered"
+        return rejected(what, f"{self.way_out()}, or {other}: {line}" if line else self.way_out())
 
     def way_out(self) -> str:
         if not self.chooses:
             return f"let the worker choose, with --recall {self.target:g} and no type or parameters"
-        return "raise --max-size" if self.job.request.goal.max_index_bytes else "lower --recall"
+        return "raise --max-size" if self.most_bytes else "lower --recall"
 
     def ways_out(self, found: Measurement) -> str:
         way = self.way_out()

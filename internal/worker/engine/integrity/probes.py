@@ -13,7 +13,7 @@ from lance.query import MatchQuery
 from engine.damage import sandbox
 from engine.damage.structure import CorruptError, Damage, decoding
 from engine.damage.versions import Location, Version
-from engine.lancelib import errors, fieldpaths
+from engine.lancelib import errors, fieldpaths, flat
 from engine.lancelib.descriptions import type_of
 from engine.quality import columns, filters, predicates, text, vectors
 from engine.report import counted
@@ -63,7 +63,7 @@ def ask(ds: LanceDataset, index: IndexDescription) -> None:
     with decoding():
         if operands:
             compare(ds, index, predicates.for_values(kind, operands[0], values.combine_chunks()))
-        elif vectors.is_vector(index):
+        elif vectors.is_vector(index) and not flat.is_too_large(index):
             for vector in values[:QUERIES].to_pylist():
                 search(ds, nearest={"column": index.field_names[0], "q": vector, "k": HITS})
         elif kind == "INVERTED" and pa.types.is_string(values.type) and not text.by_element(index):

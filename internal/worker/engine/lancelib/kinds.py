@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 Properties = dict[str, Callable[[str], object]]
 
+ALWAYS_PROBED = 4  # partitions: Lance searches at least so many, so a filter cannot lead it astray
 SPLIT_FACTOR = 4  # Lance splits an IVF partition of this many times its target size
 
 

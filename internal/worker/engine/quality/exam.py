@@ -16,7 +16,7 @@ from engine.lancelib import descriptions, fieldpaths, pages
 from engine.message import Message, Reason, note
 from engine.outcome import share, size
 from engine.protocol import Measurement, QueryOptions
-from engine.quality import columns, filters, moves, options, vectors
+from engine.quality import columns, entries, filters, moves, options, vectors
 from engine.quality.space import GOOD_GRAPHS, Space
 from engine.quality.workload import Workload, draw
 
@@ -79,10 +79,12 @@ class Exam:
                 return found | columns.untested("it covers no rows")
             if not vectors.is_vector(index):
                 return found | filters.measure(ds, index)
-            space = vectors.space_of(self.job.request, ds, index)
+            space = vectors.searched(vectors.space_of(self.job.request, ds, index), index)
+            if entries.applies(space, index):
+                return found | entries.measure(self.job.table, space, index)
             timed = [fragment.fragment_id for fragment in vectors.scanned_part(space)]
             large = pages.large(self.job.table, self.ds, timed, ds.lance_schema.field(space.column))
-            space = vectors.searched(replace(space, large_pages=bool(large)), index)
+            space = replace(space, large_pages=bool(large))
             workload = self.workload(space, few=vectors.is_exact(space, index))
             found |= vectors.measure(self.job.request, space, index, workload)
             self._fetches = found.get("fetches_rows", False)
@@ -141,8 +143,8 @@ class Exam:
             faults.append("if fewer rows match a filter than the limit asks for, some hits have an infinite _distance")
         advice = options.advice(tried, 0)
         what = f"{faults[0]}; {advice}" + "".join(f". Also, {fault}" for fault in faults[1:])
-        cure = "with --filter COLUMN, the worker chooses an index that needs no query options"
-        warning = Message(Reason.INDEX_UNSUITED, what, "" if self.job.request.goal.filter_columns else cure)
+        cure = f"for an index that needs no query options, rebuild it with --recall {target:g}"
+        warning = Message(Reason.INDEX_UNSUITED, what, "" if self.job.request.goal.binds_filters else cure)
         if self.job.request.goal.is_unfiltered:  # so this is what was asked for
             cold = size(found["cold_bytes"])
             gain = f"the index is tuned for searches without a filter. With an empty cache, a search reads {cold}"

@@ -87,11 +87,6 @@ def likely_columns(ds: LanceDataset) -> list[str]:
     return [*sorted(indexed), *itertools.islice(categories, GUESSED)][:COLUMNS]
 
 
-def has_groups(ds: LanceDataset) -> bool:
-    """Say whether some column sorts the rows into groups, even if they are thousands, like tenants."""
-    return any(1 < len(values.unique()) < len(values) for values in (sample(ds, c) for c in sampled_columns(ds)))
-
-
 def sampled_columns(ds: LanceDataset) -> list[str]:
     return [fieldpaths.spelled(ds, f"`{name}`") for name in comparable(ds.schema) if "`" not in name][:SAMPLED]
 

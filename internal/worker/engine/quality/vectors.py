@@ -150,7 +150,7 @@ def examine(request: Request, space: Space, index: IndexDescription, workload: W
     if wrong := flaw(space, graded, recall.value):
         return found | {"wrong": wrong}
     found |= scores.error(lists, scores.correction(request, space, index))
-    stop = sampling.for_filter(space, target, recall, binding=bool(request.goal.filter_columns))
+    stop = sampling.for_filter(space, target, recall, binding=request.goal.binds_filters)
     answers = [sampling.graded(space, [case.queries], stop, reads(index))[0] for case in workload.filtered]
     found |= filtered(workload.filtered, answers, recall, target)
     (long,) = sampling.graded(space, [workload.long], replace(stop, least=truth.LEAST_ASKED), reads(index))

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from lance import LanceDataset, LanceFragment
 
 from engine.job import Job
-from engine.lancelib import fieldpaths, sources
+from engine.lancelib import fieldpaths, flat, sources
 from engine.outcome import share
 from engine.quality import columns, truth, vectors, workload
 from engine.quality.query import K, Query, Vector
@@ -59,8 +59,9 @@ def shortfall(change: IndexChange) -> Shortfall | None:
     past = [one.recall for one in facts.measured if grows and one.version > built] or [0]
     trained = past[0]
     before, after = space_in(change.job, change.before, change.old), space_in(change.job, change.after, change.new)
+    searchable = not flat.is_too_large(change.old) and not flat.is_too_large(change.new)
     had_rows = any(fragment.count_rows() for fragment in columns.covered(change.before, change.old))
-    if not had_rows or (vectors.is_exact(after, change.new) and not change.moves_rows):
+    if not had_rows or (vectors.is_exact(after, change.new) and not (change.moves_rows and searchable)):
         return None
     is_eroded = not target and past[-1] < trained - LOSS
     if not is_eroded and not is_doubtful(change, before, after, target, trained):

@@ -7,8 +7,9 @@ import math
 import pyarrow as pa
 from lance import LanceFragment
 
-from engine.lancelib import fieldpaths
+from engine.lancelib import fieldpaths, flat
 from engine.quality import columns, truth, vectors
+from engine.quality import entries as stored
 from engine.quality.query import Query, Vector
 from engine.quality.selection import Selection
 from engine.quality.space import Space
@@ -23,6 +24,9 @@ def wrong(change: IndexChange) -> str:
     space = vectors.space_of(change.job.request, change.after, change.new)
     if space.multivector or not change.gained or change.after.data_storage_version == "0.1":
         return ""  # these take no list of rows to search
+    if flat.is_too_large(change.new) or flat.is_too_large(change.old):
+        before = {segment.uuid for segment in change.old.segments}
+        return stored.wrong(change.job.table, space, [s for s in change.new.segments if s.uuid not in before])
     if (fault := lost(space, change.gained)) and not lost(
         vectors.space_of(change.job.request, change.before, change.old), columns.covered(change.before, change.old)
     ):

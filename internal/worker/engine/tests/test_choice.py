@@ -10,13 +10,14 @@ import pytest
 
 from engine import budget
 from engine.indexes import choice
+from engine.indexes.definition import Definition
 from engine.indexes.trials import Trial
-from engine.indexes.verified import BUILDS
 from engine.job import Job
 from engine.outcome import LackOfMemory
 from engine.protocol import Supervisor
 from engine.quality.query import Query
 from engine.quality.space import CURRENT, Space
+from engine.quality.truth import Recall
 from engine.quality.workload import Workload
 from engine.request import decode
 from engine.tests.test_engine import request
@@ -32,15 +33,19 @@ def tried():
 
 @pytest.fixture
 def chooser(uri, tried):
+    goal = {"unfiltered": "stated"}
+
     def trial(candidate, _):
         tried.append(candidate)
         recall = {"IVF_RQ": HARD.get(candidate.bits), "IVF_FLAT": 1}.get(candidate.type, 0.887)
         return Trial(SimpleNamespace(value=recall, error=0.01), probed=1)
 
-    job = Job(decode(request(uri, "CREATE", "vector", "IVF_PQ", choose=True)), Supervisor())
+    job = Job(decode(request(uri, "CREATE", "vector", "IVF_PQ", choose=True, **goal)), Supervisor())
     space = Space(lance.dataset(uri), "vector", "l2", CURRENT)
-    made = choice.Chooser(job, space, Workload(plain=[Query([0.0] * 8)]), target=0.95)
+    made = choice.Chooser(job, space, lambda: Workload(plain=[Query([0.0] * 8)]), target=0.95)
     made.rows = 100_000
+    made.most_bytes = 10**12
+    made.compresses = True
     made.trial = trial
     made.centroids = lambda _: None
     return made
@@ -52,14 +57,15 @@ def test_codes_that_cannot_clear_the_bar_are_not_tried(chooser, tried):
     assert [candidate.bits for candidate in tried if candidate.type == "IVF_RQ"] == [1, 5, 7, 8]
 
 
-def test_a_lost_bet_leaves_builds_for_exact_vectors(chooser):
+def test_the_last_build_is_kept_for_the_index_that_cannot_miss(chooser, monkeypatch):
+    monkeypatch.setattr(choice, "BUILDS", 2)
+    chooser.compresses = False
+    chooser.trial = lambda *_: Trial(Recall([1] * 200), probed=0.1)
     built = []
-    for recipe in itertools.islice(chooser.recipes(), BUILDS):
-        built.append(recipe.type)
-        if recipe.type == "IVF_FLAT":
-            break
+    for recipe in itertools.islice(chooser.recipes(), 2):
+        built.append((recipe.type, recipe.settings["num_partitions"] > 1))
         chooser.missed(0.948)
-    assert built == ["IVF_RQ", "IVF_FLAT"]
+    assert built == [("IVF_FLAT", True), ("IVF_FLAT", False)]
 
 
 @pytest.fixture
@@ -96,6 +102,13 @@ def test_nothing_is_built_if_nothing_that_fits_reaches_the_target(crowded, monke
         next(crowded(0.9).recipes())
 
 
-def test_codes_come_before_a_graph_where_a_full_search_is_cheap(chooser):
-    types = [(candidate.type, chooser.partitions(candidate)) for candidate in chooser.allowed()]
-    assert types.index(("IVF_SQ", 1)) < types.index(("IVF_HNSW_SQ", 1)) < types.index(("IVF_HNSW_FLAT", 1))
+@pytest.mark.parametrize(("compresses", "first"), [(True, "IVF_SQ"), (False, "IVF_FLAT")])
+def test_a_graph_needs_a_named_reader(chooser, compresses, first):
+    chooser.compresses = compresses
+    types = {candidate.type for candidate in chooser.allowed()}
+    assert (first in types, any("HNSW" in kind for kind in types)) == (True, False)
+
+
+def test_the_code_that_the_readers_have_comes_first(chooser):
+    chooser.old = Definition("idx", "IVF_SQ")
+    assert chooser.allowed()[0].type == "IVF_SQ"

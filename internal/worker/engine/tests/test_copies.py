@@ -6,10 +6,9 @@ import lance
 import numpy as np
 import pytest
 
-from engine.indexes import choice
 from engine.quality import copies, shortlist, truth
 from engine.quality.query import Query
-from engine.tests.test_recall import checked, chosen, embeddings, measured, named, table
+from engine.tests.test_recall import COMPRESSED, checked, chosen, embeddings, measured, named, table
 
 DIMENSION = 64
 
@@ -42,7 +41,6 @@ TABLES = [
 
 @pytest.fixture(autouse=True)
 def enough_queries(monkeypatch, few_queries):
-    monkeypatch.setattr(choice, "SMALL", 1000)
     monkeypatch.setattr(truth, "QUERIES", 50)
 
 
@@ -63,7 +61,7 @@ def test_the_choice_serves_new_queries(tmp_path, monkeypatch, texts, times, nois
     monkeypatch.setattr(truth, "QUERIES", 200)
     rows = copied(texts, times, noise)
     uri = table(tmp_path / "t", rows)
-    measured(chosen(uri))
+    measured(chosen(uri, **COMPRESSED))
     assert recall_of_unseen(lance.dataset(uri), rows, embeddings(400, 1, DIMENSION)) >= 0.92
 
 

@@ -353,9 +353,9 @@ def test_files_that_a_cleanup_took_are_missed(uri, monkeypatch):
     build = verified.build
 
     def and_lose(*args):
-        segment = build(*args)
+        (segment,) = build(*args)
         shutil.rmtree(f"{uri}/_indices/{segment.uuid}")
-        return segment
+        return [segment]
 
     monkeypatch.setattr(verified, "build", and_lose)
     ended = run(request(uri))

@@ -43,11 +43,10 @@ def scripted(tmp_path, monkeypatch):
         monkeypatch.setenv(budget.VARIABLE, f"{memory * budget.MB} 2 0")
         monkeypatch.setattr(choice, "Sample", lambda *_: Sample())
         uri = table(tmp_path, embeddings(10, dimension=256))
-        job = Job(
-            decode(request(uri, "CREATE", "vector", "IVF_PQ", choose=True, filter_columns=["id"], **more)), Supervisor()
-        )
+        goal = {"choose": True, "knows_readers": True} | more
+        job = Job(decode(request(uri, "CREATE", "vector", "IVF_PQ", **goal)), Supervisor())
         space = Space(lance.dataset(uri), "vector", "l2", reader)
-        chooser = choice.Chooser(job, space, Workload(plain=[Query([])]), target=0.95)
+        chooser = choice.Chooser(job, space, lambda: Workload(plain=[Query([])]), target=0.95)
         chooser.rows = rows
         chooser.centroids = lambda _: None
         chooser.forecast = lambda graph: trial(known[graph.density.m])
@@ -56,20 +55,24 @@ def scripted(tmp_path, monkeypatch):
     return make
 
 
+HALF = {"max_index_bytes": 256_000_000}
 CHOICES = {
-    "half of the searches filter": ({}, "IVF_HNSW_SQ", 20),
-    "all do": ({"filtered_percent": 100}, "IVF_SQ", None),
-    "a small table": ({"rows": 20_000}, "IVF_SQ", None),
-    "millions of rows": ({"rows": 3_000_000}, "IVF_HNSW_SQ", 20),
-    "fast codes hold": ({"recalls": {"IVF_RQ": 0.99}}, "IVF_RQ", None),
-    "code and links miss together": ({"recalls": {"IVF_SQ": 0.97}}, "IVF_HNSW_FLAT", 20),
+    "half of the searches filter": ({}, "IVF_HNSW_FLAT", 20),
+    "nobody has named the readers": ({"knows_readers": False}, "IVF_FLAT", None),
+    "all searches filter": ({"filtered_percent": 100}, "IVF_FLAT", None),
+    "a small table": ({"rows": 10_000}, "IVF_FLAT", None),
+    "millions of rows": ({"rows": 3_000_000}, "IVF_HNSW_FLAT", 20),
     "distance ranges": ({"exact_distances": True}, "IVF_FLAT", None),
-    "few links barely hold": ({"recalls": {"IVF_SQ": 0.9, 20: 0.96}}, "IVF_HNSW_FLAT", 32),
-    "no graph holds": ({"recalls": {20: 0.8, 32: 0.9}}, "IVF_SQ", None),
-    "one has missed before": ({"skip_graphs": True}, "IVF_SQ", None),
-    "little memory": ({"memory": 1000}, "IVF_SQ", None),
-    "a size bound": ({"max_index_bytes": 150_000_000}, "IVF_SQ", None),
-    "an old application": ({"reader": 10}, "IVF_SQ", None),
+    "few links barely hold": ({"recalls": {20: 0.96}}, "IVF_HNSW_FLAT", 32),
+    "no graph holds": ({"recalls": {20: 0.8, 32: 0.9}}, "IVF_FLAT", None),
+    "one has missed before": ({"skip_graphs": True}, "IVF_FLAT", None),
+    "little memory": ({"memory": 1000}, "IVF_FLAT", None),
+    "an old application": ({"reader": 10}, "IVF_FLAT", None),
+    "a size bound": (HALF, "IVF_HNSW_SQ", 20),
+    "and no named readers": (HALF | {"knows_readers": False}, "IVF_SQ", None),
+    "and fast codes hold": (HALF | {"recalls": {"IVF_RQ": 0.99}}, "IVF_RQ", None),
+    "and code and links miss together": (HALF | {"recalls": {"IVF_SQ": 0.97}}, "IVF_SQ", None),
+    "a tighter bound": ({"max_index_bytes": 150_000_000}, "IVF_SQ", None),
 }
 
 
@@ -79,9 +82,9 @@ def test_the_cheapest_that_meets_the_target_is_chosen(scripted, given, kind, m):
     assert (first.type, first.settings.get("m"), first.settings["num_partitions"]) == (kind, m, 1)
 
 
-@pytest.mark.parametrize("codes", [0.9, 0.99])
-def test_after_misses_one_build_is_left_for_exact_vectors(scripted, codes):
-    chooser = scripted(recalls={"IVF_RQ": codes})
+@pytest.mark.parametrize("links", [0.9, 0.99])
+def test_after_misses_one_build_is_left_for_exact_vectors(scripted, links):
+    chooser = scripted(recalls={20: links})
     built = []
     for recipe in itertools.islice(chooser.recipes(), choice.BUILDS):
         built.append(recipe.type)
@@ -116,13 +119,12 @@ def rows_of(start, count, tenant=None):
 @pytest.fixture
 def uri(tmp_path, monkeypatch, few_queries):
     """A small table, whose rows are as costly to search as those of a large one."""
-    monkeypatch.setattr(choice, "SMALL", 0)
     monkeypatch.setattr(prices, "ROW", 100_000)
     return lance.write_dataset(rows_of(0, 2000), tmp_path / "t").uri
 
 
 def build(uri):
-    return measured(chosen(uri, filter_columns=["tenant"], min_recall=0.9))
+    return measured(chosen(uri, filter_columns=["tenant"], min_recall=0.9, knows_readers=True))
 
 
 def recall_under(ds, where):
@@ -137,7 +139,7 @@ def recall_under(ds, where):
 @pytest.mark.long
 def test_a_graph_serves_new_tenants_through_rounds_of_writes(uri):
     found = build(uri)
-    assert (found["type"], "graph_missed" in found) == ("IVF_HNSW_SQ", False)
+    assert (found["type"], "graph_missed" in found) == ("IVF_HNSW_FLAT", False)
     for number, count in enumerate((6, 30, 500), 1):
         lance.write_dataset(rows_of(10_000 * number, count, tenant=count), uri, mode="append")
         lance.dataset(uri).delete(f"id < {150 * number}")

@@ -7,12 +7,11 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
-from engine.indexes import choice
 from engine.outcome import Outcome
 from engine.quality import shortlist, truth, workload
 from engine.quality.space import Space
 from engine.request import Goal
-from engine.tests.test_recall import checked, chosen, column, measured, named
+from engine.tests.test_recall import COMPRESSED, checked, chosen, column, measured, named
 
 ROWS = 3000
 # Without clusters, which the engine would hide as near copies.
@@ -21,7 +20,6 @@ VECTORS, QUERIES = np.split(np.random.default_rng(0).normal(size=(ROWS + 200, 32
 
 @pytest.fixture(autouse=True)
 def few_rows_are_enough(monkeypatch, few_queries):
-    monkeypatch.setattr(choice, "SMALL", 1000)
     monkeypatch.setattr(truth, "QUERIES", 100)
 
 
@@ -69,7 +67,7 @@ def test_an_index_that_meets_the_target_only_at_the_usual_limit_is_rejected(tmp_
 def test_a_chosen_index_meets_its_target_at_the_limits_and_stays_compressed(tmp_path):
     uri = table(tmp_path)
 
-    found = measured(chosen(uri, min_recall=0.9, limits=[1, 50], filter_columns=["tenant"]))
+    found = measured(chosen(uri, min_recall=0.9, limits=[1, 50], filter_columns=["tenant"], **COMPRESSED))
 
     tried = [(result["limit"], "filtered" in result) for result in found["limits"]]
     assert tried == [(1, False), (1, True), (50, False), (50, True)]
@@ -84,10 +82,10 @@ def test_a_table_may_have_fewer_rows_than_the_limit(tmp_path):
 
 
 @pytest.mark.long
-def test_distance_ranges_get_exact_distances(tmp_path):
-    found = measured(chosen(table(tmp_path), exact_distances=True))
+def test_distance_ranges_rule_out_compression(tmp_path):
+    ended = chosen(table(tmp_path), exact_distances=True, **COMPRESSED)
 
-    assert (found["type"], found["distance_error"]) == ("IVF_FLAT", 0)
+    assert (ended["outcome"], "raise --max-size" in ended["message"]) == (Outcome.REJECTED, True)
 
 
 @pytest.mark.long

@@ -14,7 +14,7 @@ from engine.protocol import Supervisor
 from engine.quality.query import Query
 from engine.quality.space import Space
 from engine.quality.truth import Recall
-from engine.quality.workload import Case, Workload
+from engine.quality.workload import Workload
 from engine.request import decode
 from engine.tests.test_copies import recall_of_unseen
 from engine.tests.test_engine import request
@@ -36,7 +36,7 @@ def tokens(partitions):
 
 @pytest.fixture
 def first_choice(tmp_path, monkeypatch):
-    def choose(data, rows, code_misses=0.4, categories=False, tenants=0, **more):
+    def choose(data, rows, code_misses=0.4, **more):
         class Sample:
             def trial(self, recipe, _):
                 partitions = recipe.settings["num_partitions"]
@@ -46,11 +46,9 @@ def first_choice(tmp_path, monkeypatch):
 
         monkeypatch.setattr(choice, "Sample", lambda *_: Sample())
         uri = table(tmp_path, embeddings(2000, dimension=256))
-        if tenants:
-            lance.dataset(uri).add_columns({"tenant": f"id % {tenants}"})
         job = Job(decode(request(uri, "CREATE", "vector", "IVF_PQ", choose=True, **more)), Supervisor())
-        workload = Workload(plain=[Query([])], filtered=[Case("a value", "kind", [])] * categories)
-        chooser = choice.Chooser(job, Space(lance.dataset(uri), "vector", "l2"), workload, target=0.95)
+        workload = Workload(plain=[Query([])])
+        chooser = choice.Chooser(job, Space(lance.dataset(uri), "vector", "l2"), lambda: workload, target=0.95)
         chooser.rows = rows
         chooser.centroids = lambda _: None
         recipe = next(chooser.recipes())
@@ -60,22 +58,19 @@ def first_choice(tmp_path, monkeypatch):
 
 
 SMALL, LARGE = 60_000, 1_000_000
-KNOWN, SO_FAR = {"unfiltered": "stated"}, {"unfiltered": "so_far"}
+KNOWN = {"unfiltered": "stated"}
+HALF = {"max_index_bytes": SMALL * 512}
 CHOICES = {
-    "a safe table stays safe": (images, SMALL, {}, "IVF_RQ", 1),
-    "also after a short watch": (images, SMALL, SO_FAR, "IVF_RQ", 1),
-    "until there is evidence": (images, SMALL, KNOWN, "IVF_RQ", 234),
-    "which a named filter overrules": (images, SMALL, KNOWN | {"filter_columns": ["id"]}, "IVF_RQ", 1),
-    "probes that miss bound the partitions": (texts, SMALL, KNOWN, "IVF_RQ", 69),
-    "partitions that save little are not worth it": (tokens, SMALL, KNOWN, "IVF_RQ", 1),
-    "no code holds": (images, SMALL, KNOWN | {"code_misses": 20}, "IVF_FLAT", 234),
-    "exact distances": (images, SMALL, KNOWN | {"exact_distances": True}, "IVF_FLAT", 234),
-    "a large table was never safe": (images, LARGE, {}, "IVF_RQ", 1000),
-    "but a search has had a filter": (images, LARGE, {"unfiltered": "refuted"}, "IVF_RQ", 244),
-    "or its columns suggest filters": (images, LARGE, {"categories": True}, "IVF_RQ", 244),
-    "as do tenants, which are too many for a category": (images, LARGE, {"tenants": 500}, "IVF_RQ", 244),
-    "which no search has had": (images, LARGE, SO_FAR | {"categories": True}, "IVF_RQ", 1000),
-    "a bound on the partitions": (images, LARGE, {"max_num_partitions": 500}, "IVF_RQ", 500),
+    "a table is safe": (images, SMALL, {}, "IVF_FLAT", 1),
+    "however large": (images, 100 * LARGE, {}, "IVF_FLAT", 1),
+    "also if compressed": (images, LARGE, {"max_index_bytes": LARGE * 512}, "IVF_RQ", 1),
+    "until there is evidence": (images, SMALL, KNOWN, "IVF_FLAT", 234),
+    "of a long watch": (images, SMALL, HALF | {"unfiltered": "watched"}, "IVF_RQ", 234),
+    "which a named filter overrules": (images, SMALL, KNOWN | {"filter_columns": ["id"]}, "IVF_FLAT", 1),
+    "and a seen one": (images, LARGE, {"unfiltered": "refuted"}, "IVF_FLAT", 1),
+    "probes that miss bound the partitions": (texts, SMALL, KNOWN | HALF, "IVF_RQ", 69),
+    "partitions that save little are not worth it": (tokens, SMALL, KNOWN | HALF, "IVF_RQ", 1),
+    "a bound on the partitions": (images, LARGE, KNOWN | {"max_num_partitions": 500}, "IVF_FLAT", 500),
 }
 
 

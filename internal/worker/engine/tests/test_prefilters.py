@@ -14,7 +14,17 @@ from engine.quality.space import Space
 from engine.tests.conftest import warnings_of
 from engine.tests.test_copies import recall_of_unseen
 from engine.tests.test_engine import request, run
-from engine.tests.test_recall import checked, chosen, column, contents, embeddings, measured, named
+from engine.tests.test_recall import (
+    COMPRESSED,
+    UNFILTERED,
+    checked,
+    chosen,
+    column,
+    contents,
+    embeddings,
+    measured,
+    named,
+)
 
 ROWS, PARTITIONS, CATEGORIES = 4000, 40, 8
 VECTORS, QUERIES = embeddings(ROWS), embeddings(100, 1)
@@ -28,7 +38,6 @@ def category(vectors):
 @pytest.fixture(autouse=True)
 def small_partitions(monkeypatch, few_queries):
     monkeypatch.setattr(truth, "QUERIES", 100)
-    monkeypatch.setattr(choice, "SMALL", 1000)
     for module in (candidates, choice):
         monkeypatch.setattr(module, "NARROW", ROWS // PARTITIONS)
 
@@ -81,12 +90,19 @@ def test_a_check_filters_on_the_indexed_columns(uri):
     assert found["filter_options"]["nprobes"] == PARTITIONS
 
 
-@pytest.mark.parametrize(("cheap", "columns", "meets"), [(True, [], True), (False, [], False), (False, ["kind"], True)])
+@pytest.mark.parametrize(
+    ("goal", "meets"),
+    [
+        ({}, True),
+        (COMPRESSED, True),
+        (COMPRESSED | UNFILTERED, False),
+        (COMPRESSED | UNFILTERED | {"filter_columns": ["kind"]}, True),
+    ],
+)
 @pytest.mark.long
-def test_the_choice_serves_filters_where_that_is_cheap_or_asked_for(uri, monkeypatch, cheap, columns, meets):
-    if not cheap:
-        monkeypatch.setattr(candidates, "SPEED", dict.fromkeys(candidates.SPEED, 1000))
-    found = measured(chosen(uri, filter_columns=columns))
+def test_the_choice_serves_filters_at_any_price_unless_there_are_none(uri, monkeypatch, goal, meets):
+    monkeypatch.setattr(candidates, "SPEED", dict.fromkeys(candidates.SPEED, 1000))
+    found = measured(chosen(uri, **goal))
     assert (in_another_category(uri) >= 0.94, np.isfinite(distances_of_a_tenant(uri)).all()) == (meets, meets)
     assert (found["filtered_recall"] >= 0.95, not warnings_of(found)) == (meets, meets)
 

@@ -195,11 +195,15 @@ def test_a_chosen_type_is_one_that_a_rule_maintains(tmp_path, findings, maintena
     ("metric", "reader", "quantized"), [("cosine", "11.0.0", False), ("cosine", "14.0.0", True), ("l2", "11.0.0", True)]
 )
 @pytest.mark.long
-def test_the_choice_avoids_doubled_cosine_distances(uri, monkeypatch, metric, reader, quantized):
-    monkeypatch.setattr("engine.indexes.choice.SMALL", 0)
+def test_the_choice_avoids_doubled_cosine_distances(uri, metric, reader, quantized):
     asked = {"column": "vector", "kind": "IVF_PQ", "properties_json": json.dumps({"metric": metric})}
-    built = done(uri, "CREATE", reader, choose=True, min_recall=0.8, **asked)["measurements"][0]["type"]
-    assert built.endswith(("_SQ", "_RQ")) == quantized, built
+    for _ in range(8):  # so that the full vectors exceed any bound
+        lance.write_dataset(rows(ROWS, lance.dataset(uri).count_rows()), uri, mode="append")
+    asked |= {"choose": True, "min_recall": 0.8, "max_index_share": 1}
+    if quantized:
+        assert done(uri, "CREATE", reader, **asked)["measurements"][0]["type"].endswith(("_SQ", "_RQ"))
+    else:
+        assert "raise --max-size" in run(request(uri, "CREATE", oldest_reader=reader, **asked))["message"]
 
 
 def test_maintenance_skips_only_the_affected_index(uri, findings):

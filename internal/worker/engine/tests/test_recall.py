@@ -14,7 +14,7 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
-from engine.indexes import candidates, choice, verified
+from engine.indexes import choice, verified
 from engine.lancelib import clone
 from engine.outcome import Outcome
 from engine.quality import shortlist, truth, workload
@@ -24,11 +24,12 @@ from engine.tests.conftest import warnings_of
 from engine.tests.test_engine import request, run
 
 DIMENSION, ROWS, K = 32, 3000, 10
+COMPRESSED = {"max_index_share": 1}
+UNFILTERED = {"unfiltered": "stated"}
 
 
 @pytest.fixture(autouse=True)
 def few_rows_are_enough(monkeypatch, few_queries):
-    monkeypatch.setattr(choice, "SMALL", 1000)
     monkeypatch.setattr(truth, "QUERIES", 100)
 
 
@@ -100,7 +101,7 @@ def contents(uri):
     ],
 )
 def test_a_chosen_index_keeps_the_promise_for_other_queries(uri, metric, target):
-    found = measured(chosen(uri, metric=metric, min_recall=target))
+    found = measured(chosen(uri, metric=metric, min_recall=target, **COMPRESSED if target < 1 else {}))
     real = true_recall(uri, metric)
     assert real >= (target or 0.95)
     assert found["recall"] == pytest.approx(real, abs=max(0.02, 2 * found["recall_error"]))
@@ -118,7 +119,7 @@ def test_partitions_grow_until_a_plain_query_probes_enough(tmp_path, monkeypatch
     monkeypatch.setattr(choice, "ladder", lambda _: ladder)
     monkeypatch.setattr(choice, "NARROW", 50)
     monkeypatch.setattr(choice, "PRICE", 0)
-    found = measured(chosen(uri, oldest_reader="8.0.0"))
+    found = measured(chosen(uri, oldest_reader="8.0.0", **COMPRESSED, **UNFILTERED))
     assert "num_partitions=15" in found["set"]
     assert true_recall(uri, queries=dice.normal(size=(100, 64)), nprobes=20) >= 0.95
 
@@ -132,22 +133,18 @@ def test_a_small_table_loses_nothing(tmp_path, rows):
 
 @pytest.mark.long
 def test_the_choice_is_one_that_the_readers_can_use(uri, tmp_path):
-    old = {"oldest_reader": "3.0.0", "unreadable_index_types": {"IVF_RQ": "Lance 8.0"}}
+    old = {"oldest_reader": "3.0.0", "unreadable_index_types": {"IVF_RQ": "Lance 8.0"}} | COMPRESSED
     assert measured(chosen(uri, **old))["type"] == "IVF_SQ"
-    assert measured(chosen(table(tmp_path / "odd", embeddings(ROWS, dimension=30))))["type"] == "IVF_SQ"
+    assert measured(chosen(table(tmp_path / "odd", embeddings(ROWS, dimension=30)), **COMPRESSED))["type"] == "IVF_SQ"
 
 
 @pytest.mark.long
-def test_a_graph_is_measured_as_the_application_searches_it(tmp_path, monkeypatch):
+def test_a_graph_is_measured_as_the_application_searches_it(tmp_path):
     uri = table(tmp_path / "t", np.random.default_rng(0).normal(size=(ROWS, 64)).astype(np.float32))
     now = measured(named(uri, "IVF_HNSW_FLAT", properties={"m": 8}))
     narrow, old = (measured(checked(uri, oldest_reader=reader)) for reader in ("12.0.0", "3.0.0"))
     assert narrow["recall"] < now["recall"] - 0.1
     assert (warnings_of(narrow), "lower recall from HNSW" in warnings_of(old)[0]) == ([], True)
-    monkeypatch.setattr(candidates, "CODES", ())
-    monkeypatch.setattr(choice, "PRICE", 0)
-    for module in (candidates, choice):
-        monkeypatch.setattr(module, "NARROW", 30)
     assert measured(chosen(uri, "REPLACE", oldest_reader="3.0.0"))["type"] == "IVF_FLAT"
 
 
@@ -194,7 +191,7 @@ def test_an_unasked_rebuild_does_not_lower_recall(uri):
     ended = named(uri, "IVF_RQ", "REPLACE", {"num_bits": 3}, no_worse=True)
     assert (ended["outcome"], "the old index has" in ended["message"]) == (Outcome.REJECTED, True)
     assert contents(uri) == before
-    assert measured(chosen(uri, "REPLACE", min_recall=0.7, no_worse=True))["recall"] >= old - 0.015
+    assert measured(chosen(uri, "REPLACE", min_recall=0.7, no_worse=True, **COMPRESSED))["recall"] >= old - 0.015
 
 
 @pytest.mark.long
@@ -227,14 +224,14 @@ def other_rows(uri, tmp_path, build, job, ds, recipe, _checkpoint):
     column = job.request.column_name
     segment = other.create_index_uncommitted(column, name=job.index, fragment_ids=[0, 1, 2], **recipe.arguments())
     shutil.copytree(f"{other.uri}/_indices/{segment.uuid}", f"{uri}/_indices/{segment.uuid}")
-    return replace(segment, dataset_version=ds.version)
+    return [replace(segment, dataset_version=ds.version)]
 
 
 def cut_off(uri, _, build, job, ds, recipe, _checkpoint):
-    segment = build(job, ds, recipe)
+    (segment,) = build(job, ds, recipe)
     for file in Path(f"{uri}/_indices/{segment.uuid}").iterdir():
         file.write_bytes(file.read_bytes()[:-100] + bytes(100))
-    return segment
+    return [segment]
 
 
 @pytest.mark.long
@@ -292,7 +289,7 @@ def test_duplicates_are_no_misses(tmp_path, metric):
     vectors = awkward() if metric == "l2" else np.repeat(embeddings(60), 50, axis=0)
     uri = table(tmp_path / "t", vectors)
     assert measured(named(uri, "IVF_FLAT", properties={"metric": metric}))["recall"] == 1
-    assert measured(chosen(uri, "REPLACE"))["recall"] >= 0.95
+    assert measured(chosen(uri, "REPLACE", **COMPRESSED))["recall"] >= 0.95
 
 
 @pytest.mark.long

@@ -74,9 +74,9 @@ def test_properties_without_the_type_make_it_a_guess(properties, guess):
     assert decoded("REPLACE", **BUILD, properties_json=properties).guesses_type == guess
 
 
-def test_the_goal_in_a_stored_checkpoint_keeps_its_digest():
+def test_the_choice_in_a_checkpoint_of_a_release_that_compressed_is_not_resumed():
     inputs = decoded("CREATE", **BUILD, choose=True, min_recall=0.9, limits=[50]).choice_inputs
-    assert digest(inputs) == digest([True, None, 0.9, None, None, None, None, None, [50], None])
+    assert digest(inputs) != digest([True, None, 0.9, None, None, None, None, None, [50], None])
 
 
 def test_a_request_does_not_print_its_secrets():

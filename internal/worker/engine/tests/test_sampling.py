@@ -7,11 +7,10 @@ import random
 import lance
 import pytest
 
-from engine.indexes import choice
 from engine.quality import sampling, truth
 from engine.quality.truth import Recall
 from engine.tests.conftest import warnings_of
-from engine.tests.test_recall import checked, chosen, embeddings, measured, named, table
+from engine.tests.test_recall import COMPRESSED, checked, chosen, embeddings, measured, named, table
 
 
 def stopped_early(each, stop):
@@ -64,9 +63,8 @@ def test_a_rules_check_tries_options_only_as_advice(tmp_path, bits, advice):
 
 
 @pytest.mark.long
-def test_a_choice_says_when_distances_become_estimates(tmp_path, monkeypatch):
+def test_a_choice_says_when_distances_become_estimates(tmp_path):
     uri = table(tmp_path / "t", embeddings(2000))
     assert measured(chosen(uri))["type"] == "IVF_FLAT"
-    monkeypatch.setattr(choice, "SMALL", 1000)
-    found = measured(chosen(uri, "REPLACE"))
+    found = measured(chosen(uri, "REPLACE", **COMPRESSED))
     assert (found["type"], "is now an estimate" in warnings_of(found)[0]) == ("IVF_RQ", True)

@@ -32,6 +32,7 @@ from engine.tests.conftest import warnings_of  # noqa: E402
 from engine.tests.test_engine import coverage, request  # noqa: E402
 
 ROWS = parts.ROWS
+SPREAD = {"max_index_share": 1, "unfiltered": "stated"}  # an index that takes computing
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -167,7 +168,7 @@ def test_a_cluster_grows_from_nothing_and_no_task_keeps_more_than_its_part(tmp_p
     vectors = clustered(12 * 40_000, 512)
     uri = write_vectors(tmp_path, vectors, fragments=12)
     twin = twin_of(uri)
-    count, found = build(request(uri, column="vector", kind="IVF_PQ", choose=True), spread.Ray())
+    count, found = build(request(uri, column="vector", kind="IVF_PQ", choose=True, **SPREAD), spread.Ray())
     notes = tasks()
     assert len(notes) == count == 4
     assert len({note["node"] for note in notes}) == 2
@@ -177,7 +178,7 @@ def test_a_cluster_grows_from_nothing_and_no_task_keeps_more_than_its_part(tmp_p
         assert 0.9 < note["read"] / (vectors.nbytes / count) < 1.1
         assert note["peak"] < min(note["memory"], vectors.nbytes)
 
-    build(request(twin, column="vector", kind="IVF_PQ", choose=True), None)
+    build(request(twin, column="vector", kind="IVF_PQ", choose=True, **SPREAD), None)
     measured = recall(uri, vectors)
     whole = recall(twin, vectors)
     with capsys.disabled():
@@ -193,7 +194,7 @@ def test_a_cluster_grows_from_nothing_and_no_task_keeps_more_than_its_part(tmp_p
 def test_the_choice_avoids_what_cannot_be_joined(tmp_path, dimension, more):
     vectors = clustered(ROWS, dimension)
     uri = write_vectors(tmp_path, vectors, fragments=2)
-    asked = {"column": "vector", "kind": "IVF_PQ", "choose": True, "min_recall": 0.9} | more
+    asked = {"column": "vector", "kind": "IVF_PQ", "choose": True, "min_recall": 0.9} | SPREAD | more
     assert build(request(twin_of(uri), **asked), None)[1]["type"] in parts.NOT_SPREAD
     assert count_parts(request(uri, **asked)) == 2
     assert recall(uri, vectors) >= 0.9
