@@ -101,7 +101,7 @@ services:
         '
         lancemaster settings set admission.enabled=true
         lancemaster catalog show lake || lancemaster catalog create lake s3://lake
-        lancemaster keep 'lake/**' --index vector
+        lancemaster keep 'lake/**' --index vector --keep-versions 7d
 
   prometheus:
     image: prom/prometheus

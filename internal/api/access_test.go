@@ -186,7 +186,7 @@ func (s *shared) firstEvent(token string) (e job.Event) {
 // TestMaintainLosesNoRowsAndOverridesNoProtection: the role submit may do all of it, as in every release.
 func TestMaintainLosesNoRowsAndOverridesNoProtection(t *testing.T) {
 	const day, open, guarded, unruled = times.Duration(24 * time.Hour), "lake/ours/items", "lake/ours/copy", "rival/items"
-	s := newShared(t, rule.Rule{Tables: open, KeepVersions: 30 * day}, rule.Rule{Tables: guarded, Never: []string{"REPLACE", "COMPACT", "CLEANUP", "VERIFY"}})
+	s := newShared(t, rule.Rule{Tables: open, KeepVersions: 30 * day}, rule.Rule{Tables: guarded, KeepVersions: day, Never: []string{"REPLACE", "COMPACT", "CLEANUP", "VERIFY"}})
 	maintain, submit := s.token(api.NewToken{Name: "ci", Role: authz.RoleMaintain}), s.token(api.NewToken{Name: "old", Role: authz.RoleSubmit})
 	for _, c := range []struct {
 		refused string // a part of the reason
@@ -201,15 +201,16 @@ func TestMaintainLosesNoRowsAndOverridesNoProtection(t *testing.T) {
 		{"", intake.Submission{Table: guarded, Mutation: mutation.Replace, Column: "id", IndexName: "new"}},
 		{"REPAIR can change", intake.Submission{Table: open, Mutation: mutation.Repair}},
 		{"kept for 30 days", intake.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{OlderThan: 29 * day}}},
-		{"kept for 7 days", intake.Submission{Table: unruled, Mutation: mutation.Cleanup, Options: job.Options{OlderThan: day}}},
+		{"no --keep-versions", intake.Submission{Table: unruled, Mutation: mutation.Cleanup, Options: job.Options{OlderThan: 99 * day}}},
+		{"no --keep-versions", intake.Submission{Table: unruled, Mutation: mutation.Compact}},
 		{"open handle", intake.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{FreshHandles: true}}},
 		{"at once", intake.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{Reclaim: true}}},
 		{"at once", intake.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{OrphanAge: day}}},
-		{"--never cleanup", intake.Submission{Table: guarded, Mutation: mutation.Cleanup}},
-		{"--never cleanup", intake.Submission{Table: filepath.Join(s.root, guarded+".lance"), Name: "items", Mutation: mutation.Cleanup}},
-		{"--never compact", intake.Submission{Table: guarded, Mutation: mutation.Compact}},
-		{"--never replace", intake.Submission{Table: guarded, Mutation: mutation.Replace, Column: "vec"}},
-		{"--never replace", intake.Submission{Table: guarded, Mutation: mutation.Drop, IndexName: "id_btree"}},
+		{"says never cleanup", intake.Submission{Table: guarded, Mutation: mutation.Cleanup}},
+		{"says never cleanup", intake.Submission{Table: filepath.Join(s.root, guarded+".lance"), Name: "items", Mutation: mutation.Cleanup}},
+		{"says never compact", intake.Submission{Table: guarded, Mutation: mutation.Compact}},
+		{"says never replace", intake.Submission{Table: guarded, Mutation: mutation.Replace, Column: "vec"}},
+		{"says never replace", intake.Submission{Table: guarded, Mutation: mutation.Drop, IndexName: "id_btree"}},
 	} {
 		c.DryRun = true
 		if status, text := s.call(submit, http.MethodPost, "/jobs", c.Submission); status != http.StatusOK {

@@ -154,7 +154,8 @@ func (a *cli) keepCmd() *cobra.Command {
 		Use:   "keep TABLES",
 		Short: "Create or change the maintenance rule for tables",
 		Long: `Create or change a maintenance rule: new rows are indexed. With --keep-versions, small fragments are also
-compacted, and older versions deleted. The rule also covers tables that are created later. The command shows the jobs that follow.
+compacted, and older versions deleted. The rule also covers tables that are created later. The command shows the jobs
+that follow.
 
 ` + patternHelp + `
 

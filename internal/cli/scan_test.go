@@ -194,13 +194,17 @@ func TestScanListing(t *testing.T) {
 	ok(t, unused.Truncate(3_100_000_000))
 	ok(t, unused.Close())
 	status, out := runScan(t, &screen{}, root, "--listing")
-	if status != exit.NeedsAttention || !strings.Contains(out, "  up to 3.1 GB can be freed\n  next: lancemaster table cleanup '"+root+`/it'\''s.lance'`) {
+	if status != exit.OK || !strings.Contains(out, "note: cleanup would free up to 3.1 GB") || !strings.Contains(out, "lancemaster run "+root+" --keep-versions 7d") {
+		t.Errorf("exit %d\n%s", status, out)
+	}
+	status, out = runScan(t, &screen{}, root, "--listing", "-o", "wide")
+	if status != exit.OK || !strings.Contains(out, "  up to 3.1 GB can be freed\n  next: lancemaster table cleanup '"+root+`/it'\''s.lance'`) {
 		t.Errorf("exit %d\n%s", status, out)
 	}
 	status, out = runScan(t, &screen{}, root, "--listing", "-o", "json")
 	var answer flow.ScanResult
 	ok(t, json.Unmarshal([]byte(out), &answer))
-	if status != exit.NeedsAttention || len(answer.Tables) != 1 || answer.Tables[0].Rows != 256 || answer.Tables[0].StoredBytes < 3_100_000_000 {
+	if status != exit.OK || len(answer.Tables) != 1 || answer.Tables[0].Rows != 256 || answer.Tables[0].StoredBytes < 3_100_000_000 {
 		t.Errorf("exit %d, %+v", status, answer)
 	}
 	status, out = runScan(t, &screen{}, root)

@@ -109,9 +109,22 @@ func (b Rulebook) Forbids(r *Record) string {
 		return fmt.Sprintf("the rule for %s %s", now.Tables, why)
 	}
 	if m := r.Spec.Mandate; m != nil && r.Spec.OfRule() {
-		return Unprotected(b.Rules, b.Catalogs, r.Target, m.OtherNames, m.UncertainName)
+		return Unprotected(b.withImpliedRetentions(), b.Catalogs, r.Target, m.OtherNames, m.UncertainName)
 	}
 	return ""
+}
+
+// withImpliedRetentions returns the rules with the retentions that they are taken to have.
+func (b Rulebook) withImpliedRetentions() []*rule.Rule {
+	if !b.ImpliesRetention {
+		return b.Rules
+	}
+	rules := make([]*rule.Rule, len(b.Rules))
+	for i, r := range b.Rules {
+		rules[i] = new(*r)
+		rules[i].KeepVersions = r.Keeps()
+	}
+	return rules
 }
 
 // bound reports whether the job keeps to its table's rule, and has work left. Settling only finds out how it has ended.
@@ -132,7 +145,7 @@ func (b Rulebook) objection(r *Record, now *rule.Rule) string {
 	if slices.Contains(b.ClosedHours, now.Hours) && (now.Hours != m.Rule.Hours || r.Waiting() && !m.AnyHour) {
 		return "allows work only from " + now.HoursText()
 	}
-	if !b.ImpliesRetention && rule.NeedsRetention(r.Spec.Mutation) && !now.HasRetention() && (r.Spec.OfRule() || m.Rule.HasRetention()) {
+	if !b.ImpliesRetention && rule.NeedsRetention(r.Spec.Mutation) && !now.HasRetention() && (r.Spec.OfRule() || m.Rule.HasRetention() && !r.Spec.Reclaim) {
 		return "has no retention, so it neither compacts nor cleans up"
 	}
 	return cmp.Or(m.againstKind(&r.Spec, now), m.againstCleanup(&r.Spec, now), m.againstAutoCleanup(now),

@@ -18,6 +18,7 @@ func TestWhatARuleForbids(t *testing.T) {
 	type edit = func(*job.Record)
 	const (
 		day                      = times.Duration(24 * time.Hour)
+		none                     = -1 // as a retention; a rule that names none gets 7 days here
 		night                    = "22:00-06:00"
 		create, compact, cleanup = mutation.Create, mutation.Compact, mutation.Cleanup
 	)
@@ -30,6 +31,7 @@ func TestWhatARuleForbids(t *testing.T) {
 	running := func(j *job.Record) { j.State = job.StateRunning }
 	erases := func(j *job.Record) { j.Spec.Erase = true }
 	reclaims := func(j *job.Record) { j.Spec.Origin.Rule, j.Spec.Options = "", job.Options{Reclaim: true} }
+	requested := func(j *job.Record) { j.Spec.Origin.Rule, j.Spec.HeedRules = "", true }
 	older := func(j *job.Record) { j.Spec.Mandate = nil }
 	for name, c := range map[string]struct {
 		kind     mutation.Kind
@@ -43,7 +45,13 @@ func TestWhatARuleForbids(t *testing.T) {
 		"a table that cleans itself": {compact, r{}, never("CLEANUP"), func(j *job.Record) { j.Spec.Mandate.AutoCleanup = true }, "own cleanup"},
 		"a longer retention":         {cleanup, r{}, r{KeepVersions: 8 * day}, nil, "8 days"},
 		"a shorter retention":        {cleanup, r{}, r{KeepVersions: day}, nil, ""},
-		"the default retention":      {cleanup, r{KeepVersions: day}, r{}, nil, "7 days"},
+		"no retention":               {cleanup, r{}, r{KeepVersions: none}, nil, "no retention"},
+		"no retention, a compaction": {compact, r{}, r{KeepVersions: none}, running, "no retention"},
+		"no retention, an optimize":  {mutation.Optimize, r{}, r{KeepVersions: none}, nil, ""},
+		"no retention, a request":    {compact, r{KeepVersions: none}, r{KeepVersions: none}, requested, ""},
+		"the retention of a request": {compact, r{}, r{KeepVersions: none}, requested, "no retention"},
+		"forever":                    {cleanup, r{}, r{KeepVersions: times.Forever}, nil, "forever"},
+		"forever, a compaction":      {compact, r{}, r{KeepVersions: times.Forever}, nil, ""},
 		"open handles":               {cleanup, r{FreshHandles: true}, r{}, nil, "open handles"},
 		"an older reader":            {compact, r{}, r{OldestReader: readers.Lance(3, 0)}, nil, "readable by"},
 		"a newer reader":             {compact, r{OldestReader: readers.Lance(3, 0)}, r{}, nil, ""},
@@ -63,8 +71,8 @@ func TestWhatARuleForbids(t *testing.T) {
 		"a narrower rule":            {cleanup, r{}, r{Tables: "lake/t"}, nil, ""},
 		"a second name":              {cleanup, r{}, r{}, func(j *job.Record) { j.Spec.Mandate.OtherNames = []string{"lake/link"} }, "lake/link"},
 		"an inner catalog":           {cleanup, r{}, r{}, func(j *job.Record) { j.Target.Locator = "s3://b/in/t.lance" }, "no rule"},
-		"reclaim, a retention":       {cleanup, r{}, r{KeepVersions: day}, reclaims, "keeps versions"},
-		"reclaim, the default":       {cleanup, r{KeepVersions: day}, r{}, reclaims, ""},
+		"reclaim, a retention":       {cleanup, r{KeepVersions: none}, r{KeepVersions: day}, reclaims, "keeps versions"},
+		"reclaim, no retention":      {cleanup, r{KeepVersions: day}, r{KeepVersions: none}, reclaims, ""},
 		"reclaim, overridden":        {cleanup, never("CLEANUP"), never("CLEANUP"), reclaims, ""},
 		"reclaim, no rule":           {cleanup, r{}, r{Tables: "lake/other"}, reclaims, ""},
 		"reclaim, an erasure":        {compact, r{}, never("REPLACE"), func(j *job.Record) { reclaims(j); erases(j) }, "never replace"},
@@ -73,6 +81,8 @@ func TestWhatARuleForbids(t *testing.T) {
 		"an older job, any change":   {cleanup, r{}, r{UpdatedAt: 1}, older, "has changed"},
 	} {
 		c.was.Tables = "lake/**"
+		c.was.KeepVersions = max(c.was.Keeps(), 0)
+		c.now.KeepVersions = max(c.now.Keeps(), 0)
 		if c.now.Tables == "" {
 			c.now.Tables = c.was.Tables
 		}
@@ -88,6 +98,21 @@ func TestWhatARuleForbids(t *testing.T) {
 		}
 		if why := book.Forbids(j); !strings.Contains(why, c.says) || c.says == "" && why != "" {
 			t.Errorf("%s: %q, want %q", name, why, c.says)
+		}
+	}
+}
+
+func TestOldEntriesAreReplayedWithTheRetentionThatTheyImplied(t *testing.T) {
+	for _, own := range []*rule.Rule{{Tables: "lake/**"}, {Tables: "lake/**", KeepVersions: rule.UsualRetention}} {
+		book := job.Rulebook{Rules: []*rule.Rule{own, {Tables: "lake/link"}}, Catalogs: []*catalog.Catalog{{Name: "lake", Root: "s3://b"}}}
+		j := &job.Record{State: job.StatePending, Target: job.TargetIn(book.Catalogs, "s3://b/t.lance")}
+		j.Spec = job.Spec{Mutation: mutation.Compact, Origin: job.Origin{Rule: own.Tables}, Mandate: &job.Mandate{Rule: *own, OtherNames: []string{"lake/link"}}}
+
+		today := book.Forbids(j)
+		book.ImpliesRetention = true
+
+		if then := book.Forbids(j); today == "" || then != "" {
+			t.Errorf("under %+v, the objection is %q today, and was %q", own, today, then)
 		}
 	}
 }

@@ -28,6 +28,5 @@ func TestPagesSayWhatARuleOfLearnDoes(t *testing.T) {
 
 	b.see("/rules", 200, "on vec, id", "follows from <code>lancemaster learn</code>")
 	b.lacks("by anonymous", "anonymous added", "existing and learned")
-	b.see("/", 200, "deletes versions older than 7 days", "VERSIONS_EXPIRE")
-	b.see("/tables/lake/indexed", 200, "deletes versions older than 7 days")
+	b.see("/rules", 200, "all, no compaction")
 }

@@ -14,7 +14,7 @@ import (
 
 func TestARemovedRuleNamesItsJobs(t *testing.T) {
 	b := open(t, authz.RoleAdmin)
-	b.put(rule.Rule{Tables: "lake/**"})
+	b.put(rule.Rule{Tables: "lake/**", KeepVersions: rule.UsualRetention})
 	s := intake.Submission{Actor: job.ActorSystem, Table: "lake/behind", Mutation: mutation.Compact, Origin: job.Origin{Rule: "lake/**"}}
 	if _, err := b.master.Config.Submit(t.Context(), s); err != nil {
 		t.Fatal(err)

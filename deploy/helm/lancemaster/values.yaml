@@ -150,7 +150,7 @@ backup:
 run:
   enabled: false
   schedule: "17 * * * *"
-  # The URI and the flags, such as ["s3://lake/db", --index=vector].
+  # The URI and the flags, such as ["s3://lake/db", --index=vector, --keep-versions=7d].
   args: []
   # Must exceed your longest build.
   timeoutSeconds: 21600

@@ -10,7 +10,7 @@ import (
 )
 
 func TestARetentionIsNotRounded(t *testing.T) {
-	for keep, want := range map[time.Duration]string{0: "7d", 48 * time.Hour: "2d", 71 * time.Hour: "71h", 36*time.Hour + 30*time.Minute: "36h30m"} {
+	for keep, want := range map[time.Duration]string{0: "all", time.Duration(times.Forever): "forever", 48 * time.Hour: "2d", 71 * time.Hour: "71h", 36*time.Hour + 30*time.Minute: "36h30m"} {
 		if got := Retention(rule.Rule{KeepVersions: times.Duration(keep)}); got != want {
 			t.Errorf("%s: got %s, want %s", keep, got, want)
 		}

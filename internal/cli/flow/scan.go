@@ -190,7 +190,7 @@ func (s *scanner) advise(ctx context.Context) {
 	result := &s.result
 	all, known := s.readJournal(ctx)
 	result.Ailing = len(only(result.Tables, ScannedTable.Ails))
-	if known {
+	if known && s.InnerFolder() == "" {
 		result.Retention = s.retentionAdvice(&all)
 	}
 	for _, t := range result.Tables {

@@ -146,7 +146,8 @@ func (t *ScannedTable) refuse(tasks []planner.Task) {
 	}
 	for i, p := range t.Problems {
 		possible := slices.ContainsFunc(tasks, func(task planner.Task) bool { return cures(task, p.problem) && task.Refusal().Code == "" })
-		if !possible && t.isRefused(p.problem) {
+		unasked := t.rule != nil && !t.rule.HasRetention() && p.problem.NeedsRetention() // nobody has judged its cure
+		if unasked || !possible && t.isRefused(p.problem) {
 			t.Problems[i].Step = remedy.Step{}
 		}
 	}

@@ -11,7 +11,8 @@ func TestWhatEditsAskFor(t *testing.T) {
 	const day = times.Duration(times.Day)
 	asked := AskedBy([]Edit{
 		{Rule: Rule{Tables: "lake/long", KeepVersions: 30 * day}, Replace: true},
-		{Rule: Rule{Tables: "lake/**"}, Replace: true},
+		{Rule: Rule{Tables: "lake/**", KeepVersions: 7 * day}, Replace: true},
+		{Rule: Rule{Tables: "pond/whole"}, Replace: true},
 		{Rule: Rule{Tables: "lake/mended", Repair: true}},
 		{Rule: Rule{Tables: "pond/**", Lag: day}},
 		{Rule: Rule{Tables: "pond/erased", EraseWithin: 30 * day}},
@@ -30,6 +31,7 @@ func TestWhatEditsAskFor(t *testing.T) {
 		{"lake/long", Rule{}, mutation.Cleanup, false, false},
 		{"lake/mended", Rule{Repair: true}, mutation.Repair, false, true},
 		{"lake/mended", Rule{}, mutation.Cleanup, false, true},
+		{"pond/whole", Rule{KeepVersions: 7 * day}, mutation.Cleanup, false, false},
 		{"pond/a", Rule{}, mutation.Cleanup, false, false},
 		{"pond/erased", Rule{EraseWithin: 30 * day}, mutation.Compact, true, true},
 	} {

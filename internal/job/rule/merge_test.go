@@ -73,9 +73,19 @@ func TestMerge(t *testing.T) {
 			`{tables: l/a, never: [CHECK]}, {tables: l/b, keep_versions: 2d, hours: 03:00-04:00}, {tables: m/a}`,
 			`{tables: l/**, lag: 5m, never: [cleanup], keep_versions: 30d, hours: 01:00-02:00, protect_narrower: true}`,
 			`{tables: l/**, lag: 5m, never: [CLEANUP], keep_versions: 30d, hours: 01:00-02:00},
-			 {tables: l/a, never: [CHECK, CLEANUP], keep_versions: 30d, hours: 01:00-02:00},
+			 {tables: l/a, never: [CHECK, CLEANUP], hours: 01:00-02:00},
 			 {tables: l/b, never: [CLEANUP], keep_versions: 2d, hours: 03:00-04:00}`,
 		},
+		{
+			"a retention passes to no rule that has none",
+			`{tables: l/a}, {tables: l/b, keep_versions: 2d, fresh_handles: true}`,
+			`{tables: l/**, keep_versions: 7d, erase_within: 30d, fresh_handles: true, protect_narrower: true}`,
+			`{tables: l/**, keep_versions: 7d, erase_within: 30d, fresh_handles: true}, {tables: l/b, keep_versions: 2d, erase_within: 30d, fresh_handles: true}`,
+		},
+		{"a new rule has the retention that its tables had", `{tables: l/**, keep_versions: 2d}`, `{tables: l/a, lag: 5m}`, `{tables: l/a, lag: 5m, keep_versions: 2d}`},
+		{"a new rule has none if some of its tables had none", `{tables: l/**, erase_within: 30d, keep_versions: 2d}, {tables: l/*ed}`, `{tables: l/t*}`, `{tables: l/t*}`},
+		{"a new rule takes none from some of its tables", `{tables: l/*ed, erase_within: 30d, keep_versions: 20d}`, `{tables: l/t*}`, `{tables: l/t*}`},
+		{"forever", ``, `{tables: l/**, keep_versions: Forever}`, `{tables: l/**, keep_versions: forever}`},
 		{"only the given protections are passed on", wide + `, {tables: l/a}`, `{tables: l/**, lag: 5m, protect_narrower: true}`, wide},
 		{"a wider rule gets none", `{tables: l/**}`, `{tables: l/*, never: [cleanup], protect_narrower: true}`, `{tables: l/*, never: [CLEANUP]}`},
 		{
@@ -125,6 +135,7 @@ func TestMergeRefuses(t *testing.T) {
 		`{tables: l/b, copy_of: l/gone}`:                                   "no rule",
 		`{tables: l/a, lag: 5m, if_updated_at: "2020-01-01T00:00:00Z"}`:    "meanwhile",
 		`{tables: l/a, lag: 5m, if_updated_at: ""}`:                        "meanwhile",
+		`{tables: l/b, erase_within: forever}`:                             "only keep_versions",
 		`{tables: l/b, if_updated_at: "2026-01-01T00:00:00Z"}`:             "meanwhile",
 	} {
 		if _, refusal := Merge(stored, listOf[Edit](t, edits), Lookups{}); refusal == nil || !strings.Contains(refusal.Error(), want) {
@@ -137,12 +148,12 @@ func TestUnprotected(t *testing.T) {
 	catalogs := map[string]Catalog{"l": {Inner: map[string]string{"in": "l/sub"}, Tables: []string{"l/typed", "l/tuned", "l/top", "l/red"}, Listed: true}, "in": {Tables: []string{"in/logs1", "in/other"}, Listed: true}}
 	for _, c := range []struct{ stored, edits, want string }{
 		{`{tables: l/a, never: [CHECK]}`, `{tables: l/**, never: [cleanup]}`, "l/a [] --never check,cleanup"},
-		{`{tables: l/a*}`, `{tables: l/**, keep_versions: 30d}`, "l/a* [] --keep-versions '30 days'"},
+		{`{tables: l/a*, keep_versions: 7d}`, `{tables: l/**, keep_versions: 30d}`, "l/a* [] --keep-versions '30 days'"},
 		{`{tables: l/a, keep_versions: 2d}`, `{tables: l/**, keep_versions: null}`, "l/a [] --keep-versions ''"},
 		{`{tables: l/a, hours: 03:00-04:00}`, `{tables: l/**, hours: 01:00-02:00, never: [check], protect_narrower: true}`, "l/a [] --hours 01:00-02:00"},
 		{`{tables: l/a, oldest_reader: lance-8.0}`, `{tables: l/**, oldest_reader: lance-3.0}`, "l/a [] --oldest-reader lance-3.0"},
-		{`{tables: l/a, fresh_handles: true}`, `{tables: l/**, fresh_handles: false}`, "l/a [] --fresh-handles=false"},
-		{`{tables: l/**, fresh_handles: true}, {tables: l/a, fresh_handles: true}`, `{tables: l/**, replace: true}`, "l/a [] --fresh-handles=false"},
+		{`{tables: l/a, keep_versions: 7d, fresh_handles: true}`, `{tables: l/**, fresh_handles: false}`, "l/a [] --fresh-handles=false"},
+		{`{tables: l/**, fresh_handles: true}, {tables: l/a, keep_versions: 7d, fresh_handles: true}`, `{tables: l/**, replace: true}`, "l/a [] --fresh-handles=false"},
 		{``, `{tables: l/**, never: [cleanup], replace: true}, {tables: l/a*, never: [check], replace: true}, {tables: l/ab, replace: true}`,
 			"l/a* [] --never check,cleanup; l/ab [] --never cleanup,check"},
 		{`{tables: l/t*}, {tables: l/tuned, never: [CLEANUP]}`, `{tables: l/*ed, never: [cleanup]}`, "l/t* [l/typed] --never cleanup"},
@@ -153,6 +164,7 @@ func TestUnprotected(t *testing.T) {
 		{`{tables: l/a, hours: 05:00-07:00}`, `{tables: l/**, hours: 22:00-06:00}`, "l/a [] --hours 22:00-06:00"},
 
 		{`{tables: l/a, hours: 23:00-01:00}`, `{tables: l/**, hours: 22:00-06:00}`, ""},
+		{`{tables: l/a*}`, `{tables: l/**, keep_versions: 30d}`, ""},
 		{`{tables: in/**}`, `{tables: l/*, never: [cleanup]}`, ""},
 		{`{tables: l/x*}, {tables: l/**}, {tables: in/**}, {tables: m/red}`, `{tables: l/*ed, never: [cleanup]}`, ""},
 		{`{tables: l/**, never: [CLEANUP]}, {tables: l/a}`, `{tables: l/**, lag: 5m}`, ""},

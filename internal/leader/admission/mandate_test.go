@@ -15,8 +15,8 @@ import (
 
 var (
 	byOps  = job.Header{At: 4000, Actor: "ops"}
-	lax    = rule.Rule{Tables: "rooted/**", Indexes: []rule.Index{{Column: "id"}}}
-	strict = rule.Rule{Tables: "rooted/**", Never: []string{"CLEANUP"}}
+	lax    = rule.Rule{Tables: "rooted/**", KeepVersions: rule.UsualRetention, Indexes: []rule.Index{{Column: "id"}}}
+	strict = rule.Rule{Tables: "rooted/**", KeepVersions: rule.UsualRetention, Never: []string{"CLEANUP"}}
 )
 
 func ruledCluster(t *testing.T) *cluster {
@@ -48,7 +48,7 @@ func ordered(kind mutation.Kind) intake.Submission {
 }
 
 func TestNoJobIsAdmittedUnderARuleThatHasChanged(t *testing.T) {
-	reclaim := intake.Submission{Catalog: "rooted", Table: "rooted/typed", Mutation: mutation.Cleanup, Options: job.Options{Reclaim: true, HeedRules: true}}
+	reclaim := intake.Submission{Catalog: "rooted", Table: "rooted/typed", Mutation: mutation.Cleanup, Options: job.Options{Reclaim: true, HeedRules: true, OlderThan: rule.UsualRetention}}
 	for name, s := range map[string]intake.Submission{"cleanup": ordered(mutation.Cleanup), "build": ordered(mutation.Create), "reclaim": reclaim} {
 		c := ruledCluster(t)
 		old := c.cancelled(s)

@@ -78,7 +78,7 @@ func TestARetryAsksForTheSame(t *testing.T) {
 func TestARetryKeepsTheBoundsOfAMerge(t *testing.T) {
 	c := newCluster(t)
 	c.catalog(catalog.Catalog{Name: "rooted", Root: dataset(t, ""), Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
-	c.must(job.ChangeRules{Header: job.Header{At: 1000, Actor: "alice"}, Put: []rule.Rule{{Tables: "rooted/**"}}})
+	c.must(job.ChangeRules{Header: job.Header{At: 1000, Actor: "alice"}, Put: []rule.Rule{{Tables: "rooted/**", KeepVersions: rule.UsualRetention}}})
 	merge := intake.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: mutation.Compact}
 	merge.Routine = job.Routine{MergeOnly: true, MergeFloor: 1 << 20, MergeRoom: 1 << 30}
 	if _, err := c.submit(merge); !refuse.Is(err, refuse.CodeInvalid) {
@@ -135,7 +135,7 @@ func TestARetriedCleanupKeepsWhatItsRuleKeepsNow(t *testing.T) {
 	c := newCluster(t)
 	const month = times.Duration(30 * 24 * time.Hour)
 	c.catalog(catalog.Catalog{Name: "rooted", Root: dataset(t, ""), Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
-	c.must(job.ChangeRules{Header: job.Header{At: 1000, Actor: "ops"}, Put: []rule.Rule{{Tables: "rooted/**"}}})
+	c.must(job.ChangeRules{Header: job.Header{At: 1000, Actor: "ops"}, Put: []rule.Rule{{Tables: "rooted/**", KeepVersions: rule.UsualRetention}}})
 	old := c.cancelled(intake.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: mutation.Cleanup, Origin: job.Origin{Rule: "rooted/**"}})
 	c.must(job.ChangeRules{Header: job.Header{At: 7000, Actor: "ops"}, Put: []rule.Rule{{Tables: "rooted/**", KeepVersions: month}}})
 	if out, err := c.service.Retry(t.Context(), "bob", authz.Access{}, "", old); err != nil || out.Job.Spec.OlderThan != month {

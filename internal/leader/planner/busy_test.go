@@ -26,7 +26,7 @@ func TestALastingErrorNeedsAttentionAtOnce(t *testing.T) {
 		}
 
 		plan := For(Input{
-			Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: &job.PlannerStatus{Backoffs: []job.Backoff{backoff}},
+			Rule: &rule.Rule{Tables: "lake/t", KeepVersions: rule.UsualRetention}, Manifest: d, Status: &job.PlannerStatus{Backoffs: []job.Backoff{backoff}},
 			Settings: job.NewLive().Settings(), Now: now,
 		})
 
@@ -55,7 +55,7 @@ func TestAPostponedCompactionSitsOutNoLongBackoff(t *testing.T) {
 		}
 
 		plan := For(Input{
-			Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: &job.PlannerStatus{Backoffs: []job.Backoff{backoff}},
+			Rule: &rule.Rule{Tables: "lake/t", KeepVersions: rule.UsualRetention}, Manifest: d, Status: &job.PlannerStatus{Backoffs: []job.Backoff{backoff}},
 			Settings: settings, Now: now,
 		})
 

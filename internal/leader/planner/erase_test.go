@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -20,6 +21,7 @@ func TestNewRowsHaveATurnBetweenTwoErasures(t *testing.T) {
 		State: job.StateCommitted, CreatedAt: ago(2 * time.Hour), Spec: job.Spec{Mutation: mutation.Compact, Options: job.Options{Erase: true}},
 		Result: &job.Result{At: ago(time.Hour), Figures: job.Figures{{Name: job.FigureBytesWritten, Value: 1e9}}},
 	}
+	forCleanup := func(c Task) bool { return c.Mutation == mutation.Cleanup || c.Mutation == mutation.Verify }
 	for optimized, want := range map[time.Duration]mutation.Kind{3 * time.Hour: mutation.Optimize, time.Hour / 2: mutation.Compact} {
 		status := (&job.PlannerStatus{OptimizeBytes: 20e6}).After(erasure, job.CurrentLevel, time.Minute)
 		status.Indexes = []job.IndexStatus{{Name: "id_idx", Column: "id", OptimizedAt: ago(optimized)}}
@@ -34,7 +36,7 @@ func TestNewRowsHaveATurnBetweenTwoErasures(t *testing.T) {
 				Indexes:   []lance.Index{{Name: "id_idx", FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)}},
 			},
 		})
-		if due := Candidates(plan.Tasks, now); due[0].Mutation != want {
+		if due := slices.DeleteFunc(Candidates(plan.Tasks, now), forCleanup); due[0].Mutation != want {
 			t.Errorf("%s after an optimize, the tasks are %+v", optimized, plan.Tasks)
 		}
 	}

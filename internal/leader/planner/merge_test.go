@@ -31,7 +31,7 @@ func afterSmallWrites() Input {
 		d.Indexes = append(d.Indexes, lance.Index{Name: "x", Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(ids...), Bytes: size})
 	}
 	return Input{
-		Rule: &rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}}, Manifest: d, Status: &job.PlannerStatus{},
+		Rule: &rule.Rule{Tables: "lake/t", KeepVersions: rule.UsualRetention, Never: []string{"CLEANUP"}}, Manifest: d, Status: &job.PlannerStatus{},
 		Settings: job.NewLive().Settings(), Now: now,
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -60,7 +61,8 @@ func TestPlansArePureAndSettle(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := Input{Settings: settings, Now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), Rule: &rule.Rule{
 			Tables: "lake/t", Hours: rapid.SampledFrom([]string{"", "22:00-06:00"}).Draw(t, "hours"),
-			Never: rapid.SliceOfN(rapid.SampledFrom([]string{"OPTIMIZE", "REPLACE", "COMPACT", "CLEANUP"}), 0, 2).Draw(t, "never"),
+			Never:        rapid.SliceOfN(rapid.SampledFrom([]string{"OPTIMIZE", "REPLACE", "COMPACT", "CLEANUP"}), 0, 2).Draw(t, "never"),
+			KeepVersions: rapid.SampledFrom([]times.Duration{0, rule.UsualRetention, times.Forever}).Draw(t, "retention"),
 		}}
 		in.Rule.AskFor(rapid.SliceOfDistinct(rapid.SampledFrom([]string{"id", "vec", "none"}), rapid.ID).Draw(t, "asked"))
 		for range 8 {
@@ -68,6 +70,11 @@ func TestPlansArePureAndSettle(t *testing.T) {
 			in.Manifest = drawManifest(t, in.Now)
 			before := fmt.Sprintf("%+v %+v", in.Status, in.Rule)
 			plan := For(in)
+			for _, c := range plan.Tasks {
+				if rule.NeedsRetention(c.Mutation) && in.Rule.KeepVersions == 0 || c.Mutation == mutation.Cleanup && in.Rule.KeepVersions == times.Forever {
+					t.Fatalf("nobody has asked to %s", c.Text)
+				}
+			}
 			if after := fmt.Sprintf("%+v %+v", in.Status, in.Rule); after != before {
 				t.Fatalf("the input was %s, and is %s", before, after)
 			}

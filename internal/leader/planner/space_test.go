@@ -48,7 +48,7 @@ func (s spent) task(m mutation.Kind, change func(*Input)) Task {
 			},
 		}}, job.CurrentLevel, time.Minute)
 	}
-	in := Input{Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Now: now}
+	in := Input{Rule: &rule.Rule{Tables: "lake/t", KeepVersions: rule.UsualRetention}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Now: now}
 	change(&in)
 	plan := For(in)
 	return plan.Tasks[slices.IndexFunc(plan.Tasks, func(c Task) bool { return c.Mutation == m })]
@@ -136,7 +136,7 @@ func TestFilesOfLostCompactionsHaveTheFloorToo(t *testing.T) {
 	for wasted, waits := range map[int64]bool{4e6: false, 60e6: true} {
 		now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 		plan := For(Input{
-			Rule: &rule.Rule{Tables: "lake/t"}, Settings: job.NewLive().Settings(), Now: now,
+			Rule: &rule.Rule{Tables: "lake/t", KeepVersions: rule.UsualRetention}, Settings: job.NewLive().Settings(), Now: now,
 			Manifest: &lance.Dataset{Version: 1, Rows: 500, Fragments: []lance.Fragment{{Rows: 1000, Deleted: 500, Bytes: 5e6}}},
 			Record:   &job.TableRecord{Days: []job.MaintenanceDay{{Day: times.MillisOf(now), Wasted: wasted}}},
 			Status:   &job.PlannerStatus{Compaction: job.CompactionStatus{Wasted: wasted}},
@@ -162,7 +162,7 @@ func TestTheBudgetBindsWithoutNotedSizes(t *testing.T) {
 
 func TestATableThatIsCreatedAgainHasNoCharges(t *testing.T) {
 	plan := For(Input{
-		Rule: &rule.Rule{Tables: "lake/t"}, Settings: job.NewLive().Settings(), Now: times.Millis(4).Time(),
+		Rule: &rule.Rule{Tables: "lake/t", KeepVersions: rule.UsualRetention}, Settings: job.NewLive().Settings(), Now: times.Millis(4).Time(),
 		Manifest: &lance.Dataset{Version: 1}, Evidence: Evidence{History: inspect.History{Created: 2}},
 		Status: &job.PlannerStatus{Charges: []job.Charge{{First: 1, Last: 1, Written: 1}, {First: 3, Last: 3, Written: 1}}},
 	})

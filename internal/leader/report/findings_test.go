@@ -23,7 +23,7 @@ func troubled() TableHealth {
 		return c
 	}
 	damage := reason.TableDamaged.With("a file is missing")
-	t := Table{Name: "lake/t", Rule: &rule.Rule{Tables: "lake/t"}, Polled: noon, Outlook: Outlook{
+	t := Table{Name: "lake/t", Rule: &rule.Rule{Tables: "lake/t", KeepVersions: rule.UsualRetention}, Polled: noon, Outlook: Outlook{
 		Blocked: damage, StaleSince: noon.Add(-times.Day), NewerWriter: 1,
 		Problems: []health.Problem{{Reason: reason.DeadSpace.With("1 GB"), Cure: health.Cleanup}},
 		Tasks:    []planner.Task{denied("optimize a", "request 1"), denied("optimize b", "request 2"), {Mutation: mutation.Cleanup}},

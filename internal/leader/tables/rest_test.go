@@ -131,7 +131,7 @@ func TestRESTNames(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	rules := []*rule.Rule{{Tables: "lake/**"}, {Tables: "lake/second", KeepVersions: 2 * (&rule.Rule{}).Keeps()}}
+	rules := []*rule.Rule{{Tables: "lake/**", KeepVersions: rule.UsualRetention}, {Tables: "lake/second", KeepVersions: 2 * rule.UsualRetention}}
 	if f, _ := n.Find(t.Context(), "lake/second", ""); f.Under(rules, n.state.Catalogs()).Aside.Code == "" {
 		t.Error("the table loses the protection of its second name")
 	}

@@ -88,7 +88,7 @@ func TestAFileThatNamesAnObservedTablePrunesNothing(t *testing.T) {
 	play(t, func(w *world) {
 		w.withLearnedIndex("cosine")
 		own := rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id"}}}
-		w.keep(own)
+		w.keepAsItIs(own)
 		w.wait(day)
 
 		plan, err := w.service.Plan(w.t.Context(), []rule.Rule{own}, true)

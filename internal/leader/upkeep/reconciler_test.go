@@ -407,7 +407,7 @@ func TestAllViewsAgree(t *testing.T) {
 			w.write("t", 20)
 		}
 		w.set("upkeep.paused", "true")
-		r := rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec"}}, Never: []string{"CLEANUP"}}
+		r := rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec"}}, KeepVersions: rule.UsualRetention, Never: []string{"CLEANUP"}}
 		plan, _ := w.service.Plan(w.t.Context(), []rule.Rule{r}, false)
 		w.keep(r)
 		w.wait(time.Minute)

@@ -38,28 +38,6 @@ func (w *world) withOldHistory() {
 	w.wait(30 * 24 * hour)
 }
 
-func TestTheFirstCleanupWaitsADayAcrossRestarts(t *testing.T) {
-	play(t, func(w *world) {
-		w.withOldHistory()
-		w.keep(rule.Rule{Tables: "lake/**"})
-		w.expect(12*hour, "cleanup t", 0)
-		w.restart()
-		w.expect(11*hour, "cleanup t", 0)
-		w.expect(2*hour, "cleanup t", 1)
-	})
-}
-
-func TestATableThatJoinsAnOldRuleWaitsItsOwnDay(t *testing.T) {
-	play(t, func(w *world) {
-		w.keep(rule.Rule{Tables: "lake/**"})
-		w.keep(rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
-		w.withOldHistory()
-		w.must(job.ChangeRules{Header: w.head("ann"), Remove: []string{"lake/t"}})
-		w.expect(23*hour, "cleanup t", 0)
-		w.expect(2*hour, "cleanup t", 1)
-	})
-}
-
 func TestAChosenRetentionAppliesAtOnce(t *testing.T) {
 	play(t, func(w *world) {
 		w.withOldHistory()
@@ -243,20 +221,6 @@ func TestAVersionThatExpiresDuringACleanupGetsAnother(t *testing.T) {
 		w.write("t", 10)
 		w.keep(rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(hour)})
 		w.expect(5*hour, "cleanup t", 2)
-	})
-}
-
-func TestACleanupThatIsAllowedAgainWaitsADay(t *testing.T) {
-	play(t, func(w *world) {
-		w.withOldHistory()
-		w.keep(rule.Rule{Tables: "lake/t"})
-		w.expect(25*hour, "cleanup t", 1)
-		w.keep(rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
-		w.withOldHistory()
-		w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: times.MillisOf(time.Now()), Limit: 100})
-		w.keep(rule.Rule{Tables: "lake/t"})
-		w.expect(23*hour, "cleanup t", 0)
-		w.expect(2*hour, "cleanup t", 1)
 	})
 }
 

@@ -96,20 +96,20 @@ func play(t *testing.T, test func(w *world)) {
 	if testing.Short() {
 		longestSleep = time.Hour
 	}
-	playWith(t, longestSleep, test)
+	playWith(t, job.CurrentLevel, longestSleep, test)
 }
 
 // playEveryRound is play for tests of what idle loops do or cost. It leaves out none of their rounds.
 func playEveryRound(t *testing.T, test func(w *world)) {
 	t.Helper()
-	playWith(t, defaultIdle, test)
+	playWith(t, job.CurrentLevel, defaultIdle, test)
 }
 
-func playWith(t *testing.T, longestSleep time.Duration, test func(w *world)) {
+func playWith(t *testing.T, level int32, longestSleep time.Duration, test func(w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
-			t: t, state: jobtest.FormedAt(job.CurrentLevel), changed: make(chan struct{}), slots: make(chan struct{}, slots), shortSlots: make(chan struct{}, slots),
+			t: t, state: jobtest.FormedAt(level), changed: make(chan struct{}), slots: make(chan struct{}, slots), shortSlots: make(chan struct{}, slots),
 			took: 20 * time.Second, longestSleep: longestSleep,
 			tables: map[string]*lance.Dataset{}, added: map[string]map[uint32]time.Time{}, stored: map[string][]time.Time{},
 		}
@@ -178,7 +178,16 @@ func (w *world) must(c job.Command) job.Answer {
 	return answer
 }
 
+// keep stores a rule that asks for all maintenance.
 func (w *world) keep(r rule.Rule) {
+	w.t.Helper()
+	if !r.HasRetention() {
+		r.KeepVersions = rule.UsualRetention
+	}
+	w.keepAsItIs(r)
+}
+
+func (w *world) keepAsItIs(r rule.Rule) {
 	w.t.Helper()
 	w.must(job.ChangeRules{Header: w.head("ann"), Put: []rule.Rule{r}})
 }

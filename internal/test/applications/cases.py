@@ -89,7 +89,8 @@ class Case:
     cron: bool = False  # a third copy is under a cron job, and each application has a run of its own
 
     def flags(self) -> list[str]:
-        return [*README_FLAGS, *[f"--keep-versions={RETENTION}s"] * self.cleans, *["--fresh-handles"] * self.recipe]
+        retention = f"{RETENTION}s" if self.cleans else "7d"
+        return [*README_FLAGS, f"--keep-versions={retention}", *["--fresh-handles"] * self.recipe]
 
     def fits(self, library: Library) -> bool:
         return self.cron or (library.has_recipe and (self.hybrid or library.replaces_index))

@@ -181,7 +181,10 @@ func (c *cluster) maintain(l *lake) {
 		Options: []catalog.Option{{Key: "allow_http", Value: "true"}, {Key: "aws_endpoint", Value: store.URL}},
 	})
 	must(c.b, err)
-	_, err = c.ChangeRules(ctx, api.RulesBody{Rules: []rule.Rule{{Tables: "lake/**"}, {Tables: "lake/busy/*", Lag: times.Duration(busyLag)}}})
+	_, err = c.ChangeRules(ctx, api.RulesBody{Rules: []rule.Rule{
+		{Tables: "lake/**", KeepVersions: rule.UsualRetention},
+		{Tables: "lake/busy/*", KeepVersions: rule.UsualRetention, Lag: times.Duration(busyLag)},
+	}})
 	must(c.b, err)
 }
 

@@ -29,7 +29,7 @@ func TestAlerts(t *testing.T) {
 		c.address = c.s3.Bucket + "/db/" + name + ".lance"
 		c.lance("make", "400")
 	}
-	c.run("keep", "lake/kept/*", "--index", "id")
+	c.run("keep", "lake/kept/*", "--index", "id", "--keep-versions", "7d")
 	c.prometheus = launchPrometheus(t, program, c.addresses)
 	c.prometheus.await(`sum(lancemaster_job_outcomes_total{state="COMMITTED"}) >= 3`)
 

@@ -34,7 +34,7 @@ func (tr traps) python(table, code string) string {
 // run fails unless the command succeeds, and says all of some texts.
 func (tr traps) run(flags string, said ...string) {
 	tr.t.Helper()
-	args := append([]string{"run", tr.folder, "--python", python}, strings.Fields(flags)...)
+	args := append([]string{"run", tr.folder, "--python", python, "--keep-versions", "7d"}, strings.Fields(flags)...)
 	r := programs.Run(tr.t, []string{"XDG_STATE_HOME=" + tr.t.TempDir()}, programs.Path(tr.t, "lancemaster"), args...)
 	if r.Code != 0 {
 		tr.t.Fatal(r)

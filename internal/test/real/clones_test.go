@@ -132,7 +132,7 @@ func TestAutoCleanupIsNotSetOff(t *testing.T) {
 	tb.script(`lance.dataset(uri).optimize.enable_auto_cleanup({"interval": 1, "older_than_seconds": 0})`)
 	create := []string{"index", "create", tb.name, "id", "--wait"}
 	tb.says("true", "settings", "set", "upkeep.paused=true")
-	tb.says("new rule", "keep", tb.name)
+	tb.says("new rule", "keep", tb.name, "--keep-versions", "forever")
 	tb.says("would set off the table's own cleanup", create...)
 	tb.says("changed rule", "keep", tb.name, "--keep-versions", "30d")
 	tb.says("would set off the table's own cleanup", create...)
@@ -142,6 +142,19 @@ func TestAutoCleanupIsNotSetOff(t *testing.T) {
 	tb.says("changed rule", "keep", tb.name, "--fresh-handles")
 	tb.says("COMMITTED", create...)
 	tb.script(`assert lance.dataset(uri).describe_indices()`)
+}
+
+// The table's own cleanup is its owner's choice, so a rule that says nothing of versions indexes the table all the same.
+func TestAutoCleanupHoldsUpNoIndex(t *testing.T) {
+	t.Parallel()
+	tb, db := newFolder(t, nil)
+	tb.script(`import pyarrow as pa
+ds = lance.write_dataset(pa.table({"id": range(1200), "kind": [1, 2] * 600}), uri)
+ds.optimize.enable_auto_cleanup({"interval": 1, "older_than_seconds": 0})`)
+
+	tb.ends(0, "built id_idx", "run", db, "--index", "id", "--index", "kind")
+
+	tb.script(`assert {"id_idx", "kind_idx"} <= {x.name for x in lance.dataset(uri).describe_indices()}`)
 }
 
 // A stored LanceDB permutation keeps its version of the base table, from our cleanup and from the table's own.

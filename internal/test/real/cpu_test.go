@@ -81,7 +81,7 @@ func (w workload) compareRun(b *testing.B, goal string) {
 	ours, theirs := w.copies(b), w.copies(b)
 	for _, turn := range []struct{ name, goal string }{{"run", goal}, {"a second run", "at most 0.2x"}} {
 		loop := w.loopCPU(b, "run", theirs)
-		commandCPU(b, "run", ours).figure(w.name+": "+turn.name, loop, "optimize()", turn.goal)
+		commandCPU(b, "run", ours, "--keep-versions", "7d").figure(w.name+": "+turn.name, loop, "optimize()", turn.goal)
 	}
 	w.checkAndRemove(b, "run", ours, theirs)
 }

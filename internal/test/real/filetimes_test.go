@@ -11,7 +11,6 @@ func TestACleanupDeletesWhatWasAnnouncedWhateverTheFileTimes(t *testing.T) {
 			t.Parallel()
 			f := newSharedFolder(t, times)
 
-			f.says(0, "in 23h: 8 versions", "run", "--dry-run")
 			f.says(0, "now: 8 versions", "run", "--keep-versions", "7d", "--dry-run")
 			f.says(0, "in 8 versions", "run", "--keep-versions", "7d")
 		})

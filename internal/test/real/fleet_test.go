@@ -87,7 +87,7 @@ func BenchmarkIdleTables(b *testing.B) {
 
 func (tb *table) keep(catalog string) {
 	tb.t.Helper()
-	if code := tb.lancemaster("keep", catalog+"/**"); code != 0 {
+	if code := tb.lancemaster("keep", catalog+"/**", "--keep-versions", "7d"); code != 0 {
 		tb.t.Fatalf("keep ended with exit code %d", code)
 	}
 }

@@ -70,7 +70,7 @@ store.delete_file(files("cut", "_transactions")[-1])`)
 	c.maintain("lake/items")
 	c.succeeds("repair", "lake/shop/lost", "--yes")
 	c.succeeds("repair", "lake/cut", "--yes")
-	c.succeeds("keep", "lake/**", "--index", "id")
+	c.succeeds("keep", "lake/**", "--index", "id", "--keep-versions", "7d")
 	c.succeeds("run", "s3://lake/db")
 
 	c.script(withFiles + `

@@ -44,7 +44,8 @@ func TestARuleAppliesALateDelete(t *testing.T) {
 	defer hook.Close()
 	tb, db := newFolder(t, nil)
 	tb.script(withManyFragments)
-	tb.ends(0, "rewrote", "run", db)
+	tb.ends(0, "rewrote", "run", db, "--keep-versions", "7d")
+	tb.succeeds("run", db, "--keep-versions", "") // late deletes remain our duty
 	up := programs.Launch(t, "up", tb.env, programs.Path(t, "lancemaster"), "up", db, "--listen", "127.0.0.1:0", "--python", python)
 	tb.env = append(tb.env, up.ExpectLine(`(?m)^ *export (LANCEMASTER_ADDR=\S+)`)[1])
 	tb.succeeds("settings", "set", "webhook.url="+hook.URL)

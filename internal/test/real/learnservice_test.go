@@ -95,9 +95,6 @@ func TestLearningGoesOnBesideUp(t *testing.T) {
 	running := s.start()
 	s.awaitIndexes("tenant_a", 1, report.Attention)
 	s.awaitStatus("restart your application")
-	running.ExpectLine("local/tenant_a is now maintained.* deletes versions older than 7 days")
-	up.ExpectLine("deletes its old versions")
-	s.awaitStatus("VERSIONS_EXPIRE")
 
 	up.Kill()
 	s.order("tenant_a:kind = 'secret3'\ntenant_b")

@@ -74,7 +74,7 @@ func TestAFileInGlacierStopsNoMaintenance(t *testing.T) {
 	tb, store := obstructed(t)
 	oldest := tb.output("ds.get_fragments()[0].data_files()[0].path")
 	store.Store(&obstacle{http.MethodGet, oldest, http.StatusForbidden, "InvalidObjectState"})
-	said := tb.direct(0, "run", "s3://lake/db")
+	said := tb.direct(0, "run", "s3://lake/db", "--keep-versions", "7d")
 	said += tb.direct(0, "reclaim", "s3://lake/db", "--ignore-rules", "--yes")
 	said += tb.direct(0, "verify", "s3://lake/db", "--read-data")
 	if left := tb.output("len(ds.get_fragments()), len(ds.versions()) < 4"); left != "2 True" || !strings.Contains(said, "in an archive tier") {
@@ -82,7 +82,7 @@ func TestAFileInGlacierStopsNoMaintenance(t *testing.T) {
 	}
 
 	store.Store(&obstacle{http.MethodGet, ".manifest", http.StatusForbidden, "InvalidObjectState"})
-	said += tb.direct(3, "run", "s3://lake/db")
+	said += tb.direct(3, "run", "s3://lake/db", "--keep-versions", "7d")
 	if !strings.Contains(said, "restore the file") || strings.Contains(said, "credentials") {
 		t.Error(said)
 	}
@@ -101,9 +101,9 @@ func TestALastingErrorEndsItsJobAndNoOther(t *testing.T) {
 	if !slices.ContainsFunc(jobs, func(j api.Job) bool { return j.Spec.Mutation == mutation.Compact && j.WentWell() }) {
 		t.Errorf("the table was not compacted: %+v", jobs)
 	}
-	tb.direct(3, "run", "s3://lake/db")
+	tb.direct(3, "run", "s3://lake/db", "--keep-versions", "7d")
 	store.Store(nil)
-	tb.direct(0, "run", "s3://lake/db")
+	tb.direct(0, "run", "s3://lake/db", "--keep-versions", "7d")
 	if l := tb.look("id_idx"); l.Covered != l.Rows {
 		t.Errorf("without the cause, the table is %+v", l)
 	}
@@ -167,7 +167,7 @@ func TestGravitinoWithOtherTables(t *testing.T) {
 		"items":      {"format": "lance", "location": tb.address, "lance.declared": "true"}, // its writer has not told the catalog
 	}))
 	t.Cleanup(server.Close)
-	tb.direct(0, "run", server.URL)
+	tb.direct(0, "run", server.URL, "--keep-versions", "7d")
 	tb.direct(0, "reclaim", server.URL, "--ignore-rules", "--yes")
 	tb.direct(0, "verify", server.URL)
 	if left := tb.output("len(ds.get_fragments()), len(ds.versions()) < 4"); left != "1 True" {

@@ -98,7 +98,7 @@ func (tb *table) checkRESTMaintenance() {
 	tb.says("lake/shop/orders", "index", "create", orders, "id", "--type", "btree")
 	tb.says("locked by job 1", "index", "create", "lake/shop/orders", "id", "--type", "btree")
 	tb.says("false", "settings", "set", "dispatch.paused=false")
-	tb.says("4 tables under", "keep", "lake/**", "--index", "id")
+	tb.says("4 tables under", "keep", "lake/**", "--index", "id", "--keep-versions", "7d")
 	for _, name := range names {
 		programs.Eventually(tb.t, patience, func() string {
 			if out := tb.says("", "job", "list", "--table", "lake/"+name, "--state", "COMMITTED"); !strings.Contains(out, "CREATE") {

@@ -29,7 +29,7 @@ func BenchmarkIdleCatalog(b *testing.B) {
 	l.succeeds("settings", "set", "upkeep.interval=10m")
 	began := time.Now()
 	l.succeeds("catalog", "create", "lake", l.catalog.URL, withAPIKey)
-	l.succeeds("keep", "lake/**", "--lag", "10m")
+	l.succeeds("keep", "lake/**", "--lag", "10m", "--keep-versions", "7d")
 	programs.Eventually(b, time.Hour, func() string {
 		if read := len(l.catalog.requests().vendings); read < count {
 			return fmt.Sprintf("%d of %d tables were read", read, count)

@@ -72,7 +72,7 @@ func checkUpkeep(t *testing.T, tb *table) {
 		t.Errorf("after the cleanup vec_idx is %+v", l)
 	}
 	// A rule does the rest.
-	run("keep", tb.name, "--index", "kind")
+	run("keep", tb.name, "--index", "kind", "--keep-versions", "7d")
 	programs.Eventually(t, patience, func() string {
 		if l := tb.look("kind_idx"); l.Covered != 21_200 || !l.Used {
 			return fmt.Sprintf("kind_idx is %+v", l)

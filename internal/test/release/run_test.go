@@ -40,6 +40,17 @@ func TestProgramsRun(t *testing.T) {
 		wantFields(t, "run "+more, released, now)
 	}
 
+	// Once, and also to a cron job, it says what has changed.
+	const command = "--tables 'local/**' --keep-versions 7d"
+	for i, want := range []bool{true, false} {
+		if said := today.must(t, nil, "run", upgraded, python, "--quiet"); strings.Contains(said, command) != want {
+			t.Errorf("run %d after the upgrade says: %s", i+1, said)
+		}
+	}
+	if said := today.must(t, nil, "run", fresh, python, "--quiet"); said != "" {
+		t.Errorf("a rule that is new says: %s", said)
+	}
+
 	write(upgraded, "100")
 	var report struct {
 		Jobs []struct {
