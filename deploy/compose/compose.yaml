@@ -4,7 +4,8 @@
 #   docker compose -f deploy/compose/compose.yaml up -d
 #   docker compose -f deploy/compose/compose.yaml exec m1 lancemaster table list
 #
-# http://127.0.0.1:8031 shows the same. It wants the token below.
+# http://127.0.0.1:8031 shows the same. It wants the token below, which everybody knows: every user of this machine
+# is an admin of this demo, so give it no tables of yours.
 #
 # The containers reach each other without TLS on a network of their own; only what is published below
 # is reached from this machine. For production see docs/deploy.md and deploy/kubernetes.

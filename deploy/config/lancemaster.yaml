@@ -19,8 +19,9 @@
 ## prepare-stop` reach this node; only its user may connect; empty: none.
 # control_socket: ""
 
-## true: only machines that you trust can reach this one; raft.listen and http.listen may then be
-## open to them without TLS. Whoever reaches raft.listen can write to the journal.
+## true: you trust every machine that can reach this one, and every user of this one; masters and
+## workers may then talk to them without TLS, and http.listen may be open without it. Whoever
+## reaches raft.listen can write to the journal.
 # trusted_network: false
 
 # report:
@@ -46,9 +47,10 @@
 ## tls.ca_file is set.
 #   tls: off
 
-## none: where only this machine can reach http.listen, callers need no token or certificate;
-## required: they do. Where others can reach it, all callers do.
-#   auth: none
+## who is an admin without a token or a certificate, if only this machine can reach http.listen:
+## owner, this node's user and root; none, every user; required, nobody. Where others can reach it,
+## all callers need one.
+#   auth: owner
 
 ## absolute path of a file with this node's own tokens, NAME ROLE SHA256HEX a line, for the first
 ## steps and for a cluster without a leader; empty: none.

@@ -28,7 +28,7 @@ func (s *Server) registerCatalogs() {
 		summary: "Remove a catalog that no open job uses", lost: lookAtCatalogs}, s.removeCatalog)
 	register(s, operation{id: "check-catalog", method: http.MethodGet, path: "/catalogs/{name}/check", role: authz.RoleRead, access: reads,
 		summary: "Try the access to a catalog's root, and check its options"}, s.checkCatalog)
-	register(s, operation{id: "list-catalog-tables", method: http.MethodGet, path: "/catalogs/{name}/tables", role: authz.RoleRead, access: reads, scoped: true,
+	register(s, operation{id: "list-catalog-tables", method: http.MethodGet, path: "/catalogs/{name}/tables", role: authz.RoleRead, access: reads, scoped: true, walks: true,
 		summary: "List the tables in a catalog, or in a folder of it"}, s.catalogTables)
 	register(s, operation{id: "inspect-table", method: http.MethodGet, path: "/tables/inspect", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "Show a table's columns and indexes"}, s.inspect)
@@ -74,7 +74,7 @@ type catalogBody struct {
 type CatalogBody struct {
 	Root      string            `json:"root,omitzero" doc:"the folder or address that its tables are below, or the URL of a Lance REST namespace"`
 	Store     string            `json:"store,omitzero" doc:"catalogs with the same store identity share their locks; missing: derived from the endpoint"`
-	Options   []catalog.Option  `json:"options,omitzero" doc:"how the store is reached; secrets only as references"`
+	Options   []catalog.Option  `json:"options,omitzero" doc:"how the store is reached; secrets only as references, which only an admin may introduce"`
 	Refresher catalog.Refresher `json:"refresher,omitzero" doc:"what is notified of a changed table"`
 }
 
@@ -85,6 +85,9 @@ func CatalogOf(c catalog.Catalog) CatalogBody {
 
 func (s *Server) putCatalog(ctx context.Context, in *catalogBody) (out Catalog, err error) {
 	cat := catalog.Catalog{Name: in.Name, Root: in.Body.Root, Store: in.Body.Store, Options: in.Body.Options, Refresher: in.Body.Refresher}
+	if err := s.permitCatalog(ctx, &cat, in.Revision); err != nil {
+		return out, err
+	}
 	var all []*catalog.Catalog
 	s.cfg.State.Read(func(l *job.Live) { all = l.Catalogs() })
 	if s.cfg.CompleteCatalog != nil {

@@ -53,7 +53,12 @@ type operation struct {
 	pushed bool
 	// scoped says that the handler keeps to the caller's tables. Any other call refuses a token that is limited to some.
 	scoped bool
+	// walks says that a small request can make it hold all tables of a catalog in memory. Such calls take turns.
+	walks bool
 }
+
+// maxWalks is how many calls may walk at once.
+const maxWalks = 8
 
 // output is how the library wants an answer.
 type output[O any] struct{ Body O }
@@ -62,13 +67,19 @@ type output[O any] struct{ Body O }
 // caller learns only what it means for the change.
 func register[I, O any](s *Server, op operation, handler func(ctx context.Context, in *I) (O, error)) {
 	described := s.describe(op)
-	described.Middlewares = append(described.Middlewares, anySpelling[I])
+	described.Middlewares = append(described.Middlewares, s.boundBody, anySpelling[I])
 	huma.Register(s.api, described, func(ctx context.Context, in *I) (_ *output[O], err error) {
 		defer func() {
 			if p := recover(); p != nil { // never its value, which may hold what the request held
 				err = s.problem(op, fmt.Errorf("a panic with %T: %s", p, debug.Stack()))
 			}
 		}()
+		if op.walks {
+			if err := s.walking.Acquire(ctx, 1); err != nil {
+				return nil, s.failed(op, err)
+			}
+			defer s.walking.Release(1)
+		}
 		var out O
 		if err = respell(in); err == nil {
 			out, err = handler(ctx, in)
@@ -254,14 +265,11 @@ func (s *Server) passOn(w http.ResponseWriter, r *http.Request, op operation, le
 		r.Header.Set(callerHeader, string(said))
 	}
 	// A caller that sends slowly must not keep one of the few connections to the leader.
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
+	claim := s.bodies.Claim()
+	defer claim.Release()
+	body, err := claim.Receive(r.Body)
 	if err != nil {
-		p := problem(refuse.CodeInvalid, "the request did not arrive whole: "+err.Error(), "send it again")
-		if _, large := errors.AsType[*http.MaxBytesError](err); large {
-			p.Status = http.StatusRequestEntityTooLarge
-			p.Step = remedy.Do("send less")
-		}
-		writeProblem(w, p)
+		writeProblem(w, Unread(err))
 		return
 	}
 	r.Body, r.ContentLength, r.TransferEncoding = io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil

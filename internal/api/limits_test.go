@@ -1,19 +1,27 @@
 package api_test
 
 import (
+	"context"
+	"encoding/json"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/authz"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
 
 // endless is a body that never ends.
@@ -43,6 +51,32 @@ func TestBodies(t *testing.T) {
 	}
 	if rec, err := m.Config.State.Job(pendingJob); err != nil || rec.State != job.StatePending {
 		t.Errorf("%+v, %v", rec, err)
+	}
+}
+
+// TestLongLists walks all calls that take a body. Each counts it before it decodes it.
+func TestLongLists(t *testing.T) {
+	m := populated(t)
+	f, _ := followerOf(t, m)
+	url := "http://" + f.Serve(t)
+	var document struct {
+		Paths map[string]map[string]struct{ RequestBody any }
+	}
+	_, text := call(t, http.MethodGet, url+api.Prefix+"/openapi.json", "", nil)
+	if err := json.Unmarshal([]byte(text), &document); err != nil || document.Paths[api.Prefix+"/rules/plan"]["post"].RequestBody == nil {
+		t.Fatalf("%v in %.200s", err, text)
+	}
+	body := `{"rules":[` + strings.Repeat("{},", 300_000) + `{}]}`
+	for path, methods := range document.Paths {
+		for method, described := range methods {
+			if described.RequestBody == nil {
+				continue
+			}
+			status, text := call(t, strings.ToUpper(method), url+strings.NewReplacer("{id}", "1", "{name}", "a").Replace(path), "", body)
+			if status != http.StatusBadRequest || !strings.Contains(text, "has more than 10000 items") {
+				t.Errorf("%s %s: %d %.300s", method, path, status, text)
+			}
+		}
 	}
 }
 
@@ -141,4 +175,38 @@ func TestText(t *testing.T) {
 			t.Errorf("%q: %d %s", name, status, text)
 		}
 	}
+}
+
+// TestWalksTakeTurns: of many listings at once only a few are at work, and other calls pass them.
+func TestWalksTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := apitest.New(t)
+		m.Must(t, job.PutCatalog{Header: head(m, "ops"), Catalog: catalog.Catalog{Name: "lake", Root: t.TempDir()}})
+		var begun atomic.Int32
+		proceed := make(chan struct{})
+		m.Config.List = func(context.Context, job.Target, discover.Effort) ([]tables.Found, error) {
+			begun.Add(1)
+			<-proceed
+			return nil, nil
+		}
+		server := api.New(m.Config)
+		get := func(path string) {
+			w := httptest.NewRecorder()
+			server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+api.Prefix+path, http.NoBody))
+			if w.Code != http.StatusOK {
+				t.Errorf("%s: %d %s", path, w.Code, w.Body)
+			}
+		}
+		var all sync.WaitGroup
+		for range 20 {
+			all.Go(func() { get("/catalogs/lake/tables") })
+		}
+		synctest.Wait()
+		get("/rules")
+		if n := begun.Load(); n != 8 {
+			t.Errorf("%d are at work", n)
+		}
+		close(proceed)
+		all.Wait()
+	})
 }

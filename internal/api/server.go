@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
+	"github.com/lancemaster/lancemaster/internal/api/bodies"
 	"github.com/lancemaster/lancemaster/internal/api/lenient"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -48,7 +49,7 @@ import (
 const Prefix = "/api/v1"
 
 // MaxBody bounds a request: a schema contract, the options of a catalog, or query vectors.
-const MaxBody = 1 << 20
+const MaxBody = bodies.MaxBytes
 
 // Journal proposes commands. The error is a *refuse.Refusal (nothing was applied), wraps job.ErrNotAppended (nothing ever
 // will be), or is ambiguous.
@@ -119,6 +120,10 @@ type Server struct {
 	cfg Config
 	mux *http.ServeMux
 	api huma.API
+	// bodies bounds the memory of the requests in flight.
+	bodies *bodies.Budget
+	// walking has the turns of the calls that walk.
+	walking *semaphore.Weighted
 	// calls counts the calls that were served here.
 	calls *prometheus.CounterVec
 	// outer refuses changes that a page of another site has a browser make.
@@ -135,6 +140,8 @@ func New(cfg Config) *Server {
 		Name: "lancemaster_api_calls_total",
 		Help: "Calls of the API that this node has served, by operation and by result: ok, or the code of the problem.",
 	}, []string{"operation", "result"})}
+	s.walking = semaphore.NewWeighted(maxWalks)
+	s.bodies = bodies.NewBudget()
 	s.changingRules = semaphore.NewWeighted(1)
 	s.api = humago.New(s.mux, document())
 	s.registerJobs()
@@ -237,6 +244,9 @@ func init() {
 	huma.NewError = func(status int, message string, errs ...error) huma.StatusError {
 		if bad, ok := errors.AsType[*lenient.Error](errors.Join(errs...)); ok {
 			return misspelled(fmt.Errorf("body%.200s: %w", bad.Path, bad.Err))
+		}
+		if refusal, ok := refuse.As(errors.Join(errs...)); ok { // of package bodies
+			return refused(refusal)
 		}
 		p := problem(refuse.CodeInvalid, message, "correct the request and send it again")
 		p.Status, p.Title = status, http.StatusText(status)

@@ -77,6 +77,9 @@ func (s *Server) changeSettings(ctx context.Context, in *settingsBody) (Settings
 		}
 		c.Values = append(c.Values, settings.Value{Name: name, Value: value})
 	}
+	if err := s.permitSettings(ctx, c.Values); err != nil {
+		return Settings{}, err
+	}
 	if _, err := s.cfg.Journal.Propose(ctx, c); err != nil {
 		return Settings{}, err
 	}

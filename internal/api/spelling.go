@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -34,7 +33,13 @@ func anySpelling[I any](c huma.Context, next func(huma.Context)) {
 	}
 	r.URL.RawQuery = query.Encode()
 	if body, ok := reflect.TypeFor[I]().FieldByName("Body"); ok && !c.Operation().SkipValidateBody {
-		c = withBody{c, &lenientBody{ReadCloser: r.Body, of: body.Type}}
+		c = withBody(c, func(given io.Reader) ([]byte, error) {
+			data, err := io.ReadAll(given)
+			if err != nil || !json.Valid(data) {
+				return data, err
+			}
+			return lenient.Rewrite(data, body.Type)
+		})
 	}
 	next(c)
 }
@@ -72,38 +77,6 @@ func respellParameter(query url.Values, p *huma.Param) error {
 	}
 	query[p.Name][0] = text
 	return nil
-}
-
-// withBody is a call with another body. The request keeps its own, by which the server knows whether all was read.
-type withBody struct {
-	humaContext
-	body io.Reader
-}
-
-type humaContext = huma.Context
-
-func (c withBody) BodyReader() io.Reader { return c.body }
-func (c withBody) Unwrap() huma.Context  { return c.humaContext }
-
-// lenientBody is rewritten at the first read, when the library has set its deadline.
-type lenientBody struct {
-	io.ReadCloser
-	of        reflect.Type
-	rewritten *bytes.Reader
-}
-
-func (b *lenientBody) Read(p []byte) (int, error) {
-	if b.rewritten == nil {
-		body, err := io.ReadAll(io.LimitReader(b.ReadCloser, MaxBody+1)) // by the last byte the library knows that it is too long
-		if err == nil && len(body) <= MaxBody && json.Valid(body) {
-			body, err = lenient.Rewrite(body, b.of)
-		}
-		if err != nil {
-			return 0, err
-		}
-		b.rewritten = bytes.NewReader(body)
-	}
-	return b.rewritten.Read(p)
 }
 
 // respell brings the words in the body of an input into the spellings of the journal.

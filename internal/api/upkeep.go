@@ -27,13 +27,13 @@ func (s *Server) registerUpkeep() {
 		summary: "Add, change and remove rules: all of them or none", lost: lookAtRules}, s.changeRules)
 	register(s, operation{id: "edit-rules", method: http.MethodPost, path: EditPath(false), role: authz.RoleOperate, access: writes,
 		summary: "Merge partial rules into the stored ones, and say what follows", lost: lookAtRules}, s.editRules(false))
-	register(s, operation{id: "dry-run-edit-rules", method: http.MethodPost, path: EditPath(true), role: authz.RoleRead, access: reads,
+	register(s, operation{id: "dry-run-edit-rules", method: http.MethodPost, path: EditPath(true), role: authz.RoleRead, access: reads, walks: true,
 		summary: "Say what an edit of rules would lead to, and change nothing"}, s.editRules(true))
 	register(s, operation{id: "get-rules-history", method: http.MethodGet, path: "/rules/history", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "Show who changed which rule"}, s.rulesHistory)
-	register(s, operation{id: "plan-rules", method: http.MethodPost, path: "/rules/plan", role: authz.RoleRead, access: reads,
+	register(s, operation{id: "plan-rules", method: http.MethodPost, path: "/rules/plan", role: authz.RoleRead, access: reads, walks: true,
 		summary: "Say what rules would change, and which jobs would follow"}, s.planRules)
-	register(s, operation{id: "preview-deletions", method: http.MethodGet, path: "/rules/confirmation", role: authz.RoleRead, access: reads,
+	register(s, operation{id: "preview-deletions", method: http.MethodGet, path: "/rules/confirmation", role: authz.RoleRead, access: reads, walks: true,
 		summary: "Say what the rules of a restored journal would delete"}, s.previewDeletions)
 	register(s, operation{id: "confirm-rules", method: http.MethodPost, path: "/rules/confirmation", role: authz.RoleOperate, access: writes,
 		summary: "Confirm the rules of a restored journal, so that deletions resume", lost: lookAtCluster}, s.confirmRules)
@@ -66,7 +66,7 @@ func (s *Server) listRules(ctx context.Context, _ *struct{}) (Rules, error) {
 
 // RulesBody changes rules.
 type RulesBody struct {
-	Rules  []rule.Rule `json:"rules,omitzero" doc:"to add, or to put in the place of those for the same tables"`
+	Rules  []rule.Rule `json:"rules,omitzero" maxItems:"1000" doc:"to add, or to put in the place of those for the same tables"`
 	Remove []string    `json:"remove,omitzero" doc:"the patterns of rules to remove"`
 	Forget []string    `json:"forget,omitzero" doc:"the tables, as CATALOG/NAME or as patterns, of which all observations are removed"`
 	// Expected keeps two people who change one rule from losing a change.
@@ -129,7 +129,7 @@ func (s *Server) rulesHistory(ctx context.Context, in *struct {
 
 // PlanBody is what a plan is asked for.
 type PlanBody struct {
-	Rules []rule.Rule `json:"rules"`
+	Rules []rule.Rule `json:"rules" maxItems:"1000"`
 	Prune bool        `json:"prune,omitzero" doc:"also say which indexes no rule names"`
 	// CatchUp excludes Prune.
 	CatchUp bool         `json:"catch_up,omitzero" doc:"say which jobs a catch-up would run"`

@@ -58,7 +58,8 @@ type Options struct {
 	// A node with a control socket needs it.
 	Restart func()
 	// WallOffset is how far the wall clock seems ahead of the system's. SinceBoot is a clock that counts suspend
-	// (default the system's). Dial and Listen replace the network. All but Listen are only for tests.
+	// (default the system's). Dial and Listen replace the network, and with it the check of who is at the other end.
+	// All but Listen are only for tests.
 	WallOffset func() time.Duration
 	SinceBoot  func() (time.Duration, error)
 	Dial       func(ctx context.Context, network, address string) (net.Conn, error)

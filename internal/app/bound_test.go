@@ -21,7 +21,7 @@ func (elsewhere) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1)
 // What counts is the address that was really bound: a name that says this machine may lead elsewhere.
 func TestANameThatLeadsElsewhereIsRefused(t *testing.T) {
 	for key, more := range map[string]map[string]string{
-		"raft.listen": nil, "http.listen": nil, "raft.listen, trusted": {"trusted_network": "true"},
+		"raft.listen": nil, "http.listen": nil, "report.listen": nil, "raft.listen, trusted": {"trusted_network": "true"},
 	} {
 		t.Run(key, func(t *testing.T) {
 			key, _, trusted := strings.Cut(key, ", ")

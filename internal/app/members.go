@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/config"
@@ -83,7 +84,7 @@ func (a *App) listenToPeers() (err error) {
 			return false, errStarting
 		},
 		Routes: routes, AddressOf: a.memberAddress, Logger: a.log.With("part", "peer"), Registerer: a.registry,
-		Dial: a.opts.Dial, Listener: listener,
+		Users: a.trust(tlsconf.UseRaft), Dial: a.opts.Dial, Listener: listener,
 	}
 	a.certs.betweenMasters(&cfg)
 	if a.endpoint, err = peer.Listen(cfg); err != nil {

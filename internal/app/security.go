@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
+	"github.com/lancemaster/lancemaster/internal/api/httpserver"
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
@@ -216,6 +217,9 @@ func (a *App) openAuth() error {
 	}}
 	if a.cfg.Anonymous() {
 		c.Anonymous = authz.RoleAdmin
+	}
+	if a.cfg.HTTPAuth == config.AuthOwner && a.opts.Listen == nil {
+		c.CheckAnonymous = httpserver.CheckOwner
 	}
 	if a.cfg.TokensFile != "" {
 		metrics, err := auth.NewFileMetrics(a.registry)

@@ -31,7 +31,7 @@ func (a *App) startServers(ctx context.Context) error {
 	}
 	client := rpc.NewBackendClient(rpc.BackendClientConfig{
 		Protocol: protocol(a.cfg.BackendProtocol), Framed: a.cfg.BackendProtocol.Framed,
-		TLS: a.certs.client(tlsconf.UseBackend, tlsconf.Expect{}), Dial: a.opts.Dial,
+		TLS: a.certs.client(tlsconf.UseBackend, tlsconf.Expect{}), Dial: a.dialBackend,
 	})
 	if err := a.newServices(ctx, client, sends); err != nil {
 		return err
@@ -59,7 +59,11 @@ func (a *App) startReports(ctx context.Context, sends *dispatch.Sends) error {
 	a.report, err = rpc.NewReportServer(rpc.ListenConfig{
 		Address: a.cfg.ReportListen, Protocol: protocol(a.cfg.ReportProtocol), Framed: a.cfg.ReportProtocol.Framed, TLS: secure,
 		Listen: func(ctx context.Context, address string) (net.Listener, error) {
-			return a.listen(ctx, tlsconf.UseReport, address)
+			l, err := a.listen(ctx, tlsconf.UseReport, address)
+			if err != nil {
+				return nil, err
+			}
+			return a.certs.listener(tlsconf.UseReport, l), nil
 		},
 	}, reports)
 	if err != nil {
@@ -70,7 +74,7 @@ func (a *App) startReports(ctx context.Context, sends *dispatch.Sends) error {
 	}
 	a.onStop("report service", a.inTime(a.report.Stop))
 	a.registry.MustRegister(a.report.Collector())
-	return nil
+	return checkBound("report.listen", a.report.Addr(), secure != nil || a.cfg.TrustedNetwork)
 }
 
 // startAPI serves people and their programs, and what other masters pass on.
@@ -95,7 +99,7 @@ func (a *App) startAPI(ctx context.Context) error {
 	peers := server.Peer()
 	a.api.Store(&peers)
 
-	return a.startHTTP(ctx, web.New(lancedb.New(server, a.cfg.HTTPAuth == "none"), a.now))
+	return a.startHTTP(ctx, web.New(lancedb.New(server, a.cfg.HTTPAuth != config.AuthRequired), a.now))
 }
 
 // startHTTP serves http.listen.
@@ -116,7 +120,7 @@ func (a *App) startHTTP(ctx context.Context, handler http.Handler) error {
 		return errors.Join(err, l.Close())
 	}
 	a.http, err = httpserver.Start(httpserver.Options{
-		Listener: l, TLS: secure, Handler: handler, DebugAddress: a.cfg.DebugListen, Logger: a.log.With("part", "http"),
+		Listener: a.certs.listener(tlsconf.UseHTTP, l), TLS: secure, Handler: handler, DebugAddress: a.cfg.DebugListen, Logger: a.log.With("part", "http"),
 	})
 	if err != nil {
 		return errors.Join(err, l.Close())
@@ -164,27 +168,6 @@ func (a *App) whoLeads() (api.Leader, bool) {
 	return l, true
 }
 
-func (a *App) listen(ctx context.Context, use tlsconf.Use, address string) (l net.Listener, err error) {
-	if a.opts.Listen != nil {
-		l, err = a.opts.Listen(ctx, "tcp", address)
-	} else {
-		l, err = thriftnet.Listen(ctx, address)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return a.certs.listener(use, l), nil
-}
-
-// checkBound refuses a listener that other machines can reach without authentication. The configuration check saw only
-// the name, and a name may resolve to another address than expected.
-func checkBound(key string, at net.Addr, guarded bool) error {
-	if guarded || at.Network() == "unix" || config.Loopback(at.String()) {
-		return nil
-	}
-	return fmt.Errorf("%s leads to %s, which can be reached from other machines, and nobody would be asked who they are; write 127.0.0.1 for this machine", key, at)
-}
-
 // inTime has a server end its requests while there is time to close Raft and the state in order. A
 // request that waits for a leader which does not answer would take all there is.
 func (a *App) inTime(stop func(context.Context) error) func(context.Context) error {
@@ -203,17 +186,4 @@ func protocol(p config.Protocol) thriftnet.Protocol {
 		return thriftnet.Compact
 	}
 	return thriftnet.Binary
-}
-
-// warnOfOpenServices says which services others than this machine reach without
-// having to show who they are.
-func (a *App) warnOfOpenServices() {
-	if !config.Loopback(a.cfg.ReportListen) && a.cfg.ReportTLS != tlsMutual {
-		a.log.Warn("a service that does not ask who connects is reachable from other machines; use TLS or firewall it",
-			"key", "report.listen", "address", a.cfg.ReportListen)
-	}
-	if !config.Loopback(a.cfg.RaftListen) && a.cfg.RaftTLS != tlsMutual {
-		a.log.Warn("the Raft port is reachable from other machines and does not ask who connects, as trusted_network allows: whoever reaches it can pass for a master",
-			"key", "raft.listen", "address", a.cfg.RaftListen)
-	}
 }

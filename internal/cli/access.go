@@ -146,6 +146,9 @@ func (a *cli) connection() (client.Config, error) {
 	if cfg.TLS, err = a.access.tls(); err != nil {
 		return client.Config{}, err
 	}
+	if cfg.TLS == nil && !a.trusted && !a.access.namesMaster() {
+		cfg.Dial = local.DialUnnamed
+	}
 	return cfg, nil
 }
 

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 func (a *cli) upCmd() *cobra.Command {
@@ -23,8 +25,8 @@ func (a *cli) upCmd() *cobra.Command {
 		SuggestFor: []string{"dev"},
 		Short:      "Run a master and a worker on this machine, for the tables in a folder",
 		Long: `Run a master and a worker on this machine. DIR is the folder with your tables, by default this one:
-DIR/items.lance is the table local/items. Only this machine can call the master. For a URI such as s3://lake/db, the
-credentials and the endpoint are those of the environment, as AWS_PROFILE and AWS_ENDPOINT_URL.
+DIR/items.lance is the table local/items. Only you can call the master; other users need a token. For a URI such as
+s3://lake/db, the credentials and the endpoint are those of the environment, as AWS_PROFILE and AWS_ENDPOINT_URL.
 
 It maintains only tables that have a rule, from lancemaster keep or from an earlier lancemaster run.
 
@@ -49,6 +51,12 @@ Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`,
 		if u.Tables.IsTable() {
 			return exit.Usagef("%s is a table; name the folder that it is in", u.Tables)
 		}
+		if path, isSocket := strings.CutPrefix(u.Listen, "unix:"); isSocket {
+			if path, err = filepath.Abs(a.ExpandHome(path)); err != nil {
+				return err
+			}
+			u.Listen = "unix:" + path
+		}
 		if u.Options, err = a.localOptions(&flags); err != nil {
 			return err
 		}
@@ -60,7 +68,7 @@ Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`,
 	})
 	a.addLocalFlags(cmd, &flags)
 	f := cmd.Flags()
-	f.StringVar(&u.Listen, "listen", local.DefaultAddress, "host:port of the API, which the other commands call")
+	f.StringVar(&u.Listen, "listen", local.DefaultAddress, "host:port or unix:PATH of the API, which the other commands call")
 	f.BoolVar(&u.Stub, "stub", false, "run a stub in place of the worker: it builds nothing, and every job ends NOT_COMMITTED")
 	cmd.MarkFlagsMutuallyExclusive("python", "stub")
 	return cmd
@@ -103,10 +111,13 @@ func (a *cli) ready(ctx context.Context, address string, tables local.Folder, da
 			out.Printf("%s Try, in another terminal:\n\n", maintained)
 		}
 		if at.Address != local.DefaultAddress {
-			out.Printf("  export LANCEMASTER_ADDR=%s\n", at.Address)
+			out.Printf("  export LANCEMASTER_ADDR=%s\n", safetext.Quoted(at.Address))
 		}
 		out.Printf("  lancemaster table list\n  lancemaster index create local/TABLE COLUMN --wait\n  lancemaster status\n\n")
-		out.Printf("In a browser:  http://%s/\nIn LanceDB:    lancedb.connect(\"db://local\", api_key=\"any\", host_override=\"http://%s\")\n\nCtrl-C stops it.\n", at.Address, at.Address)
+		if !strings.HasPrefix(at.Address, "unix:") {
+			out.Printf("In a browser:  http://%s/\nIn LanceDB:    lancedb.connect(\"db://local\", api_key=\"any\", host_override=\"http://%s\")\n\n", at.Address, at.Address)
+		}
+		out.Printf("Ctrl-C stops it.\n")
 	})
 }
 

@@ -49,7 +49,8 @@ has the role worker, which may do nothing else: lancemaster token create NAME --
 
 Masters must reach the two ports of the worker. It listens on this machine only if the master is on it too,
 else on all addresses. Then it wants TLS (--tls-cert, --tls-key and --tls-ca, with a certificate of role
-worker), or --trusted-network.
+worker), or --trusted-network. On this machine and without TLS, it serves only a master of its own user, of root,
+or of the user to whom it has first given its token.
 
 With --health-port, /readyz is 200 once the masters have accepted the worker and reached it. An outage of the
 masters fails neither it nor /livez.
@@ -60,7 +61,12 @@ Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`,
 		Example: `  lancemaster worker
   lancemaster worker --master 10.0.0.1:8030 --token-file worker.token --trusted-network
   lancemaster worker list`,
-	}, func(ctx context.Context, _ *cobra.Command, _ []string) error { return a.worker(ctx, o) })
+	}, func(ctx context.Context, cmd *cobra.Command, _ []string) error {
+		if cmd.Flags().Changed("master") {
+			cmd.Flag("addr").Changed = true // it is another name of that flag
+		}
+		return a.worker(ctx, o)
+	})
 	cmd.AddCommand(append(a.backendVerbCmds("worker"), a.workerListCmd())...)
 	cmd.SuggestionsMinimumDistance = 2
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -75,7 +81,7 @@ Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`,
 	f.Uint16Var(&o.port, "port", 9060, "where jobs are taken; 0 picks a free port")
 	f.Uint16Var(&o.heartbeatPort, "heartbeat-port", 9050, "where heartbeats are answered; 0 picks a free port")
 	f.StringVar(&o.healthPort, "health-port", a.Getenv("LANCEMASTER_HEALTH_PORT", ""), "where /livez and /readyz are served, in plain HTTP; LANCEMASTER_HEALTH_PORT gives the default, else nowhere")
-	f.BoolVar(&a.trusted, "trusted-network", false, "only machines that you trust reach this one: speak without TLS")
+	f.BoolVar(&a.trusted, "trusted-network", false, "you trust every machine that reaches this one, and every user of this one: speak without TLS")
 	f.StringVar(&o.Python, "python", "", "the Python to build indexes with; default: python3 beside this program, else in PATH")
 	f.StringVar(&o.engine, "engine", enginePylance, "pylance, or ray: spread large builds over the Ray cluster at RAY_ADDRESS")
 	a.complete(cmd, "engine", enginePylance, engineRay)
@@ -145,6 +151,9 @@ func (a *cli) runWorker(ctx context.Context, o workerOptions, listen, advertise 
 	}
 	cfg.Alias = "" // the worker's entry would belong to a token of that name
 	caller := &workerCaller{access: a.access, cfg: cfg}
+	if o.Endpoint.TLS == nil && !a.trusted {
+		o.Endpoint.Masters = caller.trustMasters(a.access.namesMaster())
+	}
 	if err := caller.call(func(*client.Client) error { return nil }); err != nil { // a wrong setup fails before the self-test
 		return err
 	}

@@ -128,7 +128,11 @@ func (a *cli) forSameMaster(c remedy.Command) remedy.Command {
 func (a *cli) remote() local.Remote {
 	addresses, _ := client.ParseAddresses(a.addr) // connect checks them; a URL may have a password
 	r := local.Remote{Address: strings.Join(addresses, ","), Connect: a.connect}
-	r.ConnectLocal = func(address string) (*client.Client, error) { return client.New(a.clientConfig(address)) }
+	r.ConnectLocal = func(address string) (*client.Client, error) {
+		cfg := a.clientConfig(address)
+		cfg.Dial = local.DialUnnamed
+		return client.New(cfg)
+	}
 	if a.access.namesMaster() {
 		r.NamedBy = a.access.source("addr")
 	}

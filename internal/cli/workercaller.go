@@ -2,10 +2,14 @@ package cli
 
 import (
 	"context"
+	"net"
 	"strings"
+	"sync/atomic"
 
 	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/localuser"
 	"github.com/lancemaster/lancemaster/internal/smallfile"
 	"github.com/lancemaster/lancemaster/internal/worker"
 )
@@ -15,6 +19,23 @@ import (
 type workerCaller struct {
 	access access
 	cfg    client.Config
+}
+
+// trustMasters returns the users of this machine whose masters the worker serves without TLS, and has it register with no
+// others. Besides its own and root, that is the user who first gets its token, and not one who takes the port later.
+func (w *workerCaller) trustMasters(named bool) localuser.Trust {
+	const nobody = -1
+	hasToken := w.cfg.Token != ""
+	var first atomic.Int64
+	first.Store(nobody)
+	masters := localuser.Trust(func(uid int) bool { return localuser.Own(uid) || int64(uid) == first.Load() })
+	w.cfg.Dial = localuser.Trust(func(uid int) bool {
+		if hasToken && (named || local.MayServe(uid)) {
+			first.CompareAndSwap(nobody, int64(uid))
+		}
+		return masters(uid)
+	}).Dialer(&net.Dialer{Timeout: client.DialTimeout})
+	return masters
 }
 
 // Register registers the worker. It changes to a new token in the file only once the old one is refused, since the

@@ -24,13 +24,13 @@ type Config struct {
 	HTTPListen      string // the API, health and metrics
 	RaftListen      string
 	RaftAdvertise   string // host:port told to other members; empty: the bound address
-	TrustedNetwork  bool   // the Raft port and the API may be open without TLS
+	TrustedNetwork  bool   // other machines and users may be talked to without TLS
 
 	// How each service uses TLS: off, server or mutual; between masters off or mutual.
 	ReportTLS, HTTPTLS, RaftTLS, BackendTLS, RefreshTLS string
 	// The node's certificate, its key, and the CAs that it trusts.
 	TLSCertFile, TLSKeyFile, TLSCAFile string
-	HTTPAuth                           string // none or required
+	HTTPAuth                           string // AuthOwner, AuthNone or AuthRequired
 	TokensFile                         string // the node's own access tokens; empty: none
 	DebugListen                        string // profiles; empty: nowhere
 
@@ -71,9 +71,22 @@ func (c *Config) Sets(from ...Source) bool {
 	return false
 }
 
-// Anonymous reports whether callers of the API need no token or certificate.
+// The values of http.auth say who needs a token or a certificate on loopback.
+const (
+	AuthOwner    = "owner" // all but this node's user and root
+	AuthNone     = "none"
+	AuthRequired = "required"
+)
+
+// Anonymous reports whether some callers of the API need no token or certificate.
 func (c *Config) Anonymous() bool {
-	return c.HTTPAuth == "none" && Loopback(c.HTTPListen)
+	return c.HTTPAuth != AuthRequired && Loopback(c.HTTPListen)
+}
+
+// AdmitsOtherUsers reports whether backends on this machine may run as other users without TLS. They may once the
+// configuration says how callers or backends are authenticated.
+func (c *Config) AdmitsOtherUsers() bool {
+	return c.TrustedNetwork || c.HTTPAuth != AuthOwner || !Loopback(c.HTTPListen) || c.TokensFile != "" || c.BackendTokenRef != ""
 }
 
 // Changed compares two configurations of one node. It returns the keys that a reload changes and the keys whose new

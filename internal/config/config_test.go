@@ -97,6 +97,7 @@ func TestRefusalsNameTheKey(t *testing.T) {
 		{"half a certificate", "", map[string]string{"tls.cert_file": "/c"}, []string{"tls.cert_file (from flag): goes together with tls.key_file"}},
 		{"TLS without files", "", map[string]string{"report.tls": "server", "raft.tls": "mutual", "backend.tls": "mutual"}, []string{"report.tls (from flag): server needs tls.cert_file", "raft.tls (from flag): mutual needs tls.ca_file", "backend.tls (from flag): mutual needs tls.cert_file"}},
 		{"TLS mode", "", map[string]string{"raft.tls": "server"}, []string{`"server" is not one of off, mutual`}},
+		{"open report port", "", map[string]string{"report.listen": "10.0.0.1:9020"}, []string{"report.tls: is off, and other machines can reach 10.0.0.1:9020 and hear the keys of jobs", "trusted_network: true"}},
 		{"open API", "", map[string]string{"http.listen": "10.0.0.1:8030", "http.auth": "required"}, []string{"http.tls: is off, and other machines can reach 10.0.0.1:8030 and hear access tokens", "trusted_network: true"}},
 		{"open Raft port", "", map[string]string{"raft.listen": "10.0.0.1:9010"}, []string{"raft.tls: is off, and other machines can reach 10.0.0.1:9010 and pass for a master", "trusted_network: true"}},
 		{"open Raft port by its name", "", map[string]string{"raft.listen": "m1.example.com:9010", "trusted_network": "false"}, []string{"raft.tls: is off"}},

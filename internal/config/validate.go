@@ -222,13 +222,16 @@ func (c *Config) validateTLS(fault faulter) {
 	}
 }
 
-// validateOpen checks that other machines reach the Raft port and the API only by TLS, unless all of them are trusted.
+// validateOpen checks that other machines reach each port only by TLS, unless all of them are trusted.
 func (c *Config) validateOpen(fault faulter) {
 	if c.TrustedNetwork {
 		return
 	}
 	if c.RaftTLS == "off" && !Loopback(c.RaftListen) {
 		fault(on("raft.tls", "raft.listen", "trusted_network"), "is off, and other machines can reach %s and pass for a master; set raft.tls: mutual (see `lancemaster tls`), listen on 127.0.0.1, or, where only trusted machines can reach it, set trusted_network: true", c.RaftListen)
+	}
+	if c.ReportTLS == "off" && !Loopback(c.ReportListen) {
+		fault(on("report.tls", "report.listen", "trusted_network"), "is off, and other machines can reach %s and hear the keys of jobs; set report.tls: mutual (see `lancemaster tls`), listen on 127.0.0.1, or, where only trusted machines can reach it, set trusted_network: true", c.ReportListen)
 	}
 	if c.HTTPTLS == "off" && !Loopback(c.HTTPListen) {
 		fault(on("http.tls", "http.listen", "trusted_network"), "is off, and other machines can reach %s and hear access tokens; set http.tls: server (see `lancemaster tls`), listen on 127.0.0.1, or, where only trusted machines can reach it, set trusted_network: true", c.HTTPListen)

@@ -66,7 +66,7 @@ class Master(Client):
         super().__init__({**PLAIN, "LANCEMASTER_ADDR": address})
         self._process = process
         self.address = address
-        self.url = f"http://{address}/"
+        self.url = address if address.startswith("unix:") else f"http://{address}/"
 
     def stop(self) -> None:
         """Stop them. The next start goes on with the jobs that were running."""

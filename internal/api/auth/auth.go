@@ -77,6 +77,8 @@ type Config struct {
 	// Anonymous is the role of a caller that shows neither token nor certificate; zero: it is refused. It is for
 	// listeners that only this machine can reach.
 	Anonymous authz.Role
+	// CheckAnonymous refuses that role to some callers; nil: to none.
+	CheckAnonymous func(*http.Request) error
 	// Now is the time by which tokens expire; nil: the machine's.
 	Now func() time.Time
 	// Registerer takes the count of refused callers; nil: nobody counts.
@@ -97,6 +99,7 @@ const (
 	badToken    = "token"
 	badCert     = "certificate"
 	foreignHost = "host"
+	foreignUser = "user"
 )
 
 // New makes an Authenticator.
@@ -104,10 +107,13 @@ func New(cfg Config) *Authenticator {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+	if cfg.CheckAnonymous == nil {
+		cfg.CheckAnonymous = func(*http.Request) error { return nil }
+	}
 	a := &Authenticator{cfg: cfg, used: map[job.Hash]time.Time{}, refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "lancemaster_auth_failures_total", Help: "Requests whose caller was not let in, by reason.",
 	}, []string{"reason"})}
-	for _, reason := range []string{badToken, badCert, foreignHost} {
+	for _, reason := range []string{badToken, badCert, foreignHost, foreignUser} {
 		a.refused.WithLabelValues(reason)
 	}
 	if cfg.Registerer != nil {
@@ -130,6 +136,10 @@ func (a *Authenticator) Authenticate(r *http.Request) (Principal, error) {
 	case !ownHost(r):
 		// A page of another site can have its own name lead here. The browser then takes this master for that site.
 		return a.refuse(foreignHost, fmt.Sprintf("%.100q is not this machine", r.Host), remedy.Do("call it localhost, or give an access token"))
+	}
+	if err := a.cfg.CheckAnonymous(r); err != nil {
+		return a.refuse(foreignUser, "without a token, only the user who runs this master may call it, and "+err.Error(),
+			remedy.Run("call it as that user, or give an access token with --token-file; that user makes tokens with", remedy.Lancemaster("token", "create")))
 	}
 	return Principal{Role: a.cfg.Anonymous, Alias: alias(r)}, nil
 }

@@ -49,7 +49,7 @@ func TestTokens(t *testing.T) {
 	if _, err := a.Authenticate(bearer(good)); !refuse.Is(err, refuse.CodeUnauthenticated) {
 		t.Errorf("after it was revoked: %v", err)
 	}
-	if n, err := testutil.GatherAndCount(registry, "lancemaster_auth_failures_total"); err != nil || n != 3 {
+	if n, err := testutil.GatherAndCount(registry, "lancemaster_auth_failures_total"); err != nil || n != 4 {
 		t.Errorf("%d series, %v", n, err)
 	}
 }

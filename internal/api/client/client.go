@@ -60,7 +60,7 @@ type place struct {
 
 const (
 	defaultTimeout = 30 * time.Second
-	dialTimeout    = 2 * time.Second
+	DialTimeout    = 2 * time.Second
 	// askTime is how long all masters together may take to say who leads.
 	askTime = 2 * time.Second
 	// patience is how long a call retries masters that answer but cannot serve.
@@ -88,11 +88,11 @@ func New(cfg Config) (*Client, error) {
 	}
 	dial := cfg.Dial
 	if dial == nil {
-		dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
+		dial = (&net.Dialer{Timeout: DialTimeout}).DialContext
 	}
 	return &Client{cfg: cfg, http: &http.Client{
 		Transport: &http.Transport{
-			TLSClientConfig: cfg.TLS, TLSHandshakeTimeout: dialTimeout, MaxIdleConnsPerHost: 4, IdleConnTimeout: 30 * time.Second,
+			TLSClientConfig: cfg.TLS, TLSHandshakeTimeout: DialTimeout, MaxIdleConnsPerHost: 4, IdleConnTimeout: 30 * time.Second,
 			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 				if path, ok := socketOf(address); ok {
 					network, address = "unix", path

@@ -1,7 +1,7 @@
 // Package httpserver serves HTTP with the bounds that the library leaves open. They limit the number of connections,
 // and the time of a connection, a request and an answer.
 //
-// Profiles of the process (/debug/pprof/) have their own listener, which only this machine can reach. It is off by
+// Profiles of the process (/debug/pprof/) have their own listener, which only its own user can reach. It is off by
 // default: profiles cost time, and they show what is in memory.
 //
 // HTTP/1.1 only: HTTP/2 makes many requests out of one connection, and with that many ways to overload a server.
@@ -16,6 +16,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/localuser"
 )
 
 // Options say what a Server serves.
@@ -63,7 +65,7 @@ func Start(o Options) (*Server, error) {
 		if !ownMachine(l.Addr().String()) { // a name may lead elsewhere than it says
 			return nil, errors.Join(fmt.Errorf("http.debug_listen %s can be reached from other machines; profiles show what is in memory, so listen on 127.0.0.1 or [::1]", o.DebugAddress), l.Close())
 		}
-		defer s.serve(l, nil, debugRoutes())
+		defer s.serve(localuser.Trust(localuser.Own).Guard(l, o.Logger, "fetch profiles as this process's user"), nil, debugRoutes())
 	}
 	s.serve(o.Listener, o.TLS, o.Handler)
 	return s, nil
@@ -80,6 +82,7 @@ func (s *Server) serve(l net.Listener, secure *tls.Config, handler http.Handler)
 		TLSConfig:         secure,
 		Protocols:         &protocols,
 		ConnState:         crowd.changed,
+		ConnContext:       withOwnerCheck,
 		ReadTimeout:       readTimeout,
 		ReadHeaderTimeout: headerTimeout, // also of the TLS handshake
 		WriteTimeout:      writeTimeout,
@@ -103,8 +106,14 @@ func (s *Server) serve(l net.Listener, secure *tls.Config, handler http.Handler)
 	}()
 }
 
-// Addr returns the bound address.
-func (s *Server) Addr() string { return s.listeners[0].Addr().String() }
+// Addr returns the bound address as a client takes it: host:port, or unix:PATH.
+func (s *Server) Addr() string {
+	at := s.listeners[0].Addr()
+	if at.Network() == "unix" {
+		return "unix:" + at.String()
+	}
+	return at.String()
+}
 
 // DebugAddr returns the bound address of the profiles; empty when they are not served.
 func (s *Server) DebugAddr() string {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
+	"github.com/lancemaster/lancemaster/internal/api/bodies"
 	"github.com/lancemaster/lancemaster/internal/api/inside"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -24,8 +24,6 @@ const (
 	patience = 4 * time.Minute
 	// pause is between two looks at a job.
 	pause = 100 * time.Millisecond
-	// maxBody bounds a request about indexes.
-	maxBody = 1 << 20
 )
 
 // front serves their routes, and passes all others on.
@@ -33,12 +31,13 @@ type front struct {
 	own    http.Handler
 	anyKey bool
 	mux    *http.ServeMux
+	bodies *bodies.Budget // not that of our own API, whose calls are made while a body is held here
 }
 
 // New puts the routes of LanceDB's clients in front of our own API. With anyKey a key that is no token of ours is as good
 // as none, since their clients insist on one.
 func New(own http.Handler, anyKey bool) http.Handler {
-	f := &front{own: own, anyKey: anyKey, mux: http.NewServeMux()}
+	f := &front{own: own, anyKey: anyKey, mux: http.NewServeMux(), bodies: bodies.NewBudget()}
 	f.routes()
 	return f
 }
@@ -100,11 +99,13 @@ func (f *front) handle(method, path string, serve func(c *call, body []byte) (an
 		ctx, cancel := context.WithTimeout(r.Context(), patience)
 		defer cancel()
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(patience + time.Minute)) // each of our servers' connections can
-		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+		claim := f.bodies.Claim()
+		defer claim.Release()
+		body, err := claim.Read(ctx, r.Body)
 		c := f.newCall(ctx, r)
 		var answer any
 		if err != nil {
-			err = &api.Problem{Status: http.StatusBadRequest, Code: refuse.CodeInvalid, Detail: "the request did not arrive whole: " + err.Error()}
+			err = api.Unread(err)
 		} else if err = c.checkFields(takes, body); err == nil {
 			answer, err = serve(c, body)
 		}

@@ -42,6 +42,9 @@ func (l listener) Accept() (net.Conn, error) {
 	return l.source.Track(c), nil
 }
 
+// NetConn returns the connection below, as that of tls.Conn does.
+func (h *tracked) NetConn() net.Conn { return h.Conn }
+
 // Close closes the connection and forgets it.
 func (h *tracked) Close() error {
 	h.source.tracking.Lock()

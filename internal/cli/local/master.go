@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/inbox"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -271,7 +271,11 @@ func (s *Session) useUp(ctx context.Context, data string) (found bool, _ error) 
 // not know of each other, so a person has to choose between them.
 func (s *Session) useDefaultMaster(ctx context.Context, data string, first bool) (found bool, _ error) {
 	folder := s.Folder
-	found, err := s.probe(ctx, cmp.Or(s.defaultAddress, DefaultAddress), s.Remote.Connect)
+	address := cmp.Or(s.defaultAddress, DefaultAddress)
+	found, err := s.probe(ctx, address, s.Remote.Connect)
+	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeUnauthenticated && isAnotherUsers(ctx, address) {
+		return false, nil // a service of the machine, to which this user has no access
+	}
 	if (found || err != nil) && datadir.InUse(data) {
 		s.disconnect()
 		s.Folder = folder
@@ -315,19 +319,6 @@ func (s *Session) probe(ctx context.Context, address string, connect func() (*cl
 	}
 	s.Address = address
 	return true, err
-}
-
-// Listens reports whether anything accepts connections at an address. It saves the client's retries where there is no master.
-func Listens(ctx context.Context, address string) bool {
-	network := "tcp"
-	if socket, is := strings.CutPrefix(address, "unix:"); is {
-		network, address = "unix", socket
-	}
-	conn, err := (&net.Dialer{Timeout: probeTime}).DialContext(ctx, network, address)
-	if err == nil {
-		_ = conn.Close() // nothing was sent
-	}
-	return err == nil
 }
 
 // FindCatalog looks for the master's catalog that has the folder, also by way of a link.

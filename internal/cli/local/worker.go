@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/localuser"
 	"github.com/lancemaster/lancemaster/internal/worker"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 )
@@ -130,7 +131,10 @@ const memoryShare = 50
 
 // Endpoint is that of a worker in this process.
 func Endpoint(log *slog.Logger) endpoint.Config {
-	return endpoint.Config{Listen: app.AnyPort, HeartbeatListen: app.AnyPort, Version: config.BuildInfo().Version, Logger: log.With("part", "worker")}
+	return endpoint.Config{
+		Listen: app.AnyPort, HeartbeatListen: app.AnyPort, ListenWith: app.ListenPrivately, Masters: localuser.Own,
+		Version: config.BuildInfo().Version, Logger: log.With("part", "worker"),
+	}
 }
 
 // newWorker completes a configuration with a Python that has pylance, which it installs if need be.
@@ -139,7 +143,6 @@ func (h *Host) newWorker(ctx context.Context, o Options, cfg worker.Config, chec
 		return nil, err
 	}
 	cfg.Endpoint = Endpoint(o.Log)
-	cfg.Endpoint.ListenWith = app.ListenPrivately
 	cfg.LocalFiles = true
 	cfg.JobMemory = o.JobMemory
 	cfg.MemoryShare = memoryShare

@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
 	"github.com/lancemaster/lancemaster/internal/cli/repeats"
 	"github.com/lancemaster/lancemaster/internal/config"
+	"github.com/lancemaster/lancemaster/internal/localuser"
 	"github.com/lancemaster/lancemaster/internal/worker/stub"
 )
 
@@ -28,6 +29,7 @@ const stopTimeout = 5 * time.Second
 func Command(out, errOut io.Writer) *cobra.Command {
 	var listen, heartbeat, format string
 	var rules []string
+	var trusted bool
 	var files tlsconf.Files
 	cmd := &cobra.Command{
 		Use:   "lanceworker-stub",
@@ -65,6 +67,9 @@ func Command(out, errOut io.Writer) *cobra.Command {
 				return err
 			}
 			defer done()
+			if cfg.TLS == nil && !trusted {
+				cfg.Masters = localuser.Own
+			}
 			if len(rules) == 0 {
 				return run(cmd.Context(), out, cfg, "accepts no work", nil)
 			}
@@ -85,6 +90,7 @@ func Command(out, errOut io.Writer) *cobra.Command {
 	cmd.Flags().StringVar(&files.Cert, "tls-cert", "", "speak TLS; PEM file of its certificate, of role backend")
 	cmd.Flags().StringVar(&files.Key, "tls-key", "", "PEM file of the certificate's key, mode 0600")
 	cmd.Flags().StringVar(&files.CA, "tls-ca", "", "PEM file of the CAs that masters are known by")
+	cmd.Flags().BoolVar(&trusted, "trusted-network", false, "without TLS, serve a master of any user of this machine, not only of this one")
 	cmd.Flags().StringVar(&format, "log-format", "text", "text or json, on standard error")
 	cmd.Flags().StringArrayVar(&rules, "simulate", nil, "SIMULATE an outcome: a `RULE` as above; may be repeated, the first that matches decides")
 	repeats.Guard(cmd)

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/lancemaster/lancemaster/internal/localuser"
 )
 
 // Config says how an endpoint runs. Self, Judge, and Bind or Listener have no default.
@@ -47,6 +49,9 @@ type Config struct {
 	// Holder returns the node id that a dialler's certificate names: it must be the one of its
 	// identity. nil: any certificate that ServerTLS accepts will do.
 	Holder func(tls.ConnectionState) (nodeID string, err error)
+
+	// Users are those of this machine who may be at the other end of a connection on loopback; nil: all.
+	Users localuser.Trust
 
 	// MaxConns bounds the incoming connections (default 4096). Calls of members get half of them, and Raft a quarter.
 	// Untrusted nodes get an eighth, and so do connections that are not identified yet. None of these can take the
@@ -118,8 +123,7 @@ func (c Config) withDefaults() Config {
 		c.Track = func(conn net.Conn) net.Conn { return conn }
 	}
 	if c.Dial == nil {
-		dialer := net.Dialer{KeepAliveConfig: keepAlive}
-		c.Dial = dialer.DialContext
+		c.Dial = c.Users.Dialer(&net.Dialer{KeepAliveConfig: keepAlive})
 	}
 	return c
 }
@@ -153,6 +157,7 @@ func (c Config) listen(ctx context.Context) (net.Listener, address, error) {
 		if listener, err = config.Listen(ctx, "tcp", c.Bind); err != nil {
 			return nil, "", fmt.Errorf("cannot listen for other masters on raft.listen: %w", err)
 		}
+		listener = c.Users.Guard(listener, c.Logger, "run all masters as one user, or set raft.tls: mutual")
 	}
 	if c.Advertise != "" {
 		return listener, address(c.Advertise), nil

@@ -215,3 +215,12 @@ func (c *Catalog) ParseLocation(location string) (string, *refuse.Refusal) {
 	}
 	return Respell([]*Catalog{c}, locator), nil
 }
+
+// restServices spells out where the options of a REST namespace are sent. A root that is a URL becomes that namespace.
+func (c *Catalog) restServices() string {
+	root, _ := uri.Parse(c.Root) // a malformed one is refused later
+	if !IsHTTP(root) || root == c.REST() {
+		root = ""
+	}
+	return fmt.Sprintf("%q %q %q", root, c.Option(OptionREST), c.Option(OptionOAuthURI))
+}

@@ -69,6 +69,7 @@ const (
 	signIn           // selects a way to sign in; one of them counts
 	harmless         // sounds like a secret, and is none
 	notInEnv         // Lance takes it from no variable of its name
+	reaching         // names a file with a secret, or a service that gets or issues the machine's credentials
 )
 
 // option is one of Lance's storage options.
@@ -114,14 +115,16 @@ var (
 		{name: "dynamodb_endpoint", overriders: []string{"DYNAMODB_ENDPOINT"}},
 	},
 		prefixed("aws_", boolean, "imdsv1_fallback unsigned_payload disable_tagging disable_bulk_delete sse_bucket_key_enabled"),
-		prefixed("aws_", 0, "metadata_endpoint checksum_algorithm role_arn endpoint_url_sts copy_if_not_exists conditional_put sse_kms_key_id"),
-		prefixed("aws_", harmless, "container_credentials_relative_uri container_credentials_full_uri container_authorization_token_file"+
-			" web_identity_token_file role_session_name"))
+		prefixed("aws_", 0, "checksum_algorithm role_arn copy_if_not_exists conditional_put sse_kms_key_id"),
+		prefixed("aws_", reaching, "metadata_endpoint endpoint_url_sts"),
+		prefixed("aws_", harmless|reaching, "container_credentials_relative_uri container_credentials_full_uri container_authorization_token_file"+
+			" web_identity_token_file"),
+		prefixed("aws_", harmless, "role_session_name"))
 
 	Google = newProvider([]string{"google_"}, []option{
 		{name: GoogleKey, aliases: "service_account_key", traits: signIn},
-		{name: GoogleKeyFile, aliases: "service_account google_service_account_path service_account_path", traits: signIn},
-		{name: GoogleDefaultFile, aliases: "application_credentials", traits: signIn | harmless},
+		{name: GoogleKeyFile, aliases: "service_account google_service_account_path service_account_path", traits: signIn | reaching},
+		{name: GoogleDefaultFile, aliases: "application_credentials", traits: signIn | harmless | reaching},
 		{name: GoogleToken, traits: signIn},
 		{name: GoogleBearer, aliases: "bearer_token", traits: signIn},
 		{name: GoogleAnonymous, aliases: "skip_signature", traits: signIn | boolean},
@@ -137,8 +140,8 @@ var (
 		{name: AzureClient, aliases: "azure_client_id client_id"},
 		{name: AzureSecret, aliases: "azure_client_secret client_secret", traits: signIn},
 		{name: AzureTenant, aliases: "azure_storage_authority_id azure_tenant_id azure_authority_id tenant_id authority_id"},
-		{name: AzureAuthority, aliases: "azure_authority_host authority_host"},
-		{name: AzureTokenFile, aliases: "federated_token_file", traits: signIn | harmless},
+		{name: AzureAuthority, aliases: "azure_authority_host authority_host", traits: reaching},
+		{name: AzureTokenFile, aliases: "federated_token_file", traits: signIn | harmless | reaching},
 		{name: AzureCLI, aliases: "use_azure_cli", traits: signIn | boolean},
 		{name: AzureCredential, aliases: "credential_type", traits: harmless},
 		{name: AzureAnonymous, aliases: "skip_signature", traits: signIn | boolean},
@@ -146,11 +149,11 @@ var (
 		{name: AzureEmulator, aliases: "use_emulator", traits: endpoint | boolean},
 		{name: AzureFabric, aliases: "use_fabric_endpoint", traits: addressing | boolean},
 		{name: AzureCustomerKey, aliases: "encryption_key"},
-		{name: "azure_msi_endpoint", aliases: "azure_identity_endpoint identity_endpoint msi_endpoint"},
+		{name: "azure_msi_endpoint", aliases: "azure_identity_endpoint identity_endpoint msi_endpoint", traits: reaching},
 	},
 		prefixed("azure_", boolean, "disable_tagging"),
 		prefixed("azure_", signIn, "fabric_session_token"),
-		prefixed("azure_", harmless, "fabric_token_service_url"),
+		prefixed("azure_", harmless|reaching, "fabric_token_service_url"),
 		prefixed("azure_", 0, "object_id msi_resource_id container_name fabric_workload_host fabric_cluster_identifier"))
 )
 
@@ -175,7 +178,8 @@ func common(prefix string) []option {
 	}
 	return slices.Concat(own,
 		client(boolean, AllowInvalidCerts+" disable_system_certificates http1_only http2_only http2_keep_alive_while_idle randomize_addresses"),
-		client(0, ProxyURL+" "+ProxyCA+" "+ProxyExcludes+" timeout connect_timeout read_timeout default_content_type user_agent"+
+		client(reaching, ProxyURL),
+		client(0, ProxyCA+" "+ProxyExcludes+" timeout connect_timeout read_timeout default_content_type user_agent"+
 			" http2_keep_alive_interval http2_keep_alive_timeout http2_max_frame_size pool_idle_timeout pool_max_idle_per_host"))
 }
 
@@ -233,10 +237,16 @@ func (p *Provider) Name(key string) string {
 
 // Knows reports whether Lance acts on a key.
 func (p *Provider) Knows(key string) bool {
-	if base, rest, scoped := strings.Cut(key, "."); scoped && strings.TrimRight(base, "0123456789") == "base_" {
-		key = rest // for one base path of a table
-	}
+	key = unscoped(key)
 	return p.option(key) != nil || strings.HasPrefix(key, HeaderPrefix) || strings.HasPrefix(key, "lance_aimd_")
+}
+
+// unscoped returns the key of an option that is for one base path of a table, and any other as it is.
+func unscoped(key string) string {
+	if base, rest, scoped := strings.Cut(key, "."); scoped && strings.TrimRight(base, "0123456789") == "base_" {
+		return rest
+	}
+	return key
 }
 
 // Spellings returns all names of all options, sorted.
@@ -257,5 +267,15 @@ func Harmless(key, value string) bool {
 	return slices.ContainsFunc(Providers(), func(p *Provider) bool {
 		o := p.option(key)
 		return o != nil && (o.is(harmless) && !strings.HasPrefix(value, "{") || o.is(boolean) && isBoolean)
+	})
+}
+
+// ReachesSecret reports whether an option's value makes a master or a worker read a secret of its machine, or send one
+// elsewhere. OpenDAL has names of its own for files.
+func ReachesSecret(key string) bool {
+	key = unscoped(strings.ToLower(key))
+	return strings.HasSuffix(key, "_file") || strings.HasSuffix(key, "_path") || slices.ContainsFunc(Providers(), func(p *Provider) bool {
+		o := p.option(key)
+		return o != nil && o.is(reaching)
 	})
 }

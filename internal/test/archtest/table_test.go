@@ -6,17 +6,17 @@ const module = "github.com/lancemaster/lancemaster"
 // floors are the folders under internal/, from the ground up. A package uses packages of its own floor and of those
 // below it, never one above. To add a package, put it into the folder that says what happens there.
 var floors = [][]string{
-	{"value", "smallfile"}, // read what people type, and the small files that they name
-	{"job"},                // the rules: records, transitions, settings, names; pure functions
-	{"objectstore"},        // the clients of S3, Google and Azure
-	{"lance"},              // reads tables
-	{"thrift"},             // the boundary with backends
-	{"cluster"},            // Raft and who belongs to it
-	{"state"},              // commands as bytes, the state file, applying the log
-	{"leader"},             // what only the leader does with jobs
-	{"api"},                // who may call, TLS, the client
-	{"worker"},             // runs jobs
-	{"web"},                // the pages for browsers
+	{"value", "smallfile", "localuser"}, // read what people type, and the small files that they name; tell local users apart
+	{"job"},                             // the rules: records, transitions, settings, names; pure functions
+	{"objectstore"},                     // the clients of S3, Google and Azure
+	{"lance"},                           // reads tables
+	{"thrift"},                          // the boundary with backends
+	{"cluster"},                         // Raft and who belongs to it
+	{"state"},                           // commands as bytes, the state file, applying the log
+	{"leader"},                          // what only the leader does with jobs
+	{"api"},                             // who may call, TLS, the client
+	{"worker"},                          // runs jobs
+	{"web"},                             // the pages for browsers
 	{"cli", "app", "config", "metrics"},
 	{"test"}, // clusters, oracles and faults; imported by tests alone
 }

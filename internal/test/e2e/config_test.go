@@ -132,7 +132,7 @@ func TestListenerWarning(t *testing.T) {
 	if out := m.proc.Out(); warnsOfListener.MatchString(out) {
 		t.Errorf("a node on loopback warns:\n%s", out)
 	}
-	open := newMaster(t, "--report-advertise", "127.0.0.1:9020")
+	open := newMaster(t, "--report-advertise", "127.0.0.1:9020", "--trusted-network=true")
 	open.report = "0.0.0.0:0"
 	open.start()
 	open.proc.ExpectLine(warnsOfListener.String())

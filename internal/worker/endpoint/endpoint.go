@@ -15,6 +15,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
+	"github.com/lancemaster/lancemaster/internal/localuser"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
 
@@ -41,6 +42,8 @@ type Config struct {
 
 	TLS       *tls.Config        // of both services; nil: plain TCP
 	ReportTLS func() *tls.Config // of the next report; nil: plain TCP
+	// Masters are the users of this machine who may call it on loopback, and get its reports; nil: all.
+	Masters localuser.Trust
 
 	RetryPause time.Duration // between attempts at a report; default 1 s
 	Now        func() time.Time
@@ -84,6 +87,9 @@ func New(cfg Config) (*Endpoint, error) {
 	if cfg.HeartbeatListen == "" {
 		cfg.HeartbeatListen = DefaultHeartbeatListen
 	}
+	if cfg.ListenWith == nil {
+		cfg.ListenWith = thriftnet.Listen
+	}
 	if cfg.Heard == nil {
 		cfg.Heard = func(*backend.TMasterInfo, *backend.TBackendInfo) {}
 	}
@@ -115,8 +121,16 @@ func (e *Endpoint) server(name, address string, processor thrift.TProcessor) (*t
 	return thriftnet.New(thriftnet.Config{
 		Name: name, Address: address, Processor: processor,
 		TLS: e.cfg.TLS, MaxMessage: maxRequest, RequestTimeout: requestTimeout, Logger: e.cfg.Logger,
-		Listen: e.cfg.ListenWith,
+		Listen: e.listen,
 	})
+}
+
+func (e *Endpoint) listen(ctx context.Context, address string) (net.Listener, error) {
+	l, err := e.cfg.ListenWith(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return e.cfg.Masters.Guard(l, e.cfg.Logger, "run it as the master's user, or give both TLS"), nil
 }
 
 // Start listens on both ports and serves.

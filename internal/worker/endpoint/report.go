@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/lancemaster/lancemaster/gen-go/backend"
@@ -84,7 +85,7 @@ func (e *Endpoint) once(ctx context.Context, call func(context.Context, *report.
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	var cfg thriftnet.ClientConfig
+	cfg := thriftnet.ClientConfig{Dial: e.cfg.Masters.Dialer(new(net.Dialer))}
 	if e.cfg.ReportTLS != nil {
 		cfg.TLS = e.cfg.ReportTLS()
 	}

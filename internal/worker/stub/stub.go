@@ -35,7 +35,10 @@ func New(cfg Config) (*Stub, error) {
 	if cfg.Behaviour == nil {
 		cfg.Behaviour = NotImplemented{}
 	}
-	s := &sockets{}
+	s := &sockets{listenWith: cfg.ListenWith}
+	if s.listenWith == nil {
+		s.listenWith = thriftnet.Listen
+	}
 	cfg.Name, cfg.ListenWith, cfg.Behaviour = "stub backend", s.listen, garbler{cfg.Behaviour, s}
 	return endpoint.New(cfg)
 }
@@ -64,13 +67,14 @@ func (g garbler) Dispatched(ctx context.Context, d *backend.TLanceIndexJobDispat
 // sockets remembers the raw connections by their peers' addresses, for answers that no protocol
 // would write.
 type sockets struct {
+	listenWith func(ctx context.Context, address string) (net.Listener, error)
+
 	mu   sync.Mutex
 	open map[string]net.Conn
 }
 
 func (s *sockets) listen(ctx context.Context, address string) (net.Listener, error) {
-	var lc net.ListenConfig
-	l, err := lc.Listen(ctx, "tcp", address)
+	l, err := s.listenWith(ctx, address)
 	if err != nil {
 		return nil, err
 	}
@@ -110,6 +114,9 @@ type socket struct {
 	net.Conn
 	sockets *sockets
 }
+
+// NetConn returns the connection below, as that of tls.Conn does.
+func (c *socket) NetConn() net.Conn { return c.Conn }
 
 func (c *socket) Close() error {
 	c.sockets.mu.Lock()

@@ -1,0 +1,3 @@
+package bodies_test
+
+import _ "github.com/lancemaster/lancemaster/internal/test/hermetic"

@@ -1,0 +1,2 @@
+// Package otheruser gives tests on Linux sockets that belong to other users.
+package otheruser
