@@ -11,7 +11,7 @@ MIX_OPTIONS = $(if $(N),--count $(N)) $(if $(MASTERS),--masters $(MASTERS)) $(if
 	--engine '$(ENGINE)' --replay '$(REPLAY)' $(if $(KEEP_GOING),--keep-going) $(if $(VERBOSE),--verbose)
 PROGRAMS := $(if $(MASTERS)$(REPLAY),build $(BIN)/tools/versitygw)
 
-.PHONY: histories compactions erasures twins repairs pinned pinned-faults
+.PHONY: histories compactions erasures twins defaults repairs pinned pinned-faults
 histories: pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) $(NODE_CLIENT)/done ## Random writes, jobs, races, damage, repair and erasure against a model; N=200, MASTERS=n, SEED=n, REPLAY=steps (npm)
 	@$(call MIX,histories) $(MIX_OPTIONS)
 
@@ -23,6 +23,9 @@ erasures: pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) ## Erase from every type
 
 twins: build pylance $(TWINS:=/done) ## Maintained tables against untouched copies; SEED=n, EPOCHS=n, PAUSE=s, ONLY=regexp, LONG=1
 	@$(call MIX,twins) $(MIX_OPTIONS) --keep-going --epochs $(or $(EPOCHS),$(if $(LONG),2,1)) --pause $(or $(PAUSE),$(if $(LONG),0.5,0))
+
+defaults: build pylance $(addprefix $(BIN)/twins/lancedb-,$(addsuffix /done,$(LANCEDB_PYTHON) 0.30.2 $(if $(LONG),0.41.0 0.33.0))) ## Under default settings a table only gains indexes; SEED=n, EPOCHS=n, ONLY=regexp, LONG=1
+	@$(call MIX,defaults) $(MIX_OPTIONS) --keep-going --epochs $(or $(EPOCHS),$(if $(LONG),3,1))
 
 repairs: build pylance $(BIN)/tools/versitygw $(TWINS:=/done) ## Damage and repair each kind of file, in releases of LanceDB; ONLY=regexp, LONG=1
 	@$(call MIX,repairs) $(MIX_OPTIONS) --keep-going

@@ -97,7 +97,7 @@ class Trials:
             outcome.written.append(table.written())
 
     def compact(self, outcome: Outcome, table: Copy, master: Master) -> None:
-        master("keep", table.name, *RULE)
+        master("keep", table.name, *RULE, "--keep-versions=7d")
         watch(outcome, table, table.is_compacted, self.deadline)
         outcome.written.append(table.written(table.compacted_at()))
 

@@ -37,6 +37,10 @@ def send(app: Handle, call: Call) -> Usage:
 
 
 class Twin(Ours):
+    def run(self, *flags: str) -> Usage:
+        """Compact too, so that twins differ only in their indexes."""
+        return super().run(*flags, "--keep-versions", "7d")
+
     def copy(self, name: str) -> Twin:
         """Link the table's files, which never change, and leave out its rule."""
         twin = Twin(self.database.with_name(name))

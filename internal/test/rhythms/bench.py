@@ -68,7 +68,7 @@ def measure(options: argparse.Namespace, folder: Path, stack: contextlib.ExitSta
         list(pool.map(lambda job: job.statement(0), jobs.values()))  # nothing shows a job before its first commit
         optimized = [jobs[rhythm, CRON].path for rhythm in rhythms]
         with Master(folder / "kept", folder / "up.log") as master, cron(application, optimized):
-            master("keep", "local/**", f"--lag={LAG}")
+            master("keep", "local/**", f"--lag={LAG}", "--keep-versions=7d")
             list(pool.map(lambda key: jobs[key].play(schedules[key[0]], holds=key[1] == HOLD), jobs))
     for rhythm in rhythms:
         twin = Job(folder / f"untouched/{rhythm}/t.lance", jobs[rhythm, RULE].spark)

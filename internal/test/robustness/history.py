@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from robustness import Failed, require, steps
-from robustness.checks import roots, twins
+from robustness.checks import defaults, roots, twins
 from robustness.model import Root, Write
 from robustness.steps import Skip, Trait, only_if, perform, traits_of
 from robustness.table import Table, of_kind
@@ -95,6 +95,8 @@ class History:
         if table.twin:  # jobs run at any time, so only its own steps compare it
             perform(table, *taken.line.split())
             twins.space(table)
+            if table.twin.files:
+                defaults.files(table)
             return
         incident = table.model.incident
         only_if(not incident or Trait.WHILE_DAMAGED in traits)

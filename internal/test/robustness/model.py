@@ -166,6 +166,8 @@ class Twin:
     own_rewrites: int = 0  # bytes that the application's optimize has added only to the table, until they expire
     budget_bound: bool = False  # a task has waited for space
     work: dict[str, int] = field(default_factory=dict)  # that was done before this epoch
+    files: set[str] = field(default_factory=set)  # of the table, that must stay; empty under a retention
+    clones: dict[Path, list[Row]] = field(default_factory=dict)  # of the table, in another database
 
 
 class Effect(NamedTuple):

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from robustness.mixes import MIXES
 
 EXCUSABLE = 0.12  # the share of histories that may end at a fault of an older LanceDB, and three more
-IDLE = 3  # histories that may need no job at all, so that a few that are drawn again pass
 
 
 def objections(args: Namespace, outcomes: Counter[str], excused: int) -> Iterator[str]:
@@ -17,7 +16,8 @@ def objections(args: Namespace, outcomes: Counter[str], excused: int) -> Iterato
         yield "too many histories were excused"
     if args.replay or args.only.pattern:  # chosen histories need not have each kind of job
         return
-    for outcome, in_hundred in MIXES[args.mix].least.items():
-        needed = in_hundred * (played - IDLE) // 100
+    mix = MIXES[args.mix]
+    for outcome, in_hundred in mix.least.items():
+        needed = in_hundred * (played - mix.idle) // 100
         if outcomes[outcome] < needed:
             yield f"the run proves too little: {outcome} {outcomes[outcome]} times instead of at least {needed}"

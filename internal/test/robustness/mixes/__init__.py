@@ -6,7 +6,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from robustness.checks.compactions import CARRIED
+from robustness.checks.defaults import USED
 from robustness.mixes import drawn, engines, scenarios
+from robustness.steps.defaults import CONTROL
 
 
 class Mix(NamedTuple):
@@ -14,6 +16,7 @@ class Mix(NamedTuple):
     least: Mapping[str, int]  # how often each of these outcomes must occur in a hundred histories
     random: bool = False  # so a failure shrinks, and may be LanceDB's own
     at_once: int = 1  # more only for histories without races
+    idle: int = 3  # histories that may need no job at all, so that a few that are drawn again pass
 
 
 def pinned(_: Namespace) -> Iterator[tuple[str, str]]:
@@ -43,6 +46,7 @@ MIXES = {
         random=True,
     ),
     "twins": Mix(scenarios.twins, done(create=15, replace=8, optimize=20, compact=30, cleanup=30), at_once=8),
+    "defaults": Mix(scenarios.defaults, done(create=100, optimize=100) | {USED: 100, CONTROL: 50}, at_once=3, idle=0),
     "repairs": Mix(scenarios.repairs, done(verify=100, repair=50), at_once=3),
     "engines": Mix(engines.histories, engines.LEAST, at_once=4),
     "pinned": Mix(pinned, done(replace=2, drop=2, optimize=2, compact=10, cleanup=10, verify=30, repair=20, undo=3)),

@@ -49,7 +49,7 @@ def scenarios(engine: str, kind: str, store: str) -> Iterator[tuple[str, str]]:
 
 def histories(_: Namespace) -> Iterator[tuple[str, str]]:
     """The longest comes first. The engines alternate, since each runs one statement at a time."""
-    yield "spark-rhythm", f"{RELEASES['spark']} plain stock; {TABLE}; batches 17 45 lag=20s"
+    yield "spark-rhythm", f"{RELEASES['spark']} plain stock; {TABLE}; batches 17 45 lag=20s keep-versions=7d"
     lanes = [list(of_engine(engine)) for engine in STATEMENTS]
     places = ((number / len(lane), history) for lane in lanes for number, history in enumerate(lane))
     for _place, history in sorted(places):

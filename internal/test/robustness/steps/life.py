@@ -14,22 +14,28 @@ from robustness.table import Table
 
 MAINTAINED = (0, 30)  # the tables of older releases of lancedb may only get cleanup
 CURRENT = (0, 42)
+RETENTION = {"keep-versions": "7d"}
 MOST_EIGHTHS = 4  # of the rows, that are deleted to spend the space budget
+
+
+def make_twin(table: Table) -> Twin:
+    """From here on the application keeps one handle of each table, and no call may fail."""
+    table.twin = Twin(shutil.copytree(table.path, table.aside / "twin.lance"), twins.parameters(table.path))
+    table.write("open")
+    return table.twin
 
 
 @step(Trait.EVENT)
 def keep(table: Table, *indexes: str) -> None:
-    """Make the twin and the rule. From here on the application keeps one handle of each table, and no call may fail."""
-    twin = Twin(shutil.copytree(table.path, table.aside / "twin.lance"), twins.parameters(table.path))
-    table.twin = twin
-    table.write("open")
+    """Make the twin, and a rule that also compacts and cleans up."""
+    twin = make_twin(table)
     asked = dict(index.partition(":")[::2] for index in indexes)
     for column in sorted(asked.keys() - twin.parameters.keys()):
         options = twins.QUICK_COSINE if column == "vector" else {}
         table.call("index", twin.path, handle="held", column=column, kind=asked[column].upper() or "IVF_PQ", **options)
     twin.indexed = {*asked, *twin.parameters}
     twin.chosen = asked.get("vector") == ""
-    rules.rule(table, lag="10s", index=",".join(indexes), **{"metric": "cosine"} if twin.chosen else {})
+    rules.rule(table, lag="10s", index=",".join(indexes), **RETENTION, **{"metric": "cosine"} if twin.chosen else {})
     wait(lambda: twin.indexed - {index["columns"][0] for index in table.driver.show(table)["health"]["indexes"]})
     if twin.indexed - twin.parameters.keys():
         twin.head_start = max(stored(table.path) - stored(twin.path), 0)
@@ -114,7 +120,7 @@ def expire(table: Table, handle: str) -> None:
     """Let retention pass. The application pauses, as its calls might outlast so short a retention."""
     rules.rule(table, **{"keep-versions": "3s", "fresh-handles": not handle})
     wait(lambda: pending(table, False) or retention.needless(table, table.call("version", handle=handle)))
-    rules.rule(table, **{"keep-versions": "", "fresh-handles": False})
+    rules.rule(table, **RETENTION, **{"fresh-handles": False})
     table.untouched.own_rewrites = 0
     settle(table, "jobs")
 

@@ -45,7 +45,7 @@ def rule(table: Table) -> list[Result]:
                 results.append({"message": str(task)})
         return "" if results else "the rule has not tried to compact"
 
-    table.driver.master("keep", table.name, "--lag=10s", "--never=optimize,check,verify")
+    table.driver.master("keep", table.name, "--lag=10s", "--keep-versions=7d", "--never=optimize,check,verify")
     try:
         wait(missing, 0.3)
     finally:
