@@ -22,6 +22,10 @@ $(BIN)/recall/matplotlib: $(BIN)/recall/$(LANCEDB_PYTHON)
 	'$(@D)/env/bin/pip' install --quiet --disable-pip-version-check matplotlib
 	touch '$@'
 
+.PHONY: bench-year
+bench-year: build pylance $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done ## Size and searches over a year of daily runs without cleanup, beside a twin; ONLY=default|stable|forever, DAYS=365 (Linux)
+	LANCEDB_LOG=error $(call MODULE,$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/bin/python3) life.year --only '$(ONLY)' $(if $(DAYS),--days '$(DAYS)')
+
 .PHONY: bench-learn
 bench-learn: build pylance $(BIN)/tools/versitygw $(BIN)/recall/$(LANCEDB_PYTHON) ## An application's calls after learn, beside the right flags, a grid and no index; ROWS=500000, ONLY=calls|keys|scalars|wrapper|choice|cold (Linux, apt, Hugging Face)
 	LANCEDB_LOG=error $(call MODULE,$(BIN)/recall/env/bin/python3) learn.bench '$(BIN)/recall/data' \

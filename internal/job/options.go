@@ -33,6 +33,6 @@ type Routine struct {
 	MergeFloor int64   `cbor:"1,keyasint,omitzero" json:"merge_floor,omitzero" doc:"segments and fragments below so many bytes are merged eagerly"`
 	MergeOnly  bool    `cbor:"2,keyasint,omitzero" json:"merge_only,omitzero" doc:"it only merges what is small, and the table can do without it"`
 	Target     float64 `cbor:"3,keyasint,omitzero" json:"target,omitzero" doc:"CHECK: it stops once it is certain on which side of this the recall is"`
-	MergeRoom  int64   `cbor:"4,keyasint,omitzero" json:"merge_room,omitzero" doc:"the bytes that the space budget has left for merges; a COMPACT with it merges one group of larger fragments"`
+	MergeRoom  int64   `cbor:"4,keyasint,omitzero" json:"merge_room,omitzero" doc:"the bytes that the space budget has left for merges; a COMPACT with it merges one group of larger fragments; an OPTIMIZE without a floor merges in tiers the indexes that fit it"`
 	AllWorn    bool    `cbor:"5,keyasint,omitzero" json:"all_worn,omitzero" level:"6" doc:"COMPACT: the space budget has room for all fragments with many deleted rows"`
 }

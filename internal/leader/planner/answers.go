@@ -84,6 +84,6 @@ func (p *planner) dropStaleWords(x health.IndexHealth) Task {
 		Mutation: mutation.Optimize, Index: x.Name, At: times.MillisOf(p.Now), Text: "look for stale words in " + x.Name,
 		Reason: "an older segment may have words that its rows no longer have",
 	}
-	c.Options.Routine = job.Routine{MergeFloor: p.floor, MergeOnly: true}
+	c.Options.Routine = job.Routine{MergeFloor: p.mergingOfIndexes().MergeFloor, MergeOnly: true}
 	return c
 }

@@ -66,10 +66,12 @@ func (p *planner) neededCompaction(builds []Task) []Task {
 	p.waitAfterLosses(&c)
 	c.spared = p.sparedIndexes(builds)
 	next := health.NextCompaction(p.Manifest, health.Policy{Floor: p.floor, Spared: c.spared})
-	c.notBefore(p.roomToCompact(next, gain), reason.SpaceBudget.With(waitsForSpace))
+	p.awaitRoom(&c, next, gain)
 	// A busy table always has small fragments, so a large one that waited for those would never get its turn.
 	all := health.NextCompaction(p.Manifest, health.Policy{Floor: p.floor, Spared: c.spared, AllWorn: true})
-	c.Options.Routine.AllWorn = all == next || !p.roomToCompact(all, p.gainOfWorn()).After(p.Now)
+	whole := Task{At: times.MillisOf(p.Now)}
+	p.awaitRoom(&whole, all, p.gainOfWorn())
+	c.Options.Routine.AllWorn = all == next || whole.Due(p.Now)
 	return []Task{c}
 }
 

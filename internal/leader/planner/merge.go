@@ -90,6 +90,9 @@ func (p *planner) freesWhatItReplaces() bool {
 // mergeSegments returns the optimize of an index without new rows, if it has segments that are worth one.
 func (p *planner) mergeSegments(x health.IndexHealth) (c Task, pays bool) {
 	c = Task{Mutation: mutation.Optimize, Index: x.Name, At: times.MillisOf(p.Now), Reason: "each segment of an index slows its queries down"}
+	if p.lasting() { // the files that it replaces would cost more than it gains
+		return c, false
+	}
 	c.Options.Routine = job.Routine{MergeFloor: p.floor, MergeOnly: true}
 	count := p.segmentsToMerge(x)
 	idle := p.appWrote().Add(idleAfter)

@@ -31,8 +31,8 @@ func afterSmallWrites() Input {
 		d.Indexes = append(d.Indexes, lance.Index{Name: "x", Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(ids...), Bytes: size})
 	}
 	return Input{
-		Rule: &rule.Rule{Tables: "lake/t", KeepVersions: rule.UsualRetention, Never: []string{"CLEANUP"}}, Manifest: d, Status: &job.PlannerStatus{},
-		Settings: job.NewLive().Settings(), Now: now,
+		Rule: &rule.Rule{Tables: "lake/t", KeepVersions: rule.UsualRetention}, Manifest: d, Status: &job.PlannerStatus{},
+		Settings: job.NewLive().Settings(), Now: now, Evidence: Evidence{OnlyVersion: true}, // so that no cleanup is among the tasks
 	}
 }
 
@@ -49,9 +49,9 @@ func TestMergesAreInThePlanWhileTheyCanBeDone(t *testing.T) {
 	}{
 		"both are due":          {func(*Input) {}, []string{fragments, segments}},
 		"the budget is spent":   {func(in *Input) { spend(in, 70e6) }, nil},
-		"the rule forbids them": {func(in *Input) { in.Rule.Never = []string{"CLEANUP", "COMPACT", "OPTIMIZE"} }, nil},
+		"the rule forbids them": {func(in *Input) { in.Rule.Never = []string{"COMPACT", "OPTIMIZE"} }, nil},
 		"open handles would conflict": {func(in *Input) {
-			in.Rule.OldestReader, in.Rule.Never = readers.Lance(0, 22), []string{"CLEANUP", "OPTIMIZE"}
+			in.Rule.OldestReader, in.Rule.Never = readers.Lance(0, 22), []string{"OPTIMIZE"}
 		}, nil},
 		"graphs would be built again": {func(in *Input) {
 			for i := range in.Manifest.Indexes {
@@ -85,7 +85,6 @@ func TestMergesAreInThePlanWhileTheyCanBeDone(t *testing.T) {
 func afterBatches(indexed, unindexed uint32) Input {
 	in := afterSmallWrites()
 	d := in.Manifest
-	in.Rule.Never = nil
 	in.Record = &job.TableRecord{Newest: []job.LatestJob{{Mutation: mutation.Optimize, At: times.MillisOf(in.Now.Add(-24 * time.Hour))}}}
 	d.Rows, d.Fragments = 0, nil
 	for id := range indexed + unindexed {

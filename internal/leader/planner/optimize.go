@@ -48,7 +48,7 @@ func (p *planner) optimize(builds []Task) (list []Task) {
 			c.scope, last = joinable, p.last(mutation.Optimize)
 		}
 		c.notBefore(p.paced(last, p.interval()), reason.Interval.With("the last optimize was less than "+times.FormatDuration(p.interval())+" ago"))
-		c.notBefore(p.roomToOptimize(x), reason.SpaceBudget.With(waitsForSpace))
+		c.notBefore(p.roomToOptimize(x), p.wantOfSpace())
 		if st.Futile > 0 {
 			why := reason.TooFewRows.With("it covered nothing after the last optimize").Then(remedy.Do("see whether its column has values"))
 			c.notBefore(st.OptimizedAt.Time().Add(min(p.Settings.UpkeepInterval<<min(st.Futile-1, 10), job.LongestBackoff)), why)
@@ -73,7 +73,7 @@ func (p *planner) unoptimizable(x health.IndexHealth) bool {
 // optimizeOf says what an index needs, and when: at once if many rows are unindexed, else before they lag too long.
 func (p *planner) optimizeOf(x health.IndexHealth) (c Task, needed bool) {
 	c = Task{Mutation: mutation.Optimize, Index: x.Name, Text: "index new rows in " + x.Name}
-	c.Options.Routine = job.Routine{MergeFloor: p.floor, MergeRoom: int64(p.roomToMerge())}
+	c.Options.Routine = p.mergingOfIndexes()
 	st, lag := p.index(x.Name), p.Rule.MaxLag()
 	var at time.Time
 	switch {

@@ -5,15 +5,14 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
-	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
 // What maintenance replaces stays on disk until retention has passed. Within that time it may write as many bytes as the
-// table would take without it, so that the table takes at most twice that space.
+// table would take without it, so that the table takes at most twice that space. lasting.go has the rules without a cleanup.
 const (
 	// leastBudget is that of a smaller table: saving less is not worth slow searches.
 	leastBudget = 100e6
@@ -41,6 +40,7 @@ type account struct {
 	budget   float64    // the estimated size of the table without maintenance, or leastBudget
 	spent    job.Charge // against it
 	data     int64      // of the newest version
+	indexes  int64      // likewise
 	optimize float64    // what an optimize of all indexes is expected to write
 	merge    int64      // of the segments that it may have to merge besides
 }
@@ -71,6 +71,7 @@ func (t *table) account() (a account, binds bool) {
 			a.merge += sizes[i]
 		}
 	}
+	a.indexes = live - a.data
 	a.optimize = float64(t.status.OptimizeBytes) * t.growth()
 	appends := float64(min(t.Manifest.Version, a.spent.Fragments+int64(t.report.Fragments)))
 	a.budget = max(float64(live-a.spent.Written+a.spent.Replaced)+manifestEntry*appends*appends/2, leastBudget)
@@ -80,6 +81,9 @@ func (t *table) account() (a account, binds bool) {
 // roomToMerge returns the bytes that are left for merges which the table can do without. New rows come first.
 func (t *table) roomToMerge() float64 {
 	a, _ := t.account()
+	if t.lasting() {
+		return mergeShare * t.lastingRoomToRewrite(a)
+	}
 	return max(mergeShare*max(a.budget, leastBudget)-float64(a.spent.Written)-2*a.optimize, 0)
 }
 
@@ -109,19 +113,29 @@ func (a account) reserved() float64 { return indexShare*a.budget - float64(a.spe
 // neither after the end of its jobs nor after the table's last write.
 func (t *table) lapsed(c job.Charge) bool {
 	committed := times.Later(c.First.Time(), times.Earlier(c.Last.Time(), t.Written))
-	return committed.Before(t.status.CleanedBefore.Time()) || c.Last < t.History.Created || t.expiry(c.Last).Before(t.Now)
+	return committed.Before(t.status.CleanedBefore.Time()) || c.Last < t.History.Created || !t.lasting() && t.expiry(c.Last).Before(t.Now)
 }
 
-// expiry is when a charge ends without a cleanup.
+// expiry is when a charge ends if no cleanup succeeds.
 func (t *table) expiry(charged times.Millis) time.Time {
-	if t.Rule.KeepVersions == times.Forever { // or the budget would never recover
-		return charged.Time().Add(time.Duration(rule.UsualRetention))
+	return charged.Time().Add(time.Duration(t.Rule.Keeps()) + cleanupGrace)
+}
+
+// wantOfSpace is why work waits for the budget.
+func (p *planner) wantOfSpace() reason.Reason {
+	if p.lasting() {
+		return p.forWantOfCleanup(lacksSpace)
 	}
-	at := charged.Time().Add(time.Duration(t.Rule.Keeps()))
-	if t.Rule.Allows(mutation.Cleanup) {
-		return at.Add(cleanupGrace)
+	return reason.SpaceBudget.With(waitsForSpace)
+}
+
+// awaitRoom holds a compaction back until the budget allows it.
+func (p *planner) awaitRoom(c *Task, next health.Compaction, gain float64) {
+	if !p.lasting() {
+		c.notBefore(p.roomToCompact(next, gain), p.wantOfSpace())
+	} else if !p.affords(next, gain) {
+		c.Suspend(p.wantOfSpace())
 	}
-	return at
 }
 
 // roomToCompact returns when the budget allows a compaction at the latest; the zero time is now. One that rewrites nearly
@@ -146,6 +160,9 @@ func (p *planner) roomToCompact(next health.Compaction, gain float64) time.Time 
 // roomToOptimize is roomToCompact for an index.
 func (p *planner) roomToOptimize(x health.IndexHealth) time.Time {
 	a, binds := p.account()
+	if p.lasting() {
+		return p.latestOptimize(x, a.data)
+	}
 	if !binds || a.optimize == 0 || p.coversNothing(x) || p.urgent(x.Coverage, a.data) {
 		return time.Time{}
 	}

@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -30,6 +29,12 @@ func (s spent) waitsWith(m mutation.Kind, change func(*Input)) bool {
 }
 
 func (s spent) task(m mutation.Kind, change func(*Input)) Task {
+	in := s.input()
+	change(&in)
+	return taskOf(For(in), m)
+}
+
+func (s spent) input() Input {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	d := &lance.Dataset{
 		Version: 1, Timestamp: now, Rows: 10_000 + s.newRows, Fields: []lance.Field{{ParentID: -1, Name: "id", LogicalType: "int64"}},
@@ -48,10 +53,7 @@ func (s spent) task(m mutation.Kind, change func(*Input)) Task {
 			},
 		}}, job.CurrentLevel, time.Minute)
 	}
-	in := Input{Rule: &rule.Rule{Tables: "lake/t", KeepVersions: rule.UsualRetention}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Now: now}
-	change(&in)
-	plan := For(in)
-	return plan.Tasks[slices.IndexFunc(plan.Tasks, func(c Task) bool { return c.Mutation == m })]
+	return Input{Rule: &rule.Rule{Tables: "lake/t", KeepVersions: rule.UsualRetention}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Now: now}
 }
 
 func TestSmallFragmentsDoNotStarveALargeOne(t *testing.T) {

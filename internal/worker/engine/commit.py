@@ -203,17 +203,20 @@ def optimize(job: Job, ds: LanceDataset, index: IndexDescription, merged: int | 
             raise
         raise WrongAnswersError(index.name, f"the optimize fails: {errors.brief(error)}") from error
     job.own.update(made.folders)
+    offered = NEVER_OFFERED
     try:
         if made.results:
             with made.previewed(job.table, ds, vectors.cache_for(ds, index)) as preview:
                 indexes.check(job, ds, preview, [index.name])
-    except BaseException:
-        discard(job.table, made.folders, NEVER_OFFERED)
+        with job.table.synced():
+            Permit(job, lambda: check(job, job.table.open(), replace(change, size=0))).require()
+            offered = ds.version
+            with writers.unnamed_indexes(job):
+                made.commit(ds)
+    except BaseException as error:
+        if offered == NEVER_OFFERED or errors.is_conflict(error):  # after any other error, the commit may still land
+            discard(job.table, made.folders, offered)  # the table may never get a cleanup
         raise
-    with job.table.synced():
-        Permit(job, lambda: check(job, job.table.open(), replace(change, size=0))).require()
-        with writers.unnamed_indexes(job):
-            made.commit(ds)
 
 
 def any_compaction(job: Job, ds: LanceDataset) -> Change:

@@ -104,14 +104,16 @@ class Index:
         """Return how many of the newest segments to merge, as far as the job's memory and the space budget allow."""
         merging = merging_of(self.job.request)
         floor = merging.merge_floor_bytes if merging.budgeted else tiers.FLOOR
+        room = math.inf if merging.merge_room_bytes is None else merging.merge_room_bytes
+        if not floor and 0 < sum(s.size for s in self.segments) <= room < math.inf:
+            floor = tiers.PLAIN_TIERS  # no cleanup frees what it replaces, but the index is small enough for that
         new_bytes = sum(file.file_size_bytes or 0 for f in self.unindexed for file in f.data_files())
         if not self.description.type_url.endswith("VectorIndexDetails"):
             return tiers.segments_to_merge(self.segments, self.new_rows, floor, new_bytes)
         partitions = functools.cache(lambda: max(map(len, self.partition_sizes())))
         graph = "HNSW" in self.description.index_type
         cost = tiers.GRAPH_COST if graph else 1
-        counts = [tiers.segments_to_merge(self.segments, self.new_rows, floor // cost, new_bytes // cost)]
-        room = math.inf if merging.merge_room_bytes is None else merging.merge_room_bytes
+        counts = [tiers.segments_to_merge(self.segments, self.new_rows, math.ceil(floor / cost), new_bytes // cost)]
         idle = merging.merge_only and not self.new_rows  # only then does such a job get room
         narrow = ((self.description.details or {}).get("target_partition_size") or math.inf) < tiers.NARROW_ROWS
         pays = not graph and tiers.pays_as_one(self.segments, self.new_rows, room, idle, narrow)

@@ -22,6 +22,7 @@ FULL_ROWS, FULL_BYTES = 500_000, 256_000_000
 FULL_SEGMENT = 1_000_000_000  # bytes; it is merged only for the limit on segments
 LEAST_GROWTH = 1.5  # of a merge over its largest part
 FLOOR = 16_000_000  # bytes, unless the master names less
+PLAIN_TIERS = 1  # a floor that nothing is below
 GRAPH_COST = 16  # times that a byte of HNSW counts against the floor, since each rewrite builds the graph again
 SMALL_RUN = 8  # fragments below the floor, from which they are merged
 BATCH = FLOOR // SMALL_RUN  # bytes, from which a write is no small one

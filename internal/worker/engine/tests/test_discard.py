@@ -10,12 +10,14 @@ from pathlib import Path
 
 import lance
 import pytest
+from lance.commit import CommitConflictError
 from lance.optimize import Compaction, CompactionTask
 
 from engine import commit, operations
 from engine.job import Job
 from engine.lancelib import durability, files
 from engine.lancelib.files import LocalStore, Store
+from engine.lancelib.optimizing import Optimized
 from engine.outcome import Failure, Outcome
 from engine.protocol import Supervisor
 from engine.request import decode
@@ -228,3 +230,23 @@ def test_a_compaction_leaves_no_rows_in_the_folder_of_a_dropped_table(uri, monke
     ended = operations.run(request(uri, "COMPACT", index_name=""), Supervisor())
     assert ended["outcome"] == Outcome.STALE
     assert not [path for path in Path(uri).rglob("*") if path.is_file()]
+
+
+@pytest.mark.parametrize("rival", ["wins", "is this commit"])
+def test_an_optimize_that_loses_its_commit_removes_only_what_no_version_names(uri, monkeypatch, rival):
+    send = Optimized.commit
+
+    def lose_once(made: Optimized, ds: lance.LanceDataset) -> None:
+        monkeypatch.setattr(Optimized, "commit", send)
+        if rival == "is this commit":
+            send(made, lance.dataset(uri))
+        raise CommitConflictError("Retryable commit conflict")
+
+    lance.write_dataset(commits.rows(10_000, 50), uri, mode="append")
+    monkeypatch.setattr(Optimized, "commit", lose_once)
+
+    keep(uri, "OPTIMIZE")
+
+    versions = (lance.dataset(uri, number) for number in range(1, lance.dataset(uri).version + 1))
+    named = {segment.uuid for ds in versions for index in ds.describe_indices() for segment in index.segments}
+    assert {folder.name for folder in Path(uri, "_indices").iterdir()} == named

@@ -147,6 +147,15 @@ def test_an_index_that_is_probed_whole_stays_one_segment(tmp_path, monkeypatch, 
     assert len(segments(ds.uri)["idx"]) == idle
 
 
+@pytest.mark.parametrize(("room", "left"), [(10**6, 1), (1000, 2)])
+def test_without_a_floor_only_an_index_that_fits_the_room_merges_in_tiers(tmp_path, room, left):
+    ds = lance.write_dataset(rows(1000), tmp_path)
+    ds.create_index("vector", "IVF_FLAT", name="idx", num_partitions=1)
+    lance.write_dataset(rows(900, 1000), ds.uri, mode="append")
+    keep(ds.uri, "OPTIMIZE", oldest_reader="15.0.0", merge_floor_bytes=0, merge_room_bytes=room)
+    assert len(segments(ds.uri)["idx"]) == left
+
+
 @pytest.mark.parametrize(("new", "room", "left"), [(400, 10**6, 1), (400, 1000, 2), (200, 10**6, 2)])
 def test_narrow_partitions_stay_one_segment(tmp_path, new, room, left):
     ds = lance.write_dataset(rows(3000), tmp_path)
