@@ -155,10 +155,7 @@ struct TLanceIndexJobDispatch {
   20041: optional string mark_json
   /** CREATE and CHECK of an index that nobody has named: allow no BTREE or BITMAP on a column that can be the key of upserts. */
   20042: optional bool guards_keys
-  /**
-   * The columns on which the table's rule asks for an index. Their new rows are indexed even
-   * if that exposes the oldest reader to a bug of its own, in a call that it was not seen to make.
-   */
+  /** Never sent; the number stays taken. */
   20043: optional list<string> requested_columns
   /**
    * COMPACT, CLEANUP, REPAIR and UNDO: a JSON object. With "unattended", commit only in the pauses of
@@ -175,6 +172,8 @@ struct TLanceIndexJobDispatch {
    * what was "measured" of it so far. With "never_rebuild", an index whose optimize fails its test stays as it is.
    */
   20046: optional string recalls_json
+  /** Index rows even if that exposes the oldest reader to a bug of its own, in a call that it was not seen to make. */
+  20047: optional bool accepts_client_bugs
   /** In place of max_index_bytes: a share of the column's bytes. With choose, only one of the two allows compression. */
   20050: optional double max_index_share
   /** With choose: a person has named the oldest reader, so no older one has to be served. That allows an HNSW graph. */

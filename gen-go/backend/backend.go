@@ -7,11 +7,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
-
 	thrift "github.com/apache/thrift/lib/go/thrift"
-
 	"github.com/lancemaster/lancemaster/gen-go/shared"
+	"time"
 )
 
 // (needed to ensure safety because of naive import list construction.)
@@ -114,9 +112,7 @@ var _ = shared.GoUnusedProtection__
 //   - SkipGraphs: With choose: an HNSW graph of the whole table has missed this target before, so build none.
 //   - MarkJSON: A JSON object that names the job and its journal. If the job changes the table, keep it in _lancemaster/jobs.json.
 //   - GuardsKeys: CREATE and CHECK of an index that nobody has named: allow no BTREE or BITMAP on a column that can be the key of upserts.
-//   - RequestedColumns: The columns on which the table's rule asks for an index. Their new rows are indexed even
-//
-// if that exposes the oldest reader to a bug of its own, in a call that it was not seen to make.
+//   - RequestedColumns: Never sent; the number stays taken.
 //   - OthersJSON: COMPACT, CLEANUP, REPAIR and UNDO: a JSON object. With "unattended", commit only in the pauses of
 //
 // a writer that cannot retry, unless its last commit fell into "held_ms", the span of the last hold.
@@ -126,6 +122,7 @@ var _ = shared.GoUnusedProtection__
 //   - RecallsJSON: OPTIMIZE and COMPACT: a JSON object. "indexes" has for each vector index the "target" that it must keep, and
 //
 // what was "measured" of it so far. With "never_rebuild", an index whose optimize fails its test stays as it is.
+//   - AcceptsClientBugs: Index rows even if that exposes the oldest reader to a bug of its own, in a call that it was not seen to make.
 //   - MaxIndexShare: In place of max_index_bytes: a share of the column's bytes. With choose, only one of the two allows compression.
 //   - KnowsReaders: With choose: a person has named the oldest reader, so no older one has to be served. That allows an HNSW graph.
 type TLanceIndexJobDispatch struct {
@@ -187,14 +184,15 @@ type TLanceIndexJobDispatch struct {
 	FilteredPercent      *int32            `thrift:"filtered_percent,20036" db:"filtered_percent" json:"filtered_percent,omitempty"`
 	CallsJSON            *string           `thrift:"calls_json,20037" db:"calls_json" json:"calls_json,omitempty"`
 	// unused fields # 20038 to 20039
-	SkipGraphs       *bool    `thrift:"skip_graphs,20040" db:"skip_graphs" json:"skip_graphs,omitempty"`
-	MarkJSON         *string  `thrift:"mark_json,20041" db:"mark_json" json:"mark_json,omitempty"`
-	GuardsKeys       *bool    `thrift:"guards_keys,20042" db:"guards_keys" json:"guards_keys,omitempty"`
-	RequestedColumns []string `thrift:"requested_columns,20043" db:"requested_columns" json:"requested_columns,omitempty"`
-	OthersJSON       *string  `thrift:"others_json,20044" db:"others_json" json:"others_json,omitempty"`
-	Unfiltered       *string  `thrift:"unfiltered,20045" db:"unfiltered" json:"unfiltered,omitempty"`
-	RecallsJSON      *string  `thrift:"recalls_json,20046" db:"recalls_json" json:"recalls_json,omitempty"`
-	// unused fields # 20047 to 20049
+	SkipGraphs        *bool    `thrift:"skip_graphs,20040" db:"skip_graphs" json:"skip_graphs,omitempty"`
+	MarkJSON          *string  `thrift:"mark_json,20041" db:"mark_json" json:"mark_json,omitempty"`
+	GuardsKeys        *bool    `thrift:"guards_keys,20042" db:"guards_keys" json:"guards_keys,omitempty"`
+	RequestedColumns  []string `thrift:"requested_columns,20043" db:"requested_columns" json:"requested_columns,omitempty"`
+	OthersJSON        *string  `thrift:"others_json,20044" db:"others_json" json:"others_json,omitempty"`
+	Unfiltered        *string  `thrift:"unfiltered,20045" db:"unfiltered" json:"unfiltered,omitempty"`
+	RecallsJSON       *string  `thrift:"recalls_json,20046" db:"recalls_json" json:"recalls_json,omitempty"`
+	AcceptsClientBugs *bool    `thrift:"accepts_client_bugs,20047" db:"accepts_client_bugs" json:"accepts_client_bugs,omitempty"`
+	// unused fields # 20048 to 20049
 	MaxIndexShare *float64 `thrift:"max_index_share,20050" db:"max_index_share" json:"max_index_share,omitempty"`
 	KnowsReaders  *bool    `thrift:"knows_readers,20051" db:"knows_readers" json:"knows_readers,omitempty"`
 }
@@ -692,6 +690,15 @@ func (p *TLanceIndexJobDispatch) GetRecallsJSON() string {
 	return *p.RecallsJSON
 }
 
+var TLanceIndexJobDispatch_AcceptsClientBugs_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetAcceptsClientBugs() bool {
+	if !p.IsSetAcceptsClientBugs() {
+		return TLanceIndexJobDispatch_AcceptsClientBugs_DEFAULT
+	}
+	return *p.AcceptsClientBugs
+}
+
 var TLanceIndexJobDispatch_MaxIndexShare_DEFAULT float64
 
 func (p *TLanceIndexJobDispatch) GetMaxIndexShare() float64 {
@@ -911,6 +918,10 @@ func (p *TLanceIndexJobDispatch) IsSetUnfiltered() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetRecallsJSON() bool {
 	return p.RecallsJSON != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetAcceptsClientBugs() bool {
+	return p.AcceptsClientBugs != nil
 }
 
 func (p *TLanceIndexJobDispatch) IsSetMaxIndexShare() bool {
@@ -1583,6 +1594,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20046:
 			if fieldTypeId == thrift.STRING {
 				if err := p.ReadField20046(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20047:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20047(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -2319,6 +2340,15 @@ func (p *TLanceIndexJobDispatch) ReadField20046(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20047(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20047: ", err)
+	} else {
+		p.AcceptsClientBugs = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) ReadField20050(ctx context.Context, iprot thrift.TProtocol) error {
 	if v, err := iprot.ReadDouble(ctx); err != nil {
 		return thrift.PrependError("error reading field 20050: ", err)
@@ -2529,6 +2559,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20046(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20047(ctx, oprot); err != nil {
 			return err
 		}
 		if err := p.writeField20050(ctx, oprot); err != nil {
@@ -3522,6 +3555,21 @@ func (p *TLanceIndexJobDispatch) writeField20046(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20047(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetAcceptsClientBugs() {
+		if err := oprot.WriteFieldBegin(ctx, "accepts_client_bugs", thrift.BOOL, 20047); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20047:accepts_client_bugs: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.AcceptsClientBugs)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.accepts_client_bugs (20047) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20047:accepts_client_bugs: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) writeField20050(ctx context.Context, oprot thrift.TProtocol) (err error) {
 	if p.IsSetMaxIndexShare() {
 		if err := oprot.WriteFieldBegin(ctx, "max_index_share", thrift.DOUBLE, 20050); err != nil {
@@ -4005,6 +4053,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.RecallsJSON) != (*other.RecallsJSON) {
+			return false
+		}
+	}
+	if p.AcceptsClientBugs != other.AcceptsClientBugs {
+		if p.AcceptsClientBugs == nil || other.AcceptsClientBugs == nil {
+			return false
+		}
+		if (*p.AcceptsClientBugs) != (*other.AcceptsClientBugs) {
 			return false
 		}
 	}

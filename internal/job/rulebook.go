@@ -216,6 +216,8 @@ func (m *Mandate) withdrawn(r *Record, now *rule.Rule) string {
 	asked := r.Excerpt(now)
 	switch s := &r.Spec; {
 	case !s.OfRule():
+	case m.Rule.AcceptClientBugs && !now.AcceptClientBugs && s.OldestReader != 0 && !s.Mutation.Def().ReadOnly:
+		return "no longer accepts the bugs of older clients"
 	case s.Mutation == mutation.Repair && !now.Repair && s.Integrity.LateDeletes != integrity.OwnLateDeletes:
 		return "repairs only when asked"
 	case s.Erase && now.EraseWithin == 0:

@@ -44,6 +44,7 @@ class Rule(TypedDict, total=False):
     hours: str
     never: str | Sequence[str]
     oldest_reader: str
+    accept_client_bugs: bool
     fresh_handles: bool
     erase_within: Duration
     verify: Duration

@@ -16,19 +16,19 @@ import (
 // Invocation is the one dispatch of a job in full, as it goes to a backend. It carries secrets. They live in memory
 // between preparing and sending, and printing or encoding the value never shows them.
 type Invocation struct {
-	Record           *job.Record // the job, as it was before this dispatch
-	DispatchRevision job.Revision
-	InvocationID     string
-	ProcessEpoch     int64
-	DeadlineAt       times.Millis
-	StorageOptions   map[string]string
-	Secret           string          // 32 hexadecimal digits
-	Spared           job.Spared      // by a CLEANUP; a VERIFY and a REPAIR have only Versions
-	Mark             *job.AuthorMark // nil: the job leaves none
-	Others           Others
-	Recalls          *Recalls // nil: nothing is known, or the job changes no index
-	AsksForPermits   bool     // also if the job has no mandate
-	RequestedColumns []string // see rule.Rule.RequestedColumns
+	Record            *job.Record // the job, as it was before this dispatch
+	DispatchRevision  job.Revision
+	InvocationID      string
+	ProcessEpoch      int64
+	DeadlineAt        times.Millis
+	StorageOptions    map[string]string
+	Secret            string          // 32 hexadecimal digits
+	Spared            job.Spared      // by a CLEANUP; a VERIFY and a REPAIR have only Versions
+	Mark              *job.AuthorMark // nil: the job leaves none
+	Others            Others
+	Recalls           *Recalls // nil: nothing is known, or the job changes no index
+	AsksForPermits    bool     // also if the job has no mandate
+	AcceptsClientBugs bool     // the table's rule does
 }
 
 // String names the invocation without its secrets.

@@ -134,22 +134,6 @@ func (r *Rule) Names(column string) bool {
 	return r != nil && slices.ContainsFunc(r.Indexes, func(x Index) bool { return Use{Column: column}.IsOf(x.Column) })
 }
 
-// RequestedColumns returns those that the rule names, or whose searches were learned. The rule may be nil.
-func (r *Rule) RequestedColumns() (columns []string) {
-	if r == nil {
-		return nil
-	}
-	for _, x := range r.Indexes {
-		columns = append(columns, x.Column)
-	}
-	for _, u := range r.Learned {
-		if (u.IsSearched() || u.Text) && !r.Names(u.Column) {
-			columns = append(columns, u.Column)
-		}
-	}
-	return columns
-}
-
 // CallsFor returns what a scalar or full-text index is tried on, or nil if it is not wanted only for what was learned.
 func (r *Rule) CallsFor(column string, t indextype.Type) *indextype.Calls {
 	use := r.UseOf(column)

@@ -186,16 +186,17 @@ func (a *attempt) build() (*backendapi.Invocation, error) {
 		Record: a.rec, DispatchRevision: a.rec.Revision + 1, InvocationID: job.UUID([16]byte(random[16:])), ProcessEpoch: a.epoch,
 		DeadlineAt:     times.Millis(nowMillis(a.run.d.wall(time.Now())) + a.time.Milliseconds()),
 		StorageOptions: options, Secret: hex.EncodeToString(random[:16]), Spared: a.spared, Mark: a.mark(),
-		RequestedColumns: a.requestedColumns(), Others: a.others(), Recalls: a.recalls(),
+		AcceptsClientBugs: a.acceptsClientBugs(), Others: a.others(), Recalls: a.recalls(),
 	}, nil
 }
 
-// requestedColumns are those of the rule in force, which may have changed while the job waited.
-func (a *attempt) requestedColumns() (columns []string) {
-	if a.backend.Worker {
-		a.run.d.cfg.Reader.Read(func(l *job.Live) { columns = l.RuleInForce(a.rec.Target).RequestedColumns() })
-	}
-	return columns
+// acceptsClientBugs asks the rule in force, which may have changed while the job waited.
+func (a *attempt) acceptsClientBugs() (accepts bool) {
+	a.run.d.cfg.Reader.Read(func(l *job.Live) {
+		r := l.RuleInForce(a.rec.Target)
+		accepts = a.backend.Worker && r != nil && r.AcceptClientBugs
+	})
+	return accepts
 }
 
 // recalls is for the jobs that change an index without building it.

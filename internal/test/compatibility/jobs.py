@@ -66,8 +66,8 @@ def maintain(table: Path, job: str, split: bool) -> None:
 
 
 def guarded(table: Path, job: str, reader: str, supervisor: Supervisor | None = None) -> None:
-    """Run a job with the table of findings, for a rule that names all indexes. It may be refused, but must not fail."""
-    asked = request(table, job.upper(), reader) | {"requested_columns": lance.dataset(table).schema.names}
+    """Run a job with the table of findings, for a rule that accepts clients' bugs. It may be refused, but must not fail."""
+    asked = request(table, job.upper(), reader) | {"accepts_client_bugs": True}
     result = operations.run(asked, supervisor or Supervisor())
     if result["outcome"] not in (Outcome.DONE, Outcome.NOTHING_TO_DO, Outcome.REFUSED):
         raise Failed(result["message"])

@@ -230,8 +230,8 @@ func addGuards(d *backend.TLanceIndexJobDispatch, inv *backendapi.Invocation) {
 	if spec.OldestReader != 0 && spec.ByName() {
 		d.ByName = new(true)
 	}
-	if spec.OldestReader != 0 {
-		d.RequestedColumns = inv.RequestedColumns
+	if spec.OldestReader != 0 && inv.AcceptsClientBugs {
+		d.AcceptsClientBugs = new(true)
 	}
 	if spec.KeepSince != 0 {
 		d.KeepSinceMs = new(int64(spec.KeepSince))

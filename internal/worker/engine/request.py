@@ -194,7 +194,7 @@ class Request:
     oldest_reader: str = ""
     unreadable_index_types: Mapping[str, str] = field(default_factory=dict)
     by_name: bool = False
-    requested_columns: Sequence[str] = ()
+    accepts_client_bugs: bool = False
     reclaim: bool = False
     keep_versions: Sequence[int] = ()
     keep_since_ms: int | None = None

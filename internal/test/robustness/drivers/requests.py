@@ -18,7 +18,7 @@ def building(column: str, kind: str, options: dict[str, object], reader: str) ->
     fields: Request = {"index_name": f"{column}_idx", "column_name": column, "index_type": kind}
     if kind == "INVERTED" and int(reader.partition(".")[0]) < NEW_TEXT_FORMAT:
         fields["text_format_version"] = 1
-    return fields | {"properties_json": json.dumps(options)}
+    return fields | {"properties_json": json.dumps(options), "accepts_client_bugs": True}
 
 
 def undoing(job: Request) -> Request:

@@ -74,10 +74,10 @@ def is_exposed(table: Table) -> bool:
 
 
 @step(ANY_TIME)
-def optimize_named(table: Table, column: str) -> None:
-    """Optimize as a rule does that names the index of a column."""
+def optimize_accepting_bugs(table: Table) -> None:
+    """Optimize as a rule with --accept-client-bugs does."""
     only_if(not table.driver.master)
-    orderly(table, table.driver.job(table, "OPTIMIZE", requested_columns=[column]))
+    orderly(table, table.driver.job(table, "OPTIMIZE", accepts_client_bugs=True))
     roots.indexes(table, set(table.model.indexed))
 
 

@@ -81,7 +81,7 @@ def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> list[Index]:
     if "HNSW" in recipe.type and not job.cluster:
         obstacle = obstacle or "Lance builds the graphs again when it merges parts"
     if len(exposure.fragments_to_index(job, ds, recipe.type, recipe.settings)) < len(ds.get_fragments()):
-        obstacle = obstacle or "it covers only the fragments of the old index"
+        obstacle = obstacle or "it covers only some fragments"
     if not obstacle:
         try:
             return in_parts(checkpoint, recipe, sizes)

@@ -1,12 +1,11 @@
 """Keeps new rows out of a search index where they would expose an older application to a bug of its Lance.
 
-Each bug takes a certain call of the application, and nothing foretells the first one. So the rows are indexed only if
-the owner has asked for that index, and not even then once the table shows such a call.
+Each bug takes a certain call of the application, and nothing foretells the first one. So the rows are indexed only
+for a writer that is known not to make it, or if the rule accepts the bug, and never once the table shows such a call.
 """
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -18,14 +17,16 @@ from engine.lancelib.descriptions import Parameters
 from engine.lancelib.kinds import KINDS
 from engine.message import Message, Reason, Severity, note
 from engine.outcome import Failure, Outcome
-from engine.request import BuildRequest, OptimizeRequest
+from engine.request import BuildRequest, CreateRequest
 from engine.safety import applications, compatibility, own_optimize, partial_upserts, readers
+from engine.safety.activity import Activity, Kind
 from engine.safety.compatibility import Version
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
 FINDS_UPDATED_TEXT_ONCE = (8, 0)
+SPARK_MARKS = (b"arrow.fixed-size-list.size", b"arrow:large-var-char")  # in the metadata of fields
 
 
 class Bug(NamedTuple):
@@ -59,18 +60,12 @@ def bugs_of(reader: Version, ds: LanceDataset, index_type: str) -> list[Bug]:
     return [bug for bug in bugs if bug.since <= reader < bug.fixed_in]
 
 
-def of_optimize(job: Job, ds: LanceDataset, index: IndexDescription) -> Message | None:
-    """Return a warning if the index must not be optimized, or a note if it is despite a bug."""
-    is_submitted = job.request.by_name and isinstance(job.request, OptimizeRequest)
-    return verdict(job, ds, index, is_submitted or is_requested(job, index.field_names[0]))
-
-
 def check_rebuild(job: Job, ds: LanceDataset) -> None:
-    """A rule rebuilds only an index that somebody has asked for, or that is wrong. A person may do so in any case."""
+    """A rule's rebuild indexes new rows just as its optimize does. A person may rebuild in any case."""
     old = next((index for index in ds.describe_indices() if index.name == job.index), None)
     if job.damaged or job.request.by_name or not old:
         return
-    why = verdict(job, ds, old, is_wanted=True)
+    why = of_optimize(job, ds, old)
     if why and forbids(why):
         raise Failure(Outcome.REFUSED, why)
 
@@ -79,7 +74,8 @@ def forbids(why: Message | None) -> bool:
     return why is not None and why.severity != Severity.NOTE
 
 
-def verdict(job: Job, ds: LanceDataset, index: IndexDescription, is_wanted: bool) -> Message | None:
+def of_optimize(job: Job, ds: LanceDataset, index: IndexDescription) -> Message | None:
+    """Return a warning if the index must not be optimized, or a note if it is despite a bug."""
     index_type = descriptions.type_of(index)
     bugs = bugs_of(compatibility.reader(job.request), ds, index_type)
     unindexed = {f.fragment_id for f in ds.get_fragments()}.difference(*(s.fragment_ids for s in index.segments))
@@ -91,33 +87,45 @@ def verdict(job: Job, ds: LanceDataset, index: IndexDescription, is_wanted: bool
     avoidable = [bug for bug in bugs if bug.harm != DOUBLE_HITS or partial_upserts.is_harmless(ds, index)]
     for bug in avoidable:
         if evidence := bug.evidence(job, ds):
-            return Message(Reason.EXPOSES_BUG, f"{described(job, index, [bug])}; {evidence}", upgrade([bug]))
-    if applications.of(ds).get("whole_rows"):
-        bugs = [bug for bug in bugs if bug.harm != DOUBLE_HITS]
+            return Message(Reason.EXPOSES_BUG, f"{described(job, index.name, [bug])}; {evidence}", upgrade([bug]))
+    bugs = within_reach(job, ds, bugs)
     if not bugs:
         return None
-    if is_wanted or has_updated_rows(job, ds, index_type, unindexed):
-        return note(Reason.EXPOSES_BUG, described(job, index, bugs), f"avoid such calls, or {upgrade(bugs)}")
-    entry = shlex.quote(f"{index.field_names[0]}:{index_type.lower()}")
-    cure = f"{upgrade(bugs)}, or if it never makes such calls, give the rule --index {entry} along with its other ones"
+    if job.request.accepts_client_bugs or has_updated_rows(job, ds, index_type, unindexed):
+        return note(Reason.EXPOSES_BUG, described(job, index.name, bugs), f"avoid such calls, or {upgrade(bugs)}")
+    return refusal(job, index.name, bugs)
+
+
+def within_reach(job: Job, ds: LanceDataset, bugs: list[Bug]) -> list[Bug]:
+    """Leave out the bugs whose call the table's writer is known not to make."""
+    if applications.of(ds).get("whole_rows"):
+        bugs = [bug for bug in bugs if bug.harm != DOUBLE_HITS]
+    return [] if not bugs or is_written_by_engine(job, ds) else bugs
+
+
+def is_written_by_engine(job: Job, ds: LanceDataset) -> bool:
+    """Spark's statements write whole rows, and it has no optimize() of LanceDB's."""
+    if any(mark in (field.metadata or {}) for field in ds.schema for mark in SPARK_MARKS):
+        return True
+    activity = Activity(job.table)
+    activity.update()
+    return bool(activity.of(Kind.STATEMENT)) and not activity.of(Kind.UPDATE)
+
+
+def refusal(job: Job, index: str, bugs: list[Bug]) -> Message:
+    cure = f"{upgrade(bugs)}, or if it never makes such calls, give the rule --accept-client-bugs"
     return Message(Reason.EXPOSES_BUG, described(job, index, bugs), cure)
 
 
-def described(job: Job, index: IndexDescription, bugs: list[Bug]) -> str:
+def described(job: Job, index: str, bugs: list[Bug]) -> str:
     harms = ", and ".join(bug.harm for bug in bugs)
-    return f"{readers.used_with(job.request)}, and once new rows are in {index.name}, {harms}"
+    return f"{readers.used_with(job.request)}, and once new rows are in {index}, {harms}"
 
 
 def upgrade(bugs: list[Bug]) -> str:
     fixed = max(bug.fixed_in for bug in bugs)
     release = next(r for r in compatibility.table()["releases"] if compatibility.version(r["lance"]) >= fixed)
     return f"{readers.UPGRADE} to {compatibility.name(release)}"
-
-
-def is_requested(job: Job, column: str) -> bool:
-    """Say whether the table's rule asks for an index on a column. As in Lance, quotes and case do not matter."""
-    requested = [name.replace("`", "").lower() for name in job.request.requested_columns]
-    return column.replace("`", "").lower() in requested
 
 
 def has_updated_rows(job: Job, ds: LanceDataset, index_type: str, unindexed: set[int]) -> bool:
@@ -140,13 +148,16 @@ def kept_coverage(job: Job, ds: LanceDataset, name: str, index_type: str) -> set
 
 
 def fragments_to_index(job: Job[BuildRequest], ds: LanceDataset, index_type: str, settings: Parameters) -> list[int]:
-    """Return the fragments for a build: all, or those of the old index, or the largest if those are too few."""
+    """Return the fragments for a build: all, or those of the old index, or the largest, which exposes no bug."""
     fragments = ds.get_fragments()
     ids = [f.fragment_id for f in fragments]
     if job.damaged and index_type == "FM":  # through it, a negated filter finds each NULL
         is_null = f"{fieldpaths.path(ds, job.request.column_name)} IS NULL"
         return [f.fragment_id for f in fragments if not f.count_rows(is_null)] or ids
     kept = kept_coverage(job, ds, job.index, index_type) if job.damaged and len(ids) > 1 else None
+    bugs = bugs_of_first_build(job, ds, index_type) if len(ids) > 1 else []
+    if bugs:
+        kept = set()
     if kept is None or len(kept) == len(ids):
         return ids
     least = max(KINDS[index_type].rows, settings.get("num_partitions", 0), 1)
@@ -154,4 +165,15 @@ def fragments_to_index(job: Job[BuildRequest], ds: LanceDataset, index_type: str
     for choice in ([f for f in fragments if f.fragment_id in kept], [max(fragments, key=lambda f: f.count_rows())]):
         if sum(f.count_rows(has_value) for f in choice) >= least:
             return [f.fragment_id for f in choice]
+    if bugs:
+        raise Failure(Outcome.REFUSED, refusal(job, job.index, bugs))
     return ids
+
+
+def bugs_of_first_build(job: Job[BuildRequest], ds: LanceDataset, index_type: str) -> list[Bug]:
+    """Return those to which a rule's new index would expose the application, if it had several fragments."""
+    if not isinstance(job.request, CreateRequest) or job.request.by_name or job.damaged:
+        return []
+    bugs = bugs_of(compatibility.reader(job.request), ds, index_type)
+    seen = [bug for bug in bugs if bug.evidence(job, ds)]
+    return seen or ([] if job.request.accepts_client_bugs else within_reach(job, ds, bugs))

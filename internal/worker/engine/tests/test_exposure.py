@@ -1,4 +1,4 @@
-"""New rows that expose an older application to a bug are indexed only for an owner who has asked for the index."""
+"""New rows that expose an older application to a bug are indexed only for an owner who accepts that."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from engine.outcome import Outcome
 from engine.safety import partial_upserts
 from engine.tests import test_own_optimize
 from engine.tests.test_maintenance import keep
-from engine.tests.test_partial_upserts import OLD, covered, patch, rows, table
+from engine.tests.test_partial_upserts import FIXED, OLD, covered, patch, rows, table
 
 
 @pytest.mark.long
@@ -23,22 +23,46 @@ from engine.tests.test_partial_upserts import OLD, covered, patch, rows, table
         ("vector", True, "14.0.0", "15.0.0"),
     ],
 )
-def test_an_index_that_nobody_has_asked_for_is_left_alone(tmp_path, column, stable, exposed, fixed):
+def test_an_index_is_left_alone_whoever_has_asked(tmp_path, column, stable, exposed, fixed):
     ds = test_own_optimize.table(tmp_path, column, stable)
     ds.insert(rows(range(40, 50)))
-    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=exposed, requested_columns=["note"])
+    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=exposed, by_name=stable)
     assert (ended["outcome"], ended["reason"]) == (Outcome.REFUSED, "EXPOSES_BUG")
-    assert f"--index {column}:{'inverted' if column == 'text' else 'ivf_flat'} " in ended["message"]
+    assert "--accept-client-bugs" in ended["message"]
     assert lance.dataset(ds.uri).version == ds.version
     ended = keep(ds.uri, "OPTIMIZE", oldest_reader=fixed)
     assert ended["outcome"] == Outcome.DONE
     assert "once new rows" not in ended["message"]
 
 
-@pytest.mark.parametrize("asked", [{"by_name": True}, {"requested_columns": ["`Text`"]}])
-def test_whoever_asks_for_it_is_told_of_the_bug(tmp_path, asked):
+@pytest.mark.parametrize(("marked", "fragments"), [(True, 2), (False, 1)])
+def test_spark_sends_no_partial_upserts(tmp_path, marked, fragments):
+    schema = rows(range(1)).schema
+    if marked:
+        schema = schema.set(3, schema.field(3).with_metadata({"arrow.fixed-size-list.size": "4"}))
+    ds = lance.write_dataset(rows(range(40)).cast(schema), tmp_path, data_storage_version="2.0")
+    ds.create_index("vector", "IVF_FLAT", num_partitions=1)
+    ds.insert(rows(range(40, 50)).cast(schema))
+    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=OLD)
+    assert (covered(ds.uri), "rows twice" in ended["message"]) == (fragments, not marked)
+
+
+@pytest.mark.parametrize(
+    ("asked", "fragments"),
+    [({}, 1), ({"accepts_client_bugs": True}, 3), ({"by_name": True}, 3), ({"oldest_reader": FIXED}, 3)],
+)
+def test_the_new_index_of_a_rule_has_only_the_largest_fragment(tmp_path, asked, fragments):
     ds = table(tmp_path)
-    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, **asked)
+    ds.drop_index("text_idx")
+    index = {"index_name": "text_idx", "column_name": "text", "index_type": "INVERTED"}
+    assert keep(ds.uri, "CREATE", **index, **{"oldest_reader": OLD} | asked)["outcome"] == Outcome.DONE
+    assert covered(ds.uri) == fragments
+    assert lance.dataset(ds.uri).describe_indices()[0].num_rows_indexed >= 100
+
+
+def test_whoever_accepts_the_bug_is_told_of_it(tmp_path):
+    ds = table(tmp_path)
+    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, accepts_client_bugs=True)
     assert ended["outcome"] == Outcome.DONE
     assert "can make searches return rows twice" in ended["message"]
     assert covered(ds.uri) == 3
@@ -73,7 +97,12 @@ def test_updated_rows_that_are_found_twice_are_indexed(tmp_path, column, stale, 
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("asked", "was_patched", "outcome", "fragments"),
-    [({}, False, Outcome.DONE, 3), ({}, True, Outcome.REFUSED, 1), ({"by_name": True}, True, Outcome.DONE, 3)],
+    [
+        ({}, False, Outcome.REFUSED, 1),
+        ({"accepts_client_bugs": True}, False, Outcome.DONE, 3),
+        ({"accepts_client_bugs": True}, True, Outcome.REFUSED, 1),
+        ({"by_name": True}, True, Outcome.DONE, 3),
+    ],
 )
 def test_a_rebuild_covers_all_rows_or_is_refused(tmp_path, asked, was_patched, outcome, fragments):
     """A rule would repeat one that leaves the new rows out, since they still outnumber the indexed ones."""

@@ -72,7 +72,7 @@ def test_a_job_on_one_index_forecasts_the_next_on_all(uri, reader, whole):
     for _ in range(2):  # the second also rewrites a small segment that is mostly codebook
         forecast = ended["figures"]["bytes_next_optimize"]
         append(uri)
-        ended = keep(uri, "OPTIMIZE", oldest_reader=reader, merge_floor_bytes=0, requested_columns=["vector"])
+        ended = keep(uri, "OPTIMIZE", oldest_reader=reader, merge_floor_bytes=0, accepts_client_bugs=True)
         assert ended["figures"]["bytes_replaced"] == forecast
 
 

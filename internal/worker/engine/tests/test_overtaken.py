@@ -66,7 +66,7 @@ class Writer(Supervisor):
 
 
 def index(uri: str, *turns: list[str], mutation: str = "OPTIMIZE", reader: str = "9.0.0") -> None:
-    asked = request(uri, mutation, "text", "INVERTED", oldest_reader=reader, requested_columns=["text"])
+    asked = request(uri, mutation, "text", "INVERTED", oldest_reader=reader, accepts_client_bugs=True)
     ended = operations.run(asked, Writer(uri, *turns))
     assert ended["outcome"] == Outcome.DONE, ended
 

@@ -15,7 +15,6 @@ from engine.tests.test_maintenance import keep
 from engine.tests.test_partial_upserts import rows
 
 OLD = "3.0.0"
-REQUESTED = ["text", "vector"]
 
 
 def sign(folder: Path, writer: str) -> None:
@@ -51,7 +50,7 @@ def test_only_an_index_that_the_call_would_break_is_left(tmp_path, column, stabl
     ds.optimize.compact_files()
     ds.insert(rows(range(40, 50)))
     sign(tmp_path, reader)
-    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=reader, requested_columns=REQUESTED)
+    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=reader, accepts_client_bugs=True)
     assert (ended["outcome"], ended.get("reason")) == (
         (Outcome.REFUSED, "EXPOSES_BUG") if refused else (Outcome.DONE, None)
     )
@@ -69,7 +68,7 @@ def test_a_cleanup_ends_the_refusal_though_it_commits_a_barrier(tmp_path):
     keep(ds.uri, "CLEANUP", oldest_reader=OLD)
     ds.checkout_latest()
     assert transactions.kind(ds.read_transaction(ds.version)) == "Barrier"
-    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, requested_columns=REQUESTED)["outcome"] == Outcome.DONE
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, accepts_client_bugs=True)["outcome"] == Outcome.DONE
 
 
 @pytest.mark.long
@@ -79,4 +78,4 @@ def test_an_old_call_is_forgotten(tmp_path, monkeypatch):
     ds.insert(rows(range(40, 50)))
     sign(tmp_path, OLD)
     monkeypatch.setattr(own_optimize, "FORGOTTEN_AFTER", 0)
-    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, requested_columns=REQUESTED)["outcome"] == Outcome.DONE
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, accepts_client_bugs=True)["outcome"] == Outcome.DONE

@@ -70,7 +70,7 @@ def test_an_optimize_leaves_an_index_that_has_survived_such_upserts(tmp_path, fi
     keep(ds.uri, first, oldest_reader=OLD)
     lance.dataset(ds.uri).optimize.compact_files()  # it removes their traces
     ds.insert(rows(range(120, 130)))
-    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, requested_columns=["text"])
+    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, accepts_client_bugs=True)
     assert (ended["outcome"], ended["reason"]) == (Outcome.REFUSED, "EXPOSES_BUG")
     assert covered(ds.uri) <= 1
     assert keep(ds.uri, "OPTIMIZE", oldest_reader=FIXED)["outcome"] == Outcome.DONE
@@ -87,7 +87,7 @@ def test_a_column_that_was_added_is_no_partial_upsert(tmp_path):
     ds.add_columns({"text": "'owl'"})
     ds.create_scalar_index("text", "INVERTED")
     ds.insert(pa.table({"id": [10], "text": ["fox"]}))
-    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, requested_columns=["text"])["outcome"] == Outcome.DONE
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD, accepts_client_bugs=True)["outcome"] == Outcome.DONE
 
 
 def fragments_in_index(uri: str) -> set[int]:

@@ -259,7 +259,7 @@ def test_an_overgrown_partition_is_split(tmp_path, reader):
     for offset in (10, 11, 12):
         lance.write_dataset(points(offset), uri, mode="append")
         assert (
-            keep(uri, "OPTIMIZE", oldest_reader=reader, requested_columns=["vector"])["figures"]["rows_indexed"] == 6000
+            keep(uri, "OPTIMIZE", oldest_reader=reader, accepts_client_bugs=True)["figures"]["rows_indexed"] == 6000
         )
     assert lance.dataset(uri).stats.index_stats("idx")["indices"][0]["num_partitions"] > 2
 
@@ -271,7 +271,7 @@ def test_a_partition_that_cannot_be_split_is_left_in_peace(tmp_path, reader):
         return pa.table({"vector": pa.FixedSizeListArray.from_arrays(values.cast("float32"), 8)})
 
     def optimize() -> Outcome:
-        return keep(uri, "OPTIMIZE", oldest_reader=reader, requested_columns=["vector"])["outcome"]
+        return keep(uri, "OPTIMIZE", oldest_reader=reader, accepts_client_bugs=True)["outcome"]
 
     uri = str(tmp_path / "table")
     ds = lance.write_dataset(points(pc.random(8 * 1000, initializer=1)), uri)
