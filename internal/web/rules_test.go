@@ -69,7 +69,7 @@ const day = times.Duration(24 * time.Hour)
 func fullRule() rule.Rule {
 	return rule.Rule{
 		Tables: "lake/t*", Lag: times.Duration(90 * time.Second), Rows: 1234, KeepVersions: 30 * day, Hours: "22:00-06:00 Europe/Berlin",
-		Never: []string{"COMPACT", "CHECK"}, OldestReader: readers.Lance(3, 0), FreshHandles: true, Unfiltered: true,
+		Never: []string{"COMPACT", "CHECK"}, OldestReader: readers.Lance(3, 0), FreshHandles: true, Unfiltered: true, AcceptClientBugs: true,
 		Verify: 2 * day, VerifyBytes: 5_000_000, Repair: true,
 		Indexes: []rule.Index{
 			{Column: "vec", Name: "by <vec>", Type: indextype.IVFPQ, Set: []string{"num_partitions=4", "metric=dot"}, Recall: 0.925, Filters: []string{"id", "title"}, MaxSize: 1_234_567},

@@ -66,7 +66,7 @@ def maintain(table: Path, job: str, split: bool) -> None:
 
 
 def guarded(table: Path, job: str, reader: str, supervisor: Supervisor | None = None) -> None:
-    """Run a job with the table of findings, for a rule that accepts clients' bugs. It may be refused, but must not fail."""
+    """Run a job with the table of findings, and with --accept-client-bugs. It may be refused, but must not fail."""
     asked = request(table, job.upper(), reader) | {"accepts_client_bugs": True}
     result = operations.run(asked, supervisor or Supervisor())
     if result["outcome"] not in (Outcome.DONE, Outcome.NOTHING_TO_DO, Outcome.REFUSED):

@@ -1,13 +1,10 @@
 """lancemaster builds, maintains, erases and verifies. None of that may change a row."""
 
-import contextlib
 import re
 import shutil
 import time
 
-from engine.lancelib import descriptions
 from engine.maintenance import tiers
-from engine.safety import compatibility, exposure
 from robustness import present, require
 from robustness.checks import cleanups, compactions, erasure, omissions, roots
 from robustness.model import CLONE, Result, Undoable
@@ -58,26 +55,16 @@ def drop(table: Table, column: str) -> None:
 @step(ANY_TIME)
 def maintain(table: Table, job: str) -> None:
     """Optimize or compact, or remove all old versions as with --fresh-handles."""
-    only_if(job != "optimize" or not table.driver.master or not is_exposed(table))
     checked = {"cleanup": cleanups.checked, "compact": compactions.checked}.get(job)
     orderly(table, checked(table) if checked else table.driver.maintain(table, job))
     roots.indexes(table, set(table.model.indexed))
 
 
-def is_exposed(table: Table) -> bool:
-    """A rule's optimize is refused there. Whoever submits one accepts the application's bug, and is told so."""
-    with contextlib.suppress(OSError, ValueError):  # it may be damaged
-        ds = table.open()
-        reader = compatibility.version(table.lance)
-        return any(exposure.bugs_of(reader, ds, descriptions.type_of(index)) for index in ds.describe_indices())
-    return False
-
-
 @step(ANY_TIME)
-def optimize_accepting_bugs(table: Table) -> None:
-    """Optimize as a rule with --accept-client-bugs does."""
+def optimize_named(table: Table, column: str) -> None:
+    """Optimize as a rule with --accept-client-bugs does. The engines of earlier releases go by the column."""
     only_if(not table.driver.master)
-    orderly(table, table.driver.job(table, "OPTIMIZE", accepts_client_bugs=True))
+    orderly(table, table.driver.job(table, "OPTIMIZE", accepts_client_bugs=True, requested_columns=[column]))
     roots.indexes(table, set(table.model.indexed))
 
 

@@ -172,8 +172,8 @@ def fragments_to_index(job: Job[BuildRequest], ds: LanceDataset, index_type: str
 
 def bugs_of_first_build(job: Job[BuildRequest], ds: LanceDataset, index_type: str) -> list[Bug]:
     """Return those to which a rule's new index would expose the application, if it had several fragments."""
-    if not isinstance(job.request, CreateRequest) or job.request.by_name or job.damaged:
+    request = job.request
+    if not isinstance(request, CreateRequest) or request.by_name or request.accepts_client_bugs or job.damaged:
         return []
-    bugs = bugs_of(compatibility.reader(job.request), ds, index_type)
-    seen = [bug for bug in bugs if bug.evidence(job, ds)]
-    return seen or ([] if job.request.accepts_client_bugs else within_reach(job, ds, bugs))
+    bugs = bugs_of(compatibility.reader(request), ds, index_type)
+    return [bug for bug in bugs if bug.evidence(job, ds)] or within_reach(job, ds, bugs)

@@ -258,9 +258,7 @@ def test_an_overgrown_partition_is_split(tmp_path, reader):
     lance.write_dataset(points(0), uri).create_index("vector", "IVF_FLAT", name="idx", num_partitions=2)
     for offset in (10, 11, 12):
         lance.write_dataset(points(offset), uri, mode="append")
-        assert (
-            keep(uri, "OPTIMIZE", oldest_reader=reader, accepts_client_bugs=True)["figures"]["rows_indexed"] == 6000
-        )
+        assert keep(uri, "OPTIMIZE", oldest_reader=reader, accepts_client_bugs=True)["figures"]["rows_indexed"] == 6000
     assert lance.dataset(uri).stats.index_stats("idx")["indices"][0]["num_partitions"] > 2
 
 
