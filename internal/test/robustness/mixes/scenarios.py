@@ -103,10 +103,10 @@ def defaults(args: Namespace) -> Iterator[tuple[str, str]]:
         for row_ids in ("plain", "stable")[: 1 + current]:
             steps = [f"{release} {row_ids} stock; create 100 dimension=64", *["append 10"] * 10, "append 11000"]
             steps += ["index text", "age 30" * current]  # an older release would clean up by itself
-            steps += ["keep-defaults vector" + " id:btree" * (release_of(release) >= RIGHT_FILTERS)]
+            steps += ["keep-defaults vector" + " kind:bitmap" * (release_of(release) >= RIGHT_FILTERS)]
             steps += ["far-clone; catch-up; only-added fresh"]
             for number in range(args.epochs):
-                steps += ["append 1|5"] * 26 + ["delete 0|30|60 1500; far-clone; catch-up"]
+                steps += ["append 1|5"] * 26 + ["delete 0|30|60 1500 2; far-clone; catch-up"]
                 steps += ["upsert|update 10|40|70 20; append 200; catch-up; partial-upsert 20|50|80 20 text"]
                 steps += ["add-column" * (number == 0), "tag; catch-up; only-added held|fresh"]
             steps += ["consent"] * current
