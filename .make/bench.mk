@@ -13,6 +13,11 @@ $(BIN)/recall/$(LANCEDB_PYTHON):
 	'$(@D)/env/bin/pip' install --quiet --disable-pip-version-check lancedb==$(LANCEDB_PYTHON) numpy onnxruntime==1.32.0 tokenizers==1.0.1 safetensors
 	touch '$@'
 
+.PHONY: bench-price
+bench-price: build pylance $(BIN)/recall/$(LANCEDB_PYTHON) $(BIN)/twins/lancedb-0.30.2/done ## Time, size and build of the exact index, beside its rivals and a compressed one; ONLY=regexp (Linux, apt, Hugging Face)
+	LANCEDB_LOG=error $(call MODULE,$(BIN)/recall/env/bin/python3) recall.price '$(BIN)/recall' \
+		'$(BIN)/recall/env' '$(BIN)/twins/lancedb-0.30.2' --only '$(ONLY)'
+
 # The chart of the manual is a copy of bin/life/life.png.
 .PHONY: bench-life
 bench-life: build pylance $(BIN)/tools/versitygw $(BIN)/recall/matplotlib ## Query cost and size over a table's life, beside a cron job and a new copy; ONLY=regexp, RETENTION=7 (Linux, apt, Hugging Face)

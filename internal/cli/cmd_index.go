@@ -43,11 +43,12 @@ func (a *cli) indexCreateCmd() *cobra.Command {
 		Short:      "Create or replace an index",
 		Long: `Create an index on a column. A worker queries it before the commit, and one that gives wrong rows is not committed.
 
-Without --type and --set, the worker chooses by a sample of the column. For vectors it aims at a recall@10 of 0.95 for
-a query without options. With them you get exactly what you name, and a warning if its recall is low. Either way, an
-index that misses --recall or --max-size is not committed. --dry-run estimates time, memory and size.
+Without --type and --set, the worker chooses by a sample of the column. A vector index then returns exact distances, and
+has a recall@10 of at least 0.95 under any filter. It is compressed only if the full vectors exceed --max-size. With --type
+or --set you get exactly what you name, and a warning if its recall is low. Either way, an index that misses --recall or
+--max-size is not committed. --dry-run estimates time, memory and size.
 
-Recall is also measured under filters. With --filter, an index that misses the target under them is not committed.
+With --filter, the target must hold under filters on those columns, also for a named type.
 
 A query that names no metric adopts the index's, and uses l2 without an index. So give --metric only for one that your
 queries really send: some libraries have a cosine setting that they never send, and then their scores would change.
@@ -63,7 +64,7 @@ is chosen again if it has filters, or for another --metric.
 
 ` + exitWait,
 		Example: `  lancemaster index create lake/items vec --filter tenant --wait
-  lancemaster index create lake/items vec --recall 0.99 --max-size 2GiB --replace
+  lancemaster index create lake/items vec --recall 0.97 --max-size 25% --replace
   lancemaster index create ./items.lance title --type bitmap --name by_title --wait
   lancemaster index create lake/items vec --type ivf_pq --set num_partitions=64`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) (err error) {

@@ -168,7 +168,7 @@ func (l *lines) addDistances(m job.Measurement) {
 	}
 	l.add(*m.DistanceError == 0, "distances", "exact")
 	l.add(*m.DistanceError > 0, "distances", "estimates, 95 %% of them within %s (%s %%) of the exact ones; they can be negative, so give"+
-		" distance_range no lower bound of 0; .refine_factor(1) gives exact distances for a threshold, and --recall 1 exact ranges",
+		" distance_range no lower bound of 0; .refine_factor(1) gives exact distances for a threshold, and an index without --type and --max-size exact ranges",
 		twoDigits(*m.DistanceError), twoDigits(100*m.DistanceRelativeError))
 }
 

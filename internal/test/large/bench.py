@@ -49,7 +49,7 @@ class Bench:
         self.later(rows)
 
     def hard(self, rows: int) -> None:
-        """A build either fits the budget, or says beforehand what would."""
+        """Vectors without clusters get an index within the budget, too."""
         tables.blends(self.table, rows, self.options.tokens)
         with self.master(*self.budget) as master:
             create = (master, "index", "create", self.table, "vector", "--metric", "cosine")
@@ -58,11 +58,10 @@ class Bench:
         show("build hard vectors", {}, ours)
         job = ours.value.get("job", ours.value)
         print(f"  {job['result']['message']}")
-        if job["state"] == "COMMITTED":
-            show_index("built", index_of(ours))
-            show_estimate(estimate, ours)
-        elif "or ask for --recall" not in job["result"]["message"]:
-            raise SystemExit("the build has neither fitted its budget, nor named a recall that would")
+        if job["state"] != "COMMITTED":
+            raise SystemExit("the table has got no index")
+        show_index("built", index_of(ours))
+        show_estimate(estimate, ours)
 
     def later(self, rows: int) -> None:
         if self.wanted("verify"):

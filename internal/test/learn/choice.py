@@ -26,13 +26,12 @@ class Table:
     load: Callable[[Path], sets.Data]
     rows: int
     appended: int  # in each round
-    without: tuple[str, ...] = ()  # slow builds of the grid
 
 
 TABLES = {
-    "patches": Table(sets.small_patches, 1_000_000, 5000, without=("IVF_RQ, 9 bits", "IVF_HNSW_SQ")),
-    "fashion": Table(sets.fashion, 50_000, 800, without=("IVF_RQ, 9 bits", "IVF_HNSW_FLAT")),
-    "tokens": Table(sets.tokens, 42_000, 700, without=("IVF_HNSW_FLAT",)),
+    "patches": Table(sets.small_patches, 1_000_000, 5000),
+    "fashion": Table(sets.fashion, 50_000, 800),
+    "tokens": Table(sets.tokens, 42_000, 700),
 }
 
 
@@ -104,7 +103,7 @@ def bench(ours: Twin, data: Path, name: str) -> list[str]:
     built = [found for job in calls.run(ours).value["jobs"] for found in job["result"].get("measurements", [])]
     chosen = next(found for found in built if "recall" in found)
     print(f"  chosen: {chosen['type']}, {', '.join(chosen['set'])}")
-    twins = {entry: grid.build(ours, chosen, entry) for entry in grid.GRID if entry not in table.without}
+    twins = {entry: grid.build(ours, chosen, entry) for entry in grid.GRID}
     missed, ranked = compare(name, [ours, *twins.values()], workload)
     rivals = [twins[entry] for entry in ranked[:RIVALS]]
     write(ours, [bare, *rivals], workload, table.appended)

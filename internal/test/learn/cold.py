@@ -27,6 +27,7 @@ SAME_RECALL = 0.005
 GRADED, TIMED, COLD, DISTANT = 1000, 60, 100, 12  # queries
 S3_LATENCY = 0.03  # seconds
 SAFE = "learn, without --unfiltered"
+COMPRESSED = ("--index", "vector", "--max-size", "30%")
 PARTITION_ROWS = (250, 500, 1000, 2000, 4000)
 CODES: tuple[tuple[str, dict[str, int]], ...] = (("IVF_SQ", {}), *(("IVF_RQ", {"num_bits": n}) for n in (5, 6, 7)))
 
@@ -135,9 +136,9 @@ def bench(ours: Twin, data: Path, name: str) -> list[str]:
         for call in workload.calls("search", calls.WATCHED):
             send(app, call)
     twins = {twin.database.name: twin for twin in grid_of(ours, table.rows)}
-    calls.run(ours)
+    calls.run(ours, *COMPRESSED)
     safe = ours.copy(SAFE)
-    calls.run(ours, "--unfiltered")
+    calls.run(ours, *COMPRESSED, "--unfiltered")
     missed, ranked = compare(name, [ours, safe, *twins.values()], workload)
     from_s3(name, [ours, safe, twins[ranked[0]]], workload)
     rivals = [twins[entry] for entry in ranked[: choice.RIVALS]]

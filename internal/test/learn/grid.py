@@ -1,4 +1,4 @@
-"""The vector indexes with which a choice is compared. Bare pylance builds and updates them."""
+"""The exact vector indexes with which a choice is compared. Bare pylance builds and updates them."""
 
 from __future__ import annotations
 
@@ -12,13 +12,8 @@ ONE = {"num_partitions": 1}
 MANY = {"num_partitions": 64}
 GRID: dict[str, dict[str, Any]] = {
     "IVF_FLAT": ONE,
-    "IVF_SQ": ONE,
-    "IVF_SQ, 64 partitions": MANY,
-    "IVF_RQ, 5 bits": ONE | {"num_bits": 5},
-    "IVF_RQ, 7 bits": ONE | {"num_bits": 7},
-    "IVF_RQ, 9 bits": ONE | {"num_bits": 9},
-    "IVF_HNSW_SQ": ONE | {"m": 20, "ef_construction": 50},
-    "IVF_HNSW_FLAT": ONE | {"m": 20, "ef_construction": 50},
+    "IVF_FLAT, 4 partitions": {"num_partitions": 4},
+    "IVF_FLAT, 64 partitions": MANY,
 }
 
 BUILD = """
@@ -32,7 +27,7 @@ import sys, lance
 ds = lance.dataset(sys.argv[1])
 ds.optimize.compact_files(target_rows_per_fragment=ds.count_rows() // 3)
 for index in ds.describe_indices():
-    ds.optimize.optimize_indices(index_names=[index.name], num_indices_to_merge=int("HNSW" not in index.index_type))
+    ds.optimize.optimize_indices(index_names=[index.name], num_indices_to_merge=1)
 """
 
 
@@ -52,5 +47,5 @@ def with_index(original: Twin, name: str, kind: str, settings: dict[str, Any]) -
 
 
 def update(twin: Twin) -> None:
-    """Compact small and worn fragments, and merge new rows into each index. A graph gets a second segment for them."""
+    """Compact small and worn fragments, and merge new rows into each index."""
     twin.execute(run, PYTHON, "-c", UPDATE, twin.table)

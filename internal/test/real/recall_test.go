@@ -62,7 +62,13 @@ func (tb *table) measured(status int, verb string, args ...string) (j api.Job, m
 func TestRecallIsAPromise(t *testing.T) {
 	const notCommitted = 3
 	tb := clustered(t, 20_000)
-	_, built := tb.measured(committed, "create", "vec")
+	if _, m := tb.measured(committed, "create", "vec"); tb.trueRecall() != 1 || *m.DistanceError != 0 || *m.FilteredRecall != 1 {
+		t.Errorf("by default: %+v", m)
+	}
+	_, built := tb.measured(committed, "create", "vec", "--replace", "--max-size", "50%")
+	if built.Bytes > 20_000*32*4/2 {
+		t.Errorf("within half of the column: %+v", built)
+	}
 	truth := tb.trueRecall()
 	if truth < indextype.DefaultRecall || math.Abs(*built.Recall-truth) > 0.03 {
 		t.Errorf("the build reports %v, and an application gets %v", *built.Recall, truth)
@@ -85,7 +91,7 @@ func TestRecallIsAPromise(t *testing.T) {
 	if _, m := tb.measured(committed, "check"); len(m.Options) == 0 {
 		t.Errorf("no query options: %+v", m)
 	}
-	if _, m := tb.measured(committed, "create", "vec", "--replace", "--recall", "0.95"); *m.Recall < indextype.DefaultRecall {
+	if _, m := tb.measured(committed, "create", "vec", "--replace", "--recall", "0.95"); m.Type != string(indextype.IVFFlat) {
 		t.Errorf("a rebuild with a target: %+v", m)
 	}
 }

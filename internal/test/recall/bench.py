@@ -23,8 +23,7 @@ from robustness import meter
 from robustness.processes import Master
 
 ENOUGH, ACCURACY = 0.94, 0.02
-QUERY_TIME, JOB_TIME, GAIN, VERIFICATION = 1.5, 0.5, 1.5, 0.15
-NARROW = 4096  # rows in a partition of the fastest index
+JOB_TIME, GAIN, VERIFICATION = 0.5, 1.5, 0.15
 SCANS, PROCESSES = 9, 3
 LARGE = 1_000_000
 
@@ -43,14 +42,13 @@ def show(name: str, text: str, met: bool = True) -> bool:
 
 
 def judge(search: Search, seen: Seen, found: Measurement) -> bool:
-    """A plain query gets enough. Any other does too, or the job has said what it gets."""
+    """Each kind of query gets enough, and finite distances."""
     if search.name == "plain":
         show("distances", f"within {seen.distance_error:.3g}, reported {found['distance_error']:.3g}")
         met = seen.recall >= ENOUGH and found["recall"] <= seen.recall + ACCURACY
         return show("plain", f"{seen.recall:.3f}, reported {found['recall']:.3f} ± {found['recall_error']:.3f}", met)
-    reported = found["filtered_recall"] if search.where else found["recall_at_100"]
-    warned = any(result.get("infinite_distances") for result in found["filters"])
-    met = (seen.recall >= ENOUGH or reported <= seen.recall + ACCURACY) and (warned or not seen.infinite)
+    reported = found.get("filtered_recall" if search.where else "recall_at_100", found["recall"])
+    met = seen.recall >= ENOUGH and not seen.infinite
     infinite = ", infinite distances" if seen.infinite else ""
     return show(
         search.name, f"{seen.recall:.3f}{infinite}, reported {'at least ' * bool(search.where)}{reported:.3f}", met
@@ -72,26 +70,13 @@ def gain(app: Application, found: Measurement) -> None:
     show("gain", text, 1 / GAIN <= reported / seen <= GAIN)
 
 
-def price(master: Master, app: Application, ours: Any, found: Measurement) -> None:
-    """Show what a single partition costs, and what it is for."""
-    app.write("partitioned")
-    kept = [pair for pair in found["set"] if "partition" not in pair]
-    pairs = [*kept, f"num_partitions={round(found['rows'] / NARROW)}"]
-    create(master, app.folder / "partitioned.lance", "--type", found["type"], *(f"--set={pair}" for pair in pairs))
-    other = app.open("partitioned")
-    seen = app.measure(other, next(search for search in app.searches() if search.name == "other category"))
-    ms, other_ms = app.milliseconds([ours, other])
-    text = f"{ms / other_ms:.2f}x the query time of {pairs[-1]}, which has {seen.recall:.3f} in the other category"
-    show("one partition", text, ms / other_ms <= QUERY_TIME)
-
-
 def beside_default(app: Application, ours: Any, seconds: float) -> None:
     theirs = app.write("default")
     default_seconds = meter.timed(theirs.create_index, "vector", config=IvfPq(distance_type=app.metric)).seconds
     seen = app.measure(theirs, app.searches()[0])
     ms, default_ms = app.milliseconds([ours, theirs])
     share = seconds / default_seconds
-    show("default", f"recall {seen.recall:.3f}; our queries take {ms / default_ms:.2f}x", ms <= QUERY_TIME * default_ms)
+    show("default", f"recall {seen.recall:.3f}; our queries take {ms / default_ms:.2f}x")
     text = f"{seconds:.1f} s, the default's {default_seconds:.1f} s: {share:.2f}x"
     show("job", text, share <= JOB_TIME or len(app.data.rows) >= LARGE)
 
@@ -108,9 +93,8 @@ def bench(master: Master, folder: Path, kind: Set, data: Data) -> bool:
     )
     ours = app.open("ours")
     verdicts = [judge(search, app.measure(ours, search), found) for search in app.searches()]
-    gain(app, found)
-    if "num_partitions=1" in found["set"]:
-        price(master, app, ours, found)
+    if "query_ms" in found:  # the job had room to search it
+        gain(app, found)
     if kind.beside_default:
         beside_default(app, ours, seconds)
     shutil.rmtree(folder)

@@ -94,6 +94,13 @@ def patches(folder: Path) -> Data:
     return Data.held_out(cached(folder, "patches", make), categories)
 
 
+def mirrored_patches(folder: Path) -> Data:
+    """Add the mirror image of each patch."""
+    data = patches(folder)
+    rows = np.concatenate([data.rows, data.rows.reshape(-1, 16, 16)[:, :, ::-1].reshape(-1, 256)])
+    return replace(data, rows=rows, categories=np.tile(data.categories, 2))
+
+
 def small_patches(folder: Path) -> Data:
     """Shrink the patches to 8 x 8 pixels."""
     data = patches(folder)
