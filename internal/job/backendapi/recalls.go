@@ -12,6 +12,8 @@ type KnownRecall struct {
 	Target float64 `json:"target,omitzero"`
 	// Measured begins with the oldest. The worker leaves out those from before the index was last trained.
 	Measured []PastRecall `json:"measured,omitempty"`
+	// Unsplit says that its partitions must not be split. The index notes that too, but an old writer's optimize drops it.
+	Unsplit bool `json:"unsplit,omitzero"`
 }
 
 // PastRecall was measured on a version of the table.

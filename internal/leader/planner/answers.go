@@ -33,7 +33,7 @@ func Recalls(r *rule.Rule, status *job.PlannerStatus, ofRule bool) *backendapi.R
 		NeverRebuild: ofRule && (undone || r != nil && !r.Allows(mutation.Replace)),
 	}
 	for _, st := range status.Indexes {
-		known := backendapi.KnownRecall{Target: Target(r, st), Measured: pastRecalls(st.Quality)}
+		known := backendapi.KnownRecall{Target: Target(r, st), Measured: pastRecalls(st.Quality), Unsplit: st.Quality.IsUnsplit()}
 		if known.Target != 0 || len(known.Measured) > 0 {
 			found.Indexes[st.Name] = known
 		}

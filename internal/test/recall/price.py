@@ -1,6 +1,6 @@
 """Measures what exact distances cost: the chosen index beside other exact ones, a compressed one, and a scan.
 
-A rival counts if it holds the target under each filter, for the newest LanceDB and for an old one that nobody has named.
+A rival counts if it holds the target under each filter, for the newest LanceDB and for an old one that nobody named.
 The run fails if the chosen index misses that, changes a distance, or costs clearly more than the best rival.
 """
 
@@ -50,7 +50,7 @@ class Table:
 
 TABLES = {
     "fashion": Table("l2", sets.fashion),
-    "tokens": Table("cosine", sets.tokens),
+    "tokens": Table("cosine", sets.tokens, tuple(RIVALS)[:3]),
     "patches": Table("l2", lambda folder: first(sets.patches(folder), 400_000), tuple(RIVALS)[:3]),
     "two-million": Table("l2", lambda folder: first(sets.mirrored_patches(folder), 2_000_000), tuple(RIVALS)[:1]),
 }

@@ -39,6 +39,7 @@ class PastRecall:
 class KnownRecall:
     target: float = 0
     measured: Sequence[PastRecall] = ()  # the oldest first, also of the indexes that it has replaced
+    unsplit: bool = False  # it was built never to be split, which an old writer's optimize drops from its details
 
 
 @dataclass(frozen=True)

@@ -107,7 +107,8 @@ class Assembly:
         self._check_parts()
         try:
             for group in groups:
-                segments.append(self._duplicate(group[0]) if self.is_divided and len(group) == 1 else self._join(group))  # noqa: PERF401
+                is_whole = self.is_divided and len(group) == 1
+                segments.append(self._duplicate(group[0]) if is_whole else self._join(group))
             self._check_parts()
         except BaseException:
             discard(self.job.table, [f"_indices/{segment.uuid}" for segment in segments], NEVER_OFFERED)

@@ -319,10 +319,9 @@ class Chooser:
         return list(found.values())
 
     def usable(self, candidate: Candidate) -> bool:
-        if bool(candidate.bits) != self.compresses:
-            return False
         # A graph of whole vectors is exact too, but a distance range with few hits walks all of it.
-        if self.job.request.goal.exact_distances and candidate.type != "IVF_FLAT":
+        is_ruled_out = self.job.request.goal.exact_distances and candidate.type != "IVF_FLAT"
+        if is_ruled_out or bool(candidate.bits) != self.compresses:
             return False
         if candidate.type == "IVF_RQ" and self.space.dimension % 8:
             return False

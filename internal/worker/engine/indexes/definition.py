@@ -22,6 +22,7 @@ from engine.lancelib.kinds import ALWAYS_PROBED, STREAMING
 from engine.message import Reason
 from engine.outcome import Failure, Refusal
 from engine.request import BuildRequest
+from engine.safety import division
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -120,6 +121,8 @@ def read_vector(old: Definition, job: Job, ds: LanceDataset, index: IndexDescrip
         raise irreproducible(old.name, "its metric cannot be read")
     details.pop("compression.type", None)  # the type of the index says it
     old.partition_rows = details.pop("target_partition_size", 0)
+    if division.is_unsplit(job.request, index):
+        old.partition_rows = max(old.partition_rows, flat.UNSPLIT)
     for key, value in details.items():
         if key in VECTOR_DETAILS:
             old.parameters[VECTOR_DETAILS[key]] = value.lower() if key == "metric_type" else int(value)

@@ -34,7 +34,8 @@ def build(job: Job[BuildRequest], ds: LanceDataset, recipe: Recipe, fragments: l
         copy = lance.write_dataset(sample, folder, data_storage_version=ds.data_storage_version)  # type: ignore[arg-type]
         template = copy.create_index_uncommitted("value", name=job.index, fragment_ids=[0], **recipe.arguments())
         like = open_store(f"{folder}/_indices/{template.uuid}", None)
-        sizes = flat.write(job.table, ds, column, fragments, like, name)
+        rows = flat.rows_of(job.table, ds, column, fragments, flat.metric_of(like))
+        sizes = flat.write(rows, like, job.table.files, name)
     covered: Any = set(fragments)
     return replace(
         template,

@@ -1,4 +1,4 @@
-"""The exact index: IVF_FLAT with one partition in each segment. Every search goes through all rows, whatever its filter.
+"""The exact index: IVF_FLAT with one partition in each segment. A search goes through all rows, whatever its filter.
 
 Lance holds a whole partition to build or to search it. So a large index has several segments. A fragment cannot be
 divided between segments; the file for one that exceeds the memory is therefore written here, as a stream.
@@ -6,7 +6,7 @@ divided between segments; the file for one that exceeds the memory is therefore 
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -28,7 +28,7 @@ COPIES = 4  # of a partition, while Lance builds or searches it
 MODEL_FILE, ROWS_FILE = "index.idx", "auxiliary.idx"
 ROW_ID, VECTOR = "_rowid", "flat"  # the columns of ROWS_FILE
 OFFSETS, LENGTHS = 2, 3  # the fields of Lance's protobuf message IVF
-FILE_VERSIONS = {(0, 3): "2.0"}  # where the footer has other numbers
+FILE_VERSIONS = {"0.3": "2.0"}  # where the footer has other numbers
 
 
 def segment_bytes() -> int:
@@ -84,21 +84,24 @@ def rows_of(table: Table, ds: LanceDataset, column: str, fragments: list[int], m
             yield as_stored(batch, metric)
 
 
-def write(table: Table, ds: LanceDataset, column: str, fragments: list[int], like: Store, name: str) -> dict[str, int]:
-    """Write the segment `name` over some fragments, in the format of the segment `like`. Return its files' sizes."""
+def write(rows: Iterable[pa.Table], like: Store, files: Store, name: str) -> dict[str, int]:
+    """Write the segment `name` into a table's files, in the format of the segment `like`. Return its files' sizes."""
     template = like.reader(ROWS_FILE).metadata()
     said = {key.decode(): value.decode() for key, value in template.schema.metadata.items()}
-    version = (template.major_version, template.minor_version)
+    version = f"{template.major_version}.{template.minor_version}"
     schema = template.schema.remove_metadata()
     folder, count = f"_indices/{name}", 0
-    with table.files.writer(f"{folder}/{ROWS_FILE}", schema, FILE_VERSIONS.get(version, "%d.%d" % version)) as writer:  # noqa: UP031
-        for rows in rows_of(table, ds, column, fragments, said["distance_type"]):
-            if len(rows):
-                writer.write_batch(rows.cast(schema))
-            count += len(rows)
+    with files.writer(f"{folder}/{ROWS_FILE}", schema, FILE_VERSIONS.get(version, version)) as writer:
+        for some in filter(len, rows):
+            writer.write_batch(some.cast(schema))
+            count += len(some)
         partition = protobuf.delimited(OFFSETS, b"\0") + protobuf.delimited(LENGTHS, protobuf.encoded(count))
         said["lance:ivf"] = str(writer.add_global_buffer(partition))
         for key, value in said.items():
             writer.add_schema_metadata(key, value)
-    table.files.write(f"{folder}/{MODEL_FILE}", like.whole(MODEL_FILE))
-    return {file: table.files.size(f"{folder}/{file}") or 0 for file in (ROWS_FILE, MODEL_FILE)}
+    files.write(f"{folder}/{MODEL_FILE}", like.whole(MODEL_FILE))
+    return {file: files.size(f"{folder}/{file}") or 0 for file in (ROWS_FILE, MODEL_FILE)}
+
+
+def metric_of(segment: Store) -> str:
+    return str(segment.reader(ROWS_FILE).metadata().schema.metadata[b"distance_type"].decode())

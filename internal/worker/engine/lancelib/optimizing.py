@@ -81,7 +81,8 @@ def streamed(table: Table, ds: LanceDataset, column: str, task: OptimizeIndexTas
         return task.execute(ds)
     name = uuid.uuid4()
     like = flat.files_of(table, ds, reference.id, reference.base)
-    sizes = flat.write(table, ds, column, task.fragments, like, str(name))
+    rows = flat.rows_of(table, ds, column, task.fragments, flat.metric_of(like))
+    sizes = flat.write(rows, like, table.files, str(name))
     changed = {
         manifest.SEGMENT_ID: protobuf.delimited(1, name.bytes),
         manifest.SEGMENT_READ_VERSION: ds.version,

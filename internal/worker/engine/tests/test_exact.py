@@ -1,4 +1,4 @@
-"""The chosen index returns what a scan returns, under any filter, and whatever the size of the table and its fragments."""
+"""The chosen index returns what a scan returns, under any filter, at any size of the table and its fragments."""
 
 from __future__ import annotations
 
@@ -78,6 +78,14 @@ def test_it_stays_one_partition_as_the_table_grows_and_is_rebuilt(tmp_path: Path
     maintain(uri)
     assert {segment["num_partitions"] for segment in lance.dataset(uri).stats.index_stats("idx")["indices"]} == {1}
     assert_like_a_scan(uri)
+
+
+def test_no_optimize_splits_it_after_an_old_writer_has_dropped_its_details(tmp_path: Path) -> None:
+    uri = write(tmp_path / "t", 300)
+    lance.dataset(uri).create_index("vector", "IVF_FLAT", name="idx", num_partitions=1)
+    write(uri, 20_000)
+    maintain(uri, recalls_json='{"indexes": {"idx": {"target": 0.95, "unsplit": true}}}')
+    assert {segment["num_partitions"] for segment in lance.dataset(uri).stats.index_stats("idx")["indices"]} == {1}
 
 
 @pytest.mark.parametrize(

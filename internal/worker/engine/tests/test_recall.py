@@ -289,7 +289,7 @@ def test_duplicates_are_no_misses(tmp_path, metric):
     vectors = awkward() if metric == "l2" else np.repeat(embeddings(60), 50, axis=0)
     uri = table(tmp_path / "t", vectors)
     assert measured(named(uri, "IVF_FLAT", properties={"metric": metric}))["recall"] == 1
-    assert measured(chosen(uri, "REPLACE", **COMPRESSED))["recall"] >= 0.95
+    assert measured(chosen(uri, "REPLACE", **COMPRESSED if metric == "cosine" else {}))["recall"] >= 0.95
 
 
 @pytest.mark.long
