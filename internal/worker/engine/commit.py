@@ -195,7 +195,7 @@ def optimize(job: Job, ds: LanceDataset, index: IndexDescription, merged: int | 
     """
     change = Change(size=size, added_flags=lambda: flags.of_optimize(job, ds, index.name))
     check(job, ds, change)
-    merged = division.merged(job.request, index, merged)
+    merged = division.merged(job.request, ds, index, merged)
     try:
         with writers.unnamed_indexes(job):
             made = Optimized.of(job.table, ds, index, merged, division.suits_optimize(job.request, ds, index))

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from lance import LanceDataset
 
-from engine.lancelib import flat
+from engine.lancelib import flat, widths
 from engine.lancelib.descriptions import type_of
 from engine.request import KnownRecall, Request
 from engine.safety import compatibility
@@ -25,11 +25,6 @@ def is_unsplit(request: Request, index: IndexDescription) -> bool:
     return known.unsplit or ((index.details or {}).get("target_partition_size") or 0) >= flat.UNSPLIT
 
 
-def merged(request: Request, index: IndexDescription, wanted: int | None) -> int | None:
-    """Return how many segments an optimize merges. Lance splits partitions only where that is left to it."""
-    return 0 if wanted is None and is_unsplit(request, index) else wanted
-
-
 def suits_build(request: Request) -> bool:
     return compatibility.reader(request) >= OPTIMIZES_SEGMENTS
 
@@ -39,3 +34,22 @@ def suits_optimize(request: Request, ds: LanceDataset, index: IndexDescription) 
     if type_of(index) != flat.TYPE or not is_unsplit(request, index) or not suits_build(request):
         return False
     return compatibility.reader(request) >= IGNORES_STALE_VECTORS or not Features.of(ds, index).rewritten_columns
+
+
+def merged(request: Request, ds: LanceDataset, index: IndexDescription, wanted: int | None) -> int | None:
+    """Return how many of the newest segments an optimize merges. Lance splits partitions only if that is left to it.
+
+    The limit on segments may ask for more than the memory holds. A part of that would rewrite the newest segment in
+    each optimize, so only those merge that the newer rows make half as large again.
+    """
+    if wanted is None:
+        return 0 if is_unsplit(request, index) else None
+    newest_first = [segment.size_bytes or 0 for segment in reversed(index.segments)]
+    if sum(newest_first[:wanted]) <= flat.segment_bytes() or not suits_optimize(request, ds, index):
+        return wanted
+    gathered = (ds.count_rows() - index.num_rows_indexed) * widths.of_row(ds, index.field_names[0])
+    for count, size in enumerate(newest_first[:wanted]):
+        if size > 2 * gathered or gathered + size > flat.segment_bytes():
+            return count
+        gathered += size
+    return wanted

@@ -142,6 +142,17 @@ def test_no_segment_exceeds_the_memory_unless_its_fragment_does(
 
 
 @pytest.mark.usefixtures("little_memory")
+def test_beyond_the_limit_on_segments_a_small_write_rewrites_no_large_one(tmp_path: Path) -> None:
+    uri = write(tmp_path / "t", *[900] * 11, 500)
+    measured(chosen(uri))
+    built = segments(uri)
+    for _ in range(4):
+        maintain(write(uri, 20))
+    after = segments(uri)
+    assert (len(built), after[:12], len(after) <= 14) == (12, built, True)
+
+
+@pytest.mark.usefixtures("little_memory")
 def test_a_divided_index_follows_updates_and_a_compaction(tmp_path: Path) -> None:
     uri = write(tmp_path / "t", 900, 2500, 900)
     measured(chosen(uri))
