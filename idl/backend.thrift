@@ -153,7 +153,7 @@ struct TLanceIndexJobDispatch {
   20040: optional bool skip_graphs
   /** A JSON object that names the job and its journal. If the job changes the table, keep it in _lancemaster/jobs.json. */
   20041: optional string mark_json
-  /** CREATE and CHECK of an index that nobody has named: allow no BTREE or BITMAP on a column that can be the key of upserts. */
+  /** CREATE and CHECK of an index whose type nobody has named: allow no BTREE or BITMAP on a column that can be the key of upserts. */
   20042: optional bool guards_keys
   /** Never sent; the number stays taken. */
   20043: optional list<string> requested_columns

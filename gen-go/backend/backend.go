@@ -111,7 +111,7 @@ var _ = shared.GoUnusedProtection__
 // one of them uses the index and none gets worse, build nothing, and report nothing_to_do.
 //   - SkipGraphs: With choose: an HNSW graph of the whole table has missed this target before, so build none.
 //   - MarkJSON: A JSON object that names the job and its journal. If the job changes the table, keep it in _lancemaster/jobs.json.
-//   - GuardsKeys: CREATE and CHECK of an index that nobody has named: allow no BTREE or BITMAP on a column that can be the key of upserts.
+//   - GuardsKeys: CREATE and CHECK of an index whose type nobody has named: allow no BTREE or BITMAP on a column that can be the key of upserts.
 //   - RequestedColumns: Never sent; the number stays taken.
 //   - OthersJSON: COMPACT, CLEANUP, REPAIR and UNDO: a JSON object. With "unattended", commit only in the pauses of
 //

@@ -107,7 +107,7 @@ all older releases, since an application may run any Lance from its oldest reade
   most daily, after the application has optimized such an index of ours. The table then needs attention (INDEX_UNSAFE) until you drop the
   index, upgrade the application, or rebuild the index by its type to accept the fault. The application's own index gets a warning.
 - Before lancedb 0.42, an upsert through an index drops rows whose key is NULL, and two can insert the same primary key. So a
-  BTREE or BITMAP on a primary key, or on a key with NULLs, is refused or reported in the same way. One that nobody has named is
+  BTREE or BITMAP on a primary key, or on a key with NULLs, is refused or reported in the same way. One whose type nobody has named is
   [not built on any column that can be a key](learn.md#keys-before-lancedb-042).
 - Where the fault is "recall", the application searches in another way than a worker. No recall is reported, and a new index with a
   target is refused, whoever asks. One that exists can be rebuilt, and counts as harmful in the same way.

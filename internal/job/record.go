@@ -117,7 +117,7 @@ type Spec struct {
 
 	// Asked says that a command has asked for what the job deletes, so that it does not rest on the stored rules alone.
 	Asked bool `cbor:"30,keyasint,omitzero" json:"-" level:"7"`
-	// GuardsKeys is for the build or check of an index that nobody has named, in a table whose upserts may lose rows through one.
+	// GuardsKeys is for the build or check of an index whose type nobody has named, in a table whose upserts may lose rows through one.
 	// The worker then allows no BTREE or BITMAP on a column that can be their key.
 	GuardsKeys bool `cbor:"31,keyasint,omitzero" json:"-" level:"7"`
 }

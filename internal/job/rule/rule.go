@@ -46,7 +46,7 @@ type Rule struct {
 
 	Unfiltered bool `cbor:"19,keyasint,omitzero" json:"unfiltered,omitzero" level:"7" doc:"no vector search has a prefilter, so an index may have partitions that read far fewer bytes, and that would fail one"`
 
-	AcceptClientBugs bool `cbor:"20,keyasint,omitzero" json:"accept_client_bugs,omitzero" level:"8" doc:"index all rows, although a partial upsert or an optimize() by an older application could then spoil its searches"`
+	AcceptClientBugs bool `cbor:"20,keyasint,omitzero" json:"accept_client_bugs,omitzero" level:"8" doc:"index as asked, although certain calls of an older application could then lose rows or return wrong ones"`
 
 	Implied string `cbor:"18,keyasint,omitzero" json:"implied,omitzero" level:"6" doc:"nobody has written it: it has what was learned of one table, and else follows the wider rule or the defaults. The value is a checksum, so one that you edit becomes the table's own"`
 

@@ -76,14 +76,16 @@ func (s *Service) usageOf(p *plan) (seen *usage.Table) {
 	return seen
 }
 
-// guardKeys is for the indexes that nobody has named. mayLoseRows says that the application's Lance is too old to upsert
+// guardKeys is for the indexes of a rule whose type nobody has named. mayLoseRows says that the application's Lance is too old to upsert
 // through one, or is not known.
 func (s *Service) guardKeys(p *plan, mayLoseRows bool) error {
 	if !mayLoseRows || p.sub.Origin.Rule == "" {
 		return nil
 	}
 	if p.sub.Mutation != mutation.Check {
-		p.spec.GuardsKeys = p.spec.Goal.Calls != nil && p.spec.IndexType.MatchesKeys()
+		r := s.ruleOf(p)
+		chosen := p.spec.Goal.Choose && (r == nil || !r.AcceptClientBugs)
+		p.spec.GuardsKeys = (p.spec.Goal.Calls != nil || chosen) && p.spec.IndexType.MatchesKeys()
 		return nil
 	}
 	stored, err := s.state.TableRecord(p.target.TableKey())

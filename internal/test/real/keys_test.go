@@ -14,15 +14,21 @@ import (
 // The application ends with an upsert of a NULL key. It then prints how many such rows it has, a lookup, and its indexes.
 func TestNoIndexOfOurOwnChoiceLosesANullKey(t *testing.T) {
 	t.Parallel()
-	const key, filters = "{column: id, key: true}", "{column: id, operators: [equals]}, {column: tenant, operators: [equals]}"
+	const (
+		key     = "learned: [{column: id, key: true}]"
+		filters = "learned: [{column: id, operators: [equals]}, {column: tenant, operators: [equals]}]"
+		named   = "indexes: [id]"
+	)
 	for name, c := range map[string]struct {
-		learned string
-		steps   []string // a release of lancedb and an action of keys.py, or a run
-		want    string
+		rule  string
+		steps []string // a release of lancedb and an action of keys.py, or a run
+		want  string
 	}{
 		"a learned key":               {key, []string{"0.41.0 create", "0.41.0 upsert", "run"}, "1 1 id:BloomFilter"},
 		"a filter that becomes a key": {filters, []string{"0.41.0 create", "run"}, "1 1 id:BloomFilter tenant:Bitmap"},
 		"no BLOOMFILTER is listed":    {key, []string{"0.33.0 create", "0.33.0 upsert", "run"}, "1 1"},
+		"a named column":              {named, []string{"0.41.0 create", "run"}, "1 1 id:BloomFilter"},
+		"a rule that accepts the bug": {named + ", accept_client_bugs: true", []string{"0.41.0 create", "run"}, "0 1 id:BTree"},
 		"the current release":         {key, []string{"0.42.1 create", "0.42.1 upsert", "run"}, "1 1 id:BTree"},
 		"a key's BTREE is replaced":   {key, []string{"0.42.1 create", "0.42.1 upsert", "run", "0.41.0 upsert", "run"}, "1 1 id:BloomFilter"},
 		"a filter's BTREE is replaced": {
@@ -37,7 +43,7 @@ func TestNoIndexOfOurOwnChoiceLosesANullKey(t *testing.T) {
 			t.Parallel()
 			d := disk{t, []string{"XDG_STATE_HOME=" + t.TempDir()}}
 			folder, rules := t.TempDir(), filepath.Join(t.TempDir(), "rules.yaml")
-			must(t, os.WriteFile(rules, []byte("rules: [{tables: items, learned: ["+c.learned+"]}]"), 0o600))
+			must(t, os.WriteFile(rules, []byte("rules: [{tables: items, "+c.rule+"}]"), 0o600))
 			var last, said string
 			application := func(action string) string {
 				t.Helper()

@@ -57,7 +57,7 @@ def is_key(job: Job, ds: LanceDataset, column: str) -> bool:
 def avoids(job: Job, ds: LanceDataset, column: str) -> bool:
     """Say whether a BTREE or a BITMAP on a column is not to be chosen.
 
-    One upsert is enough for a loss. So where nobody has named the index, it counts that the column can be a key.
+    One upsert is enough for a loss. So where nobody has named the type, it counts that the column can be a key.
     """
     if not apply_to(job):
         return False
@@ -90,7 +90,9 @@ def check_build(job: Job[BuildRequest], ds: LanceDataset, index_type: str) -> No
     if not fault:
         return
     if isinstance(job.request, CreateRequest) and not job.request.by_name and not job.damaged:
-        raise Refusal(Reason.READER_TOO_OLD, f"{job.index} is not safe: {fault}", readers.UPGRADE)
+        may_accept = job.request.goal.guards_keys and not job.request.goal.calls and fault == DROPS
+        other = ", or if no upsert has such a key, give the rule --accept-client-bugs" if may_accept else ""
+        raise Refusal(Reason.READER_TOO_OLD, f"{job.index} is not safe: {fault}", readers.UPGRADE + other)
     job.warnings.append(Message(Reason.INDEX_UNSAFE, fault, readers.UPGRADE))
 
 
