@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -69,7 +70,7 @@ func TestACallerThatHasHungUpIsNobody(t *testing.T) {
 	l := listen(t, "tcp4", "127.0.0.1:0")
 	for _, linger := range []int{-1, 0} { // 0 resets the connection
 		t.Run(strconv.Itoa(linger), func(t *testing.T) {
-			dialled, err := net.DialTCP("tcp4", nil, l.Addr().(*net.TCPAddr))
+			dialled, err := new(net.Dialer).DialTCP(t.Context(), "tcp4", netip.AddrPort{}, netip.MustParseAddrPort(l.Addr().String()))
 			if err != nil {
 				t.Fatal(err)
 			}

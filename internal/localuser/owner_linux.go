@@ -147,12 +147,12 @@ func ownerByProc(local, remote netip.AddrPort) (uid int, _ error) {
 	var table []socket
 	for _, row := range slices.Concat(v4, v6) {
 		if row.Inode != 0 {
-			table = append(table, socket{local: procAddress(row.LocalAddr, row.LocalPort), remote: procAddress(row.RemAddr, row.RemPort), uid: int(row.UID)}) //nolint:gosec // 32 bits
+			table = append(table, socket{local: procAddress(row.LocalAddr, row.LocalPort), remote: procAddress(row.RemAddr, row.RemPort), uid: int(row.UID)})
 		}
 	}
 	return ownerIn(table, local, remote)
 }
 
 func procAddress(ip net.IP, port uint64) netip.AddrPort {
-	return addressOf(&net.TCPAddr{IP: ip, Port: int(port)}) //nolint:gosec // it is a port
+	return addressOf(&net.TCPAddr{IP: ip, Port: int(port)})
 }

@@ -142,7 +142,8 @@ func decodedSize(data []byte) (int64, error) {
 			items[inner]++
 			if kind == '{' || kind == '[' {
 				items = append(items, 0)
-			} else if kind == '"' {
+			}
+			if kind == '"' {
 				marks += countMarks(token.String())
 			}
 		}

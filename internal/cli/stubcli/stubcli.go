@@ -25,6 +25,19 @@ import (
 // stopTimeout bounds the stop after a signal.
 const stopTimeout = 5 * time.Second
 
+const help = "A stand-in backend that accepts no work: it answers heartbeats, and every dispatch with\n" +
+	"NOT_IMPLEMENTED_ERROR, so that jobs end NOT_COMMITTED. It stores nothing and stops on SIGTERM.\n\n" +
+	"With --simulate it pretends, for tests and demonstrations: it still builds nothing, and what it reports\n" +
+	"is SIMULATED. Its first line of output, its log, the version it tells in heartbeats and the messages of\n" +
+	"its answers and reports all say so. Register it with --label simulated=true, and never beside a backend\n" +
+	"that works. Reports go out as real backends send them: again after a failed call only, three times in all.\n" +
+	"SIGHUP makes it look restarted: a new process epoch, and nothing is left of its jobs.\n\n" +
+	"With --tls-cert and --tls-key it speaks TLS only, on both ports and to report, as masters with backend.tls\n" +
+	"and report.tls do. With --tls-ca it takes calls only from a certificate of role master (backend.tls: mutual),\n" +
+	"and reports only to one; without, from anybody, and the machine's own CAs vouch for where it reports. Its\n" +
+	"certificate has the role backend and the host under which it is registered: lancemaster tls cert makes one.\n" +
+	"The files are read again when they change.\n\n" + stub.RulesHelp
+
 // Command is the program's only command.
 func Command(out, errOut io.Writer) *cobra.Command {
 	var listen, heartbeat, format string
@@ -34,18 +47,7 @@ func Command(out, errOut io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lanceworker-stub",
 		Short: "A stand-in backend that accepts no work",
-		Long: "A stand-in backend that accepts no work: it answers heartbeats, and every dispatch with\n" +
-			"NOT_IMPLEMENTED_ERROR, so that jobs end NOT_COMMITTED. It stores nothing and stops on SIGTERM.\n\n" +
-			"With --simulate it pretends, for tests and demonstrations: it still builds nothing, and what it reports\n" +
-			"is SIMULATED. Its first line of output, its log, the version it tells in heartbeats and the messages of\n" +
-			"its answers and reports all say so. Register it with --label simulated=true, and never beside a backend\n" +
-			"that works. Reports go out as real backends send them: again after a failed call only, three times in all.\n" +
-			"SIGHUP makes it look restarted: a new process epoch, and nothing is left of its jobs.\n\n" +
-			"With --tls-cert and --tls-key it speaks TLS only, on both ports and to report, as masters with backend.tls\n" +
-			"and report.tls do. With --tls-ca it takes calls only from a certificate of role master (backend.tls: mutual),\n" +
-			"and reports only to one; without, from anybody, and the machine's own CAs vouch for where it reports. Its\n" +
-			"certificate has the role backend and the host under which it is registered: lancemaster tls cert makes one.\n" +
-			"The files are read again when they change.\n\n" + stub.RulesHelp,
+		Long:  help,
 		Example: "  lanceworker-stub\n" +
 			"  lanceworker-stub --listen 0.0.0.0:9060 --heartbeat-listen 0.0.0.0:9050 --tls-cert be-1.crt --tls-key be-1.key --tls-ca ca.crt\n" +
 			"  lanceworker-stub --simulate report=NATIVE_OK,after=2s,proof=CHILD_REAPED\n" +

@@ -218,5 +218,6 @@ func (c *cluster) certificates() {
 		n.tls = &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{mine}, MinVersion: tls.VersionTLS12}
 		n.flags = append(n.flags, "--http-tls", "server", "--raft-tls", "mutual", "--tls-ca-file", filepath.Join(pki, "ca.crt"),
 			"--tls-cert-file", filepath.Join(own, n.id+".crt"), "--tls-key-file", filepath.Join(own, n.id+".key"))
+		n.flags = append(n.flags, "--trusted-network=true") // the scripted backends speak no TLS
 	}
 }
