@@ -149,6 +149,7 @@ func (l *Learner) save(ctx context.Context, ifNew bool) (err error) {
 	}
 	if l.Posts() {
 		if err = l.Inbox.Post(slices.Concat(l.unsure, l.pending)); err == nil {
+			l.changed = l.changed || slices.ContainsFunc(l.pending, func(e inbox.Entry) bool { return e.Adopt })
 			l.unsure = nil
 			l.pending = nil
 		}
