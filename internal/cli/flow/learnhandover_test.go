@@ -144,7 +144,7 @@ func TestLearnMakesItsRuleWhileUpStarts(t *testing.T) {
 
 			all, err := master.Rules(t.Context())
 			must(err)
-			if (len(all.Rules) == 1) == (order == removed) || !result.Saved || b.said.Len() > 0 {
+			if (len(all.Rules) == 1) == (order == removed) || !result.Saved || strings.Contains(b.said.String(), "no rule matches") != (order == removed) {
 				t.Errorf("the rules are %+v, and learn has said:\n%s", all.Rules, &b.said)
 			}
 		})
