@@ -19,6 +19,8 @@ const (
 	tiersParts = 3
 	// smallIndex is the share of the table's data up to which an index always does. That adds little, and halves its segments.
 	smallIndex = 0.05
+	// rewriteShare of the budget is there for compactions, whatever the merges of indexes have taken.
+	rewriteShare = 0.5
 
 	outgrowsBudget = "old versions hold more replaced files than the table's own size, and nothing deletes them; new rows are still indexed, so that grows"
 	lacksSpace     = "no cleanup deletes what this work replaces, so the table could get over twice as large as it would be without maintenance"
@@ -42,8 +44,10 @@ func (t *table) leftBehind() (bytes int64) {
 
 // lastingRoom returns what is left of the budget, which may be less than nothing.
 func (t *table) lastingRoom(a account) float64 {
-	return max(float64(a.data+a.indexes), leastBudget) - float64(t.leftBehind())
+	return a.lastingBudget() - float64(t.leftBehind())
 }
+
+func (a account) lastingBudget() float64 { return max(float64(a.data+a.indexes), leastBudget) }
 
 // overdrawn reports whether the table has outgrown its budget for good.
 func (t *table) overdrawn() bool {
@@ -60,15 +64,21 @@ func (p *planner) mergingOfIndexes() job.Routine {
 	return job.Routine{MergeRoom: int64(max(p.lastingRoom(a)/tiersParts, smallIndex*float64(a.data)))}
 }
 
-// lastingRoomToRewrite returns the bytes that compactions may replace. It leaves enough to merge each index twice.
+// rewritten returns the part of what is left behind that compactions and rebuilds account for.
+func (t *table) rewritten(a account) float64 {
+	return float64(min(a.spent.Written-a.spent.Indexed, t.leftBehind()))
+}
+
+// lastingRoomToRewrite returns the bytes that compactions may write: what merging each index twice would leave, or else their own
+// share. An index as large as its column leaves nothing, and its owner has asked for compactions all the same.
 func (t *table) lastingRoomToRewrite(a account) float64 {
-	return max(t.lastingRoom(a)-2*float64(a.indexes), 0)
+	return max(t.lastingRoom(a)-2*float64(a.indexes), rewriteShare*a.lastingBudget()-t.rewritten(a), 0)
 }
 
 // affords reports whether a compaction fits a budget without a period. The first one may rewrite the whole table.
 func (p *planner) affords(next health.Compaction, gain float64) bool {
 	a, known := p.account()
-	if !known || float64(p.leftBehind()) <= indexShare*p.lastingRoom(a) {
+	if !known || p.rewritten(a) <= indexShare*a.lastingBudget() {
 		return true
 	}
 	return compactionMargin*float64(next.Bytes) <= gain*p.lastingRoomToRewrite(a)

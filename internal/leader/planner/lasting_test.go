@@ -59,12 +59,14 @@ func TestWhatTheApplicationHasCleanedUpIsNoCharge(t *testing.T) {
 	}
 }
 
+// The compaction writes 60 MB, and the table takes 360 MB.
 func TestCompactionsThatFreeNothingKeepToTheBudget(t *testing.T) {
-	for leftBehind, due := range map[int64]bool{0: true, 90e6: true, 120e6: false} {
-		in := afterAYear(times.Forever, leftBehind)
+	for rewritten, due := range map[int64]bool{0: true, 110e6: true, 130e6: false} {
+		in := afterAYear(times.Forever, 10e9)
+		in.Status.Charges[0].Written += rewritten
 
 		if c := taskOf(For(in), mutation.Compact); c.Due(in.Now) != due || !due && c.Delay().Code != reason.SpaceBudget {
-			t.Errorf("after %d bytes: %+v", leftBehind, c)
+			t.Errorf("after %d bytes: %+v", rewritten, c)
 		}
 	}
 }
