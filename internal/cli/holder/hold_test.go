@@ -121,7 +121,7 @@ func (l witnessed) landed(ctx context.Context, in gaps) ([]string, error) {
 
 func TestTheVerdictOnAHoldThatHasLapsed(t *testing.T) {
 	for name, c := range map[string]struct {
-		down, up, ended, commit time.Duration // the job takes 300 seconds
+		down, up, ended, commit int // in seconds; the job takes 302
 		status                  int
 	}{
 		"an outage within the term":      {down: 60, up: 75, commit: 70},
@@ -134,7 +134,7 @@ func TestTheVerdictOnAHoldThatHasLapsed(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := &record{}
-			at := func(seconds time.Duration) time.Time { return time.Now().Add(seconds * time.Second) }
+			at := func(seconds int) time.Time { return time.Now().Add(time.Duration(seconds) * time.Second) }
 			l := witnessed{timed{record: r, down: at(c.down), up: at(c.up)}, at(c.commit), new(time.Time)}
 			if c.ended > 0 {
 				*l.ended = at(c.ended)

@@ -1,7 +1,7 @@
 """Plays a year of daily appends and runs without any cleanup, beside a twin with fresh indexes: make bench-year.
 
-A run that leaves rows unindexed fails it, and so does a table that outgrows its budget without advice. The other figures
-are only shown.
+A run that leaves rows unindexed fails it, and so does a table that outgrows its budget without advice. The other
+figures are only shown.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def rows(first: int, count: int) -> pa.Table:
     return pa.table(columns | {"vector": pa.FixedSizeListArray.from_arrays(vectors.ravel(), DIMENSION)})
 
 
-def queries(count: int) -> dict[str, list[Callable[[Any], Any]]]:
+def queries(count: int) -> dict[str, list[Callable[..., Any]]]:
     vectors = rows(count, QUERIES)["vector"].to_pylist()
     keys = range(0, count, count // QUERIES)
     words = [f"w{50 + 7 * number}" for number in range(QUERIES)]

@@ -100,7 +100,7 @@ class Guard:
         output, entry = map(above_stderr, os.pipe())
         try:
             subprocess.run(
-                ["plan-log-filter"],  # noqa: S607 - it is only the name by which the program knows its task
+                ["plan-log-filter"],  # only the name by which the program knows its task
                 executable=self.orders["program"],
                 stdin=output,
                 stdout=subprocess.DEVNULL,

@@ -57,7 +57,9 @@ def history(table: Table) -> None:
         keys = [row.id for row in their_rows]
         require(our_rows == their_rows or keys != sorted(keys), "rows have changed their order", f"in state {number}")
     commits = filter(None, map(table.open().read_transaction, table.manifests()))
-    require(not any(isinstance(commit.operation, lance.LanceOperation.Rewrite) for commit in commits), "rows have moved")
+    require(
+        not any(isinstance(commit.operation, lance.LanceOperation.Rewrite) for commit in commits), "rows have moved"
+    )
     gone = table.missing(set().union(*map(table.files_of, table.manifests())))
     require(not gone, "an old version lacks files", gone)
     for clone, rows in twin.clones.items():
@@ -68,7 +70,7 @@ def distances(table: Table, handle: str) -> None:
     """Under any filter, a search has as many hits as a scan, its distances, and within the target its rows."""
     dice = random.Random(table.model.writes)
     rows = sorted(table.model.rows)
-    dimension = table.model.fields.field("vector").type.list_size
+    dimension = table.open().schema.field("vector").type.list_size
     five = ", ".join(str(row.id) for row in dice.sample(rows, 5))
     for where in ("", "kind = 1", "id % 200 = 7", f"id >= {rows[-50].id}", f"id IN ({five})"):
         shares = []

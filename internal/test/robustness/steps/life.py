@@ -35,7 +35,10 @@ def keep(table: Table, *indexes: str) -> None:
         table.call("index", twin.path, handle="held", column=column, kind=asked[column].upper() or "IVF_PQ", **options)
     twin.indexed = {*asked, *twin.parameters}
     twin.chosen = asked.get("vector") == ""
-    rules.rule(table, lag="10s", index=",".join(indexes), **RETENTION, **{"metric": "cosine"} if twin.chosen else {})
+    flags: dict[str, object] = {"lag": "10s", "index": ",".join(indexes), **RETENTION}
+    flags |= {"metric": "cosine"} if twin.chosen else {}
+    flags |= {"accept-client-bugs": True} if indexes and table.release < CURRENT else {}  # or new rows stay unindexed
+    rules.rule(table, **flags)
     wait(lambda: twin.indexed - {index["columns"][0] for index in table.driver.show(table)["health"]["indexes"]})
     if twin.indexed - twin.parameters.keys():
         twin.head_start = max(stored(table.path) - stored(twin.path), 0)
