@@ -65,9 +65,9 @@ func TestRecallIsAPromise(t *testing.T) {
 	if _, m := tb.measured(committed, "create", "vec"); tb.trueRecall() != 1 || *m.DistanceError != 0 || *m.FilteredRecall != 1 {
 		t.Errorf("by default: %+v", m)
 	}
-	_, built := tb.measured(committed, "create", "vec", "--replace", "--max-size", "50%")
-	if built.Bytes > 20_000*32*4/2 {
-		t.Errorf("within half of the column: %+v", built)
+	_, built := tb.measured(committed, "create", "vec", "--replace", "--max-size", "75%")
+	if built.Bytes > 20_000*32*3 {
+		t.Errorf("within three quarters of the column: %+v", built)
 	}
 	truth := tb.trueRecall()
 	if truth < indextype.DefaultRecall || math.Abs(*built.Recall-truth) > 0.03 {

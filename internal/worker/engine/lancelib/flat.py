@@ -86,7 +86,7 @@ def rows_of(table: Table, ds: LanceDataset, column: str, fragments: list[int], m
 
 def write(rows: Iterable[pa.Table], like: Store, files: Store, name: str) -> dict[str, int]:
     """Write the segment `name` into a table's files, in the format of the segment `like`. Return its files' sizes."""
-    template = like.reader(ROWS_FILE).metadata()
+    template: Any = like.reader(ROWS_FILE).metadata()  # the stub lacks its version
     said = {key.decode(): value.decode() for key, value in template.schema.metadata.items()}
     version = f"{template.major_version}.{template.minor_version}"
     schema = template.schema.remove_metadata()

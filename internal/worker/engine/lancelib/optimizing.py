@@ -83,7 +83,7 @@ def streamed(table: Table, ds: LanceDataset, column: str, task: OptimizeIndexTas
     like = flat.files_of(table, ds, reference.id, reference.base)
     rows = flat.rows_of(table, ds, column, task.fragments, flat.metric_of(like))
     sizes = flat.write(rows, like, table.files, str(name))
-    changed = {
+    changed: dict[int, int | bytes | None] = {
         manifest.SEGMENT_ID: protobuf.delimited(1, name.bytes),
         manifest.SEGMENT_READ_VERSION: ds.version,
         manifest.SEGMENT_COVERAGE: encoded_bitmap(task.fragments),
