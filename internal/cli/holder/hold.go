@@ -62,6 +62,9 @@ func (h *Hold) Take(ctx context.Context, limit time.Duration) error {
 			return err
 		}
 		k := &keeper{Lease: l, note: h.Note, renewed: renewed}
+		if _, onlyTells := l.(*Notice); onlyTells { // the lease files warn of their own gaps
+			k.note = func(string, ...any) {}
+		}
 		h.kept = append(h.kept, k)
 		h.keepers.Go(func() { k.keep(renewing) })
 	}
