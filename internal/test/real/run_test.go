@@ -135,7 +135,7 @@ func TestTheFirstRunLeadsToTheIndexes(t *testing.T) {
 func TestARunMergesBatchesOnlyBeforeItIndexesThem(t *testing.T) {
 	t.Parallel()
 	tb := newTable(t, 2000, nil)
-	resultOf(t, tb.launchRun(nil, "--index", "id"), 0)
+	resultOf(t, tb.launchRun(nil, "--index", "id", "--keep-versions", "7d"), 0)
 	for _, c := range []struct {
 		flags              []string
 		fragments, covered int
