@@ -107,7 +107,7 @@ func (boundFlag) String() string { return "" }
 
 func (f boundFlag) Set(s string) error {
 	bound, err := indextype.ParseSizeBound(s)
-	f.goal.SetBound(bound)
+	*f.goal = f.goal.WithBound(bound)
 	return err
 }
 

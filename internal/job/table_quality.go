@@ -233,7 +233,7 @@ func (q Quality) afterBuild(r *Record) Quality {
 	switch {
 	case goal.Inherited:
 		next.Goal.Choose = goal.Choose || q.Goal.Choose
-		next.Goal.SetBound(goal.Bound())
+		next.Goal = next.Goal.WithBound(goal.Bound())
 		next.Goal.Filters = q.filtersAfter(goal)
 	case r.Creator == ActorSystem || same && !goal.Binding():
 		next.Goal.Choose = goal.Choose || same && q.Goal.Choose

@@ -43,7 +43,7 @@ func (f goalFields) changes(shown goalFields) (g rule.IndexGoal, err error) {
 		g.Filters = text.ParseColumns(f.Filters)
 	}
 	if f.MaxSize != shown.MaxSize {
-		g.SetBound(size)
+		g = g.WithBound(size)
 	}
 	if f.Metric != shown.Metric {
 		g.Metric = &f.Metric

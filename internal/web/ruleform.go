@@ -123,7 +123,7 @@ var indexFields = []field[rule.Index]{
 		func(x *rule.Index) string { return x.Bound().String() },
 		func(x *rule.Index, s string) error {
 			bound, err := indextype.ParseSizeBound(s)
-			x.SetBound(bound)
+			*x = x.WithBound(bound)
 			return err
 		},
 	},

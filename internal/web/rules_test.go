@@ -84,7 +84,7 @@ func TestTheFormHasEveryField(t *testing.T) {
 	withShare := fullRule()
 	withShare.Rows, withShare.RowsShare = 0, 0.025
 	withShare.Never, withShare.EraseWithin = []string{"CHECK"}, 90*day
-	withShare.Indexes[0].SetBound(indextype.SizeBound{Share: 0.25})
+	withShare.Indexes[0] = withShare.Indexes[0].WithBound(indextype.SizeBound{Share: 0.25})
 	for _, pair := range [][2]any{{fullRule(), withShare}, {fullRule().Indexes[0], withShare.Indexes[0]}} {
 		one, other := reflect.ValueOf(pair[0]), reflect.ValueOf(pair[1])
 		for i := range one.NumField() {

@@ -152,7 +152,7 @@ func goalOf(x rule.Index) (goal rule.IndexGoal, flags []string) {
 		flags = append(flags, "--recall", fmt.Sprint(x.Recall))
 	}
 	if bound := x.Bound(); !bound.IsZero() {
-		goal.SetBound(bound)
+		goal = goal.WithBound(bound)
 		flags = append(flags, "--max-size", bound.String())
 	}
 	for _, column := range x.Filters {

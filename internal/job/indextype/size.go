@@ -60,10 +60,11 @@ func (b SizeBound) For(columnBytes float64) float64 {
 // Bound returns the goal's size bound.
 func (g Goal) Bound() SizeBound { return SizeBound{g.MaxSize, g.MaxShare} }
 
-// SetBound replaces it.
-func (g *Goal) SetBound(b SizeBound) {
+// WithBound returns a copy with another.
+func (g Goal) WithBound(b SizeBound) Goal {
 	g.MaxSize = b.Bytes
 	g.MaxShare = b.Share
+	return g
 }
 
 // BelowColumn keeps an index compressed when a worker chooses it again, since the full vectors do not fit.

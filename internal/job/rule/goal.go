@@ -34,14 +34,15 @@ func (g IndexGoal) Bound() indextype.SizeBound {
 	return indextype.SizeBound{Bytes: *cmp.Or(g.MaxSize, new(int64)), Share: *cmp.Or(g.MaxShare, new(float64))}
 }
 
-// SetBound makes it set one, or remove it if that is zero.
-func (g *IndexGoal) SetBound(b indextype.SizeBound) {
+// WithBound returns a copy that sets one, or removes it if that is zero.
+func (g IndexGoal) WithBound(b indextype.SizeBound) IndexGoal {
 	g.MaxSize = &b.Bytes
 	g.MaxShare = nil
 	if b.Share != 0 {
 		g.MaxSize = nil
 		g.MaxShare = &b.Share
 	}
+	return g
 }
 
 // Schema is what a goal needs to know of a table.
@@ -69,7 +70,7 @@ func (g IndexGoal) Set(x *Index) {
 		x.Recall = *g.Recall
 	}
 	if g.HasBound() {
-		x.SetBound(g.Bound())
+		*x = x.WithBound(g.Bound())
 	}
 	if g.Filters != nil {
 		x.Filters = append([]string(nil), g.Filters...)
@@ -91,7 +92,7 @@ func (g IndexGoal) SetDefaults(r *Rule) *refuse.Refusal {
 	for i, x := range own {
 		to := &r.Indexes[i]
 		to.Recall = cmp.Or(x.Recall, to.Recall)
-		to.SetBound(cmp.Or(x.Bound(), to.Bound()))
+		*to = to.WithBound(cmp.Or(x.Bound(), to.Bound()))
 		if x.Filters != nil {
 			to.Filters = x.Filters
 		}

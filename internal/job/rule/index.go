@@ -33,10 +33,11 @@ func (x Index) Bound() indextype.SizeBound {
 	return indextype.SizeBound{Bytes: x.MaxSize, Share: x.MaxShare}
 }
 
-// SetBound replaces it.
-func (x *Index) SetBound(b indextype.SizeBound) {
+// WithBound returns a copy with another.
+func (x Index) WithBound(b indextype.SizeBound) Index {
 	x.MaxSize = b.Bytes
 	x.MaxShare = b.Share
+	return x
 }
 
 // IndexName is the name that the index gets.

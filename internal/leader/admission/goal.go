@@ -105,7 +105,7 @@ func (p *plan) inheritTarget(kept indextype.Goal, old lance.Index) {
 	}
 	goal.Inherited = true
 	goal.Recall = kept.Recall
-	goal.SetBound(cmp.Or(goal.Bound(), kept.Bound()))
+	*goal = goal.WithBound(cmp.Or(goal.Bound(), kept.Bound()))
 	if kept.Choose && len(goal.Filters) > 0 { // the usual number of partitions would miss the target
 		goal.Choose = true
 	}
@@ -113,7 +113,7 @@ func (p *plan) inheritTarget(kept indextype.Goal, old lance.Index) {
 		goal.Choose = goal.Choose || kept.Choose && !strings.EqualFold(metric, string(old.Metric))
 	}
 	if goal.Choose && !p.asked().Binding() && old.Type.Estimates() { // nobody has asked for another kind
-		goal.SetBound(cmp.Or(goal.Bound(), indextype.BelowColumn()))
+		*goal = goal.WithBound(cmp.Or(goal.Bound(), indextype.BelowColumn()))
 	}
 	if kept.Recall != 0 && !goal.Choose {
 		p.detail = fmt.Sprintf("%s keeps its type and its recall target; to let the worker choose the type, add --recall %g", old.Name, kept.Recall)

@@ -50,7 +50,7 @@ func (t *table) restore(m *missing, was job.IndexStatus, choose func(rule.Index)
 	}
 	if kind.Takes("metric") {
 		x.Recall = cmp.Or(x.Recall, goal.Recall)
-		x.SetBound(cmp.Or(x.Bound(), goal.Bound()))
+		*x = x.WithBound(cmp.Or(x.Bound(), goal.Bound()))
 		x.Filters = filtersOf(t.Manifest, x.Filters, goal.Filters)
 	}
 	for _, pair := range was.Set {

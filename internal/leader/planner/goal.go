@@ -19,7 +19,7 @@ import (
 func forColumn(x rule.Index, d *lance.Dataset) rule.Index {
 	if !hasVectors(d, x.Column) {
 		x.Recall = 0
-		x.SetBound(indextype.SizeBound{})
+		x = x.WithBound(indextype.SizeBound{})
 		x.Set = slices.DeleteFunc(slices.Clone(x.Set), isMetric)
 		x.Filters = nil
 	}
@@ -102,9 +102,9 @@ func (p *planner) aimed(x rule.Index) rule.Index {
 	if goal.Binding() && !leftToWorker(x, goal) && !p.escapes(x) {
 		x.Type = cmp.Or(x.Type, indextype.Type(st.Type))
 	}
-	x.SetBound(cmp.Or(x.Bound(), goal.Bound()))
+	x = x.WithBound(cmp.Or(x.Bound(), goal.Bound()))
 	if x.Bound().IsZero() && leftToWorker(x, goal) && p.staysCompressed(x, st) {
-		x.SetBound(indextype.BelowColumn())
+		x = x.WithBound(indextype.BelowColumn())
 	}
 	x.Recall = targetOf(x, goal)
 	x.Filters = filtersOf(p.Manifest, x.Filters, goal.Filters)

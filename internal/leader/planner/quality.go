@@ -114,7 +114,7 @@ func Qualities(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) (list 
 			q.Goal = indextype.Goal{
 				Choose: leftToWorker(wanted[st.Name], st.Quality.Goal), Recall: q.Target, Filters: q.Filters,
 			}
-			q.Goal.SetBound(st.Quality.Goal.Bound())
+			q.Goal = q.Goal.WithBound(st.Quality.Goal.Bound())
 		}
 		q.Empty = isEmpty(st, d)
 		if !q.Empty && describes(st.Quality.OwnQueries, d, st.Name) {

@@ -296,6 +296,12 @@ class Chooser:
             widths = [width for width in (2, 4, 8, 16, 32, 64) if self.space.dimension % width == 0]
             small = [Candidate("IVF_PQ", WIDE, 8 / width) for width in widths]  # no better, and slow to train
             usable += filter(self.usable, [candidate for candidate in small if self.fits(candidate)][:1] or small[-1:])
+        if self.compresses and not usable and not self.objection(self.exact):
+            raise Failure(
+                Outcome.REJECTED,
+                f"the full vectors have about {size(self.size(self.exact))}, and {size(self.most_bytes)} are allowed; "
+                "no compressed index is safe for this column and the table's oldest reader",
+            ).then("raise --max-size, or leave it out")
         if usable and not any(map(self.fits, usable)):
             raise Failure(
                 Outcome.REJECTED,

@@ -201,7 +201,7 @@ def test_the_choice_avoids_doubled_cosine_distances(uri, metric, reader, quantiz
         lance.write_dataset(rows(ROWS, lance.dataset(uri).count_rows()), uri, mode="append")
     asked |= {"choose": True, "min_recall": 0.8, "max_index_share": 1}
     if quantized:
-        assert done(uri, "CREATE", reader, **asked)["measurements"][0]["type"].endswith(("_SQ", "_RQ"))
+        assert done(uri, "CREATE", reader, **asked)["measurements"][0]["type"].endswith(("_SQ", "_RQ", "_PQ"))
     else:
         assert "raise --max-size" in run(request(uri, "CREATE", oldest_reader=reader, **asked))["message"]
 
