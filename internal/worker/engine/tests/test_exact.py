@@ -168,7 +168,7 @@ def test_a_divided_index_follows_updates_and_a_compaction(tmp_path: Path) -> Non
 @pytest.mark.parametrize(("fragments", "reader"), [((3000,), ""), ((900, 900, 900), "2.0.0")])
 def test_what_cannot_be_divided_is_one_segment(tmp_path: Path, fragments: tuple[int, ...], reader: str) -> None:
     uri = write(tmp_path / "t", *fragments, data_storage_version="2.0")
-    measured(chosen(uri, oldest_reader=reader))
+    measured(chosen(uri, oldest_reader=reader, accepts_client_bugs=True))
     assert len(segments(uri)) == 1
     assert_like_a_scan(uri)
 
