@@ -32,7 +32,8 @@ AWS_PROFILE and AWS_ENDPOINT_URL. If the folder has a journal, a copy of it tell
 
 The 20 worst tables are shown, with -o wide all that need maintenance. -o json has the numbers of every table.
 
-Exit status: 0 all are healthy, 1 failed or a table could not be read, 2 wrong usage, 3 a table needs maintenance.`,
+Exit status: 0 all are healthy, 1 failed or a table could not be read, 2 wrong usage, 3 a table needs maintenance.
+A compaction or a cleanup counts only under a rule with a retention; otherwise one line says what they would gain.`,
 		Example: `  lancemaster scan ~/tables
   lancemaster scan s3://lake/db --listing
   lancemaster scan s3://lake -o json

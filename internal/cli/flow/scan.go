@@ -189,7 +189,7 @@ func (s *scanner) withTableFlags(step remedy.Step) remedy.Step {
 func (s *scanner) advise(ctx context.Context) {
 	result := &s.result
 	all, known := s.readJournal(ctx)
-	result.Ailing = len(only(result.Tables, ScannedTable.Ails))
+	result.Ailing = len(only(result.Tables, func(t ScannedTable) bool { return t.Ails() }))
 	if known && s.InnerFolder() == "" {
 		result.Retention = s.retentionAdvice(&all)
 	}

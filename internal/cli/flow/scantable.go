@@ -48,7 +48,7 @@ type ScannedTable struct {
 }
 
 // Ails reports whether the table needs maintenance. It needs no compaction or cleanup that nobody has asked for.
-func (t ScannedTable) Ails() bool {
+func (t *ScannedTable) Ails() bool {
 	asked := t.rule != nil && t.rule.HasRetention()
 	return slices.ContainsFunc(t.Problems, func(p ScanProblem) bool { return asked || !p.problem.NeedsRetention() })
 }

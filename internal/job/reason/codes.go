@@ -77,7 +77,7 @@ var (
 	DeferredRemap = define("DEFERRED_REMAP", "a compaction with defer_index_remap cannot be finished",
 		"compact with the program that began it, and give the rule --never compact")
 	AutoCleanup = define("AUTO_CLEANUP", "a commit would have the table delete versions that must stay",
-		"switch lance.auto_cleanup off, or shorten --keep-versions")
+		"switch lance.auto_cleanup off")
 	MemWAL = define("MEM_WAL", "the change would break the writers of the table's MemWAL",
 		"keep the MemWAL and the indexes that it maintains as they are")
 	ForeignFiles = define("FOREIGN_FILES", "the job would break files that are not the table's own",
@@ -132,7 +132,7 @@ var (
 	OutsideHours = define("OUTSIDE_HOURS", "the rule allows work only at other hours",
 		"wait, or change the rule's --hours")
 	SpaceBudget = define("SPACE_BUDGET", "maintenance has spent the table's space budget",
-		"wait for a cleanup, or shorten --keep-versions")
+		"wait for the next cleanup")
 	ReadBudget    = define("READ_BUDGET", "checks have spent the table's budget of reads", "")
 	DeletionsHeld = define("DELETIONS_HELD", "the journal was restored or is behind, so its rules delete nothing until they are confirmed",
 		"repeat the lost changes of rules, then see what would be deleted", "rule", "confirm")

@@ -71,7 +71,7 @@ func (r *Rule) CheckDeadline() *refuse.Refusal {
 		if r.Hours != "" {
 			why += ", and works only in its hours"
 		}
-		return cannot(why, "allow at least "+least.InDays()+", or shorten --keep-versions")
+		return cannot(why, "allow at least "+least.InDays())
 	}
 	if !r.FreshHandles {
 		return cannot("it keeps the last version that an application wrote, for open handles, and that has the deleted rows",

@@ -49,7 +49,7 @@ func TestHold(t *testing.T) {
 			tb.env = slices.Concat(env, tb.lanceEnv)
 
 			held := tb.hold(env, tb.address)
-			run := "run " + folder + " --python " + python
+			run := "run " + folder + " --keep-versions 7d --python " + python
 			if out := tb.answers(0, run, "deferred", "of sh on"); strings.Contains(out, "rewrote") {
 				t.Errorf("the run has compacted: %s", out)
 			}

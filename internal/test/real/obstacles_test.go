@@ -93,7 +93,7 @@ func TestALastingErrorEndsItsJobAndNoOther(t *testing.T) {
 	tb, store := obstructed(t)
 	store.Store(&obstacle{http.MethodPut, "/_indices/", http.StatusBadRequest, "NobodyKnowsThis"})
 	env := []string{"XDG_STATE_HOME=" + tb.folder + "/state"}
-	jobs := resultOf(t, tb.launchRun(env, "--index", "id"), 3).Jobs
+	jobs := resultOf(t, tb.launchRun(env, "--index", "id", "--keep-versions", "7d"), 3).Jobs
 	failed := slices.DeleteFunc(slices.Clone(jobs), func(j api.Job) bool { return !j.Failed() })
 	if len(failed) != 1 || len(failed[0].Attempts) != 2 || failed[0].Why.Code != reason.LastingError || !strings.Contains(failed[0].Why.Detail, "NobodyKnowsThis") {
 		t.Errorf("these jobs have failed: %+v", failed)

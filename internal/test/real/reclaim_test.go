@@ -94,7 +94,7 @@ func TestReclaim(t *testing.T) {
 	var scanned struct {
 		Space struct{ Tables []struct{ liveness.Space } }
 	}
-	must(t, json.Unmarshal([]byte(d.says(3, "lancemaster reclaim "+db, "scan", db, "-o", "json")), &scanned))
+	must(t, json.Unmarshal([]byte(d.says(0, "lancemaster reclaim "+db, "scan", db, "-o", "json")), &scanned))
 	if !slices.ContainsFunc(scanned.Space.Tables, func(s struct{ liveness.Space }) bool { return min(s.Tags, s.Branches, s.Clones, s.Retention) > 500_000 }) {
 		t.Errorf("scan does not say what holds the versions: %+v", scanned)
 	}
@@ -227,7 +227,7 @@ func TestReclaimInABucket(t *testing.T) {
 	s3 := programs.LaunchS3(t)
 	d, db := disk{t, append(s3.Env(), "XDG_STATE_HOME="+t.TempDir())}, s3.Bucket+"/db"
 	d.lance("imported", db+"/items.lance")
-	d.says(3, "lancemaster reclaim "+db, "scan", db)
+	d.says(0, "lancemaster reclaim "+db, "scan", db)
 	d.says(0, `"reclaimable_bytes"`, "run", db, "-o", "json")
 	d.says(0, "Freed", "reclaim", db, "--yes")
 	d.versions(db+"/items.lance", "1")

@@ -36,7 +36,7 @@ func sendCleanup(t *testing.T, signal syscall.Signal) *ruleChange {
 	// With rare heartbeats, the worker passes for alive.
 	c.answers(0, "settings set admission.enabled=true local_datasets.allowed=true backend.heartbeat_interval=20s")
 	c.answers(0, "catalog create local "+c.folder)
-	c.runner = c.worker(c.at)
+	c.runner = c.worker(c.at, "--trusted-network") // or it would not read a connection whose owner has died
 	c.awaitText("worker list -o json", `"index_types"`)
 	c.runner.Signal(signal)
 	c.answers(0, shortRetention)

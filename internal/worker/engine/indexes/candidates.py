@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from engine.lancelib import sizes
-from engine.lancelib.kinds import ALWAYS_PROBED as ALWAYS_PROBED  # noqa: PLC0414
 from engine.quality.space import Space
 
 NARROW, WIDE, WIDER, WHOLE = 1 << 12, 1 << 14, 1 << 16, 1 << 20  # rows in a partition

@@ -14,11 +14,10 @@ from lance import LanceDataset
 from engine import budget, commit, figures
 from engine.indexes import overtaken, stop_words
 from engine.indexes.build import COPIES
-from engine.indexes.candidates import ALWAYS_PROBED
 from engine.job import Job
 from engine.lancelib import errors, widths
 from engine.lancelib.descriptions import parameters_of, stored_type, type_of
-from engine.lancelib.kinds import KINDS, SPLIT_FACTOR
+from engine.lancelib.kinds import ALWAYS_PROBED, KINDS, SPLIT_FACTOR
 from engine.lancelib.sizes import of_index
 from engine.maintenance import rebuilds, tiers
 from engine.message import TABLE, Message, Reason, lancemaster

@@ -150,7 +150,7 @@ def check(job: Job, ds: LanceDataset, commits: int, operation: LanceOperation.Ba
             Reason.AUTO_CLEANUP,
             f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which removes {count:,} "
             "versions that its rule or an open handle still needs",
-            f"give it a rule with a shorter --keep-versions and --fresh-handles, or {SWITCH_OFF}",
+            SWITCH_OFF,
         )
 
 

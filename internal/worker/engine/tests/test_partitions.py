@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-
 import lance
 import pyarrow as pa
 import pytest
