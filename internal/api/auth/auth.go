@@ -139,7 +139,7 @@ func (a *Authenticator) Authenticate(r *http.Request) (Principal, error) {
 	}
 	if err := a.cfg.CheckAnonymous(r); err != nil {
 		return a.refuse(foreignUser, "without a token, only the user who runs this master may call it, and "+err.Error(),
-			remedy.Run("call it as that user, or give an access token with --token-file; that user makes tokens with", remedy.Lancemaster("token", "create")))
+			remedy.Run("call it as that user, or give an access token with --token-file; that user makes tokens with", remedy.Lancemaster("token", "create", "NAME", "--role", "ROLE")))
 	}
 	return Principal{Role: a.cfg.Anonymous, Alias: alias(r)}, nil
 }

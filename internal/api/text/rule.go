@@ -36,11 +36,14 @@ func Rule(r rule.Rule) string {
 	versions := "delete versions older than " + Retention(r)
 	switch {
 	case !r.HasRetention():
-		versions = rule.AddsOnly
+		versions = rule.NoCompaction + " and " + rule.NoCleanup
 	case r.KeepVersions == times.Forever:
 		versions = "keep versions forever"
 	case !r.Allows(mutation.Cleanup):
 		versions = "keep versions for at least " + Retention(r)
+	}
+	if r.Allows(mutation.Compact) {
+		versions = "compact, " + versions
 	}
 	text := fmt.Sprintf("%s %s, %s", indexing, times.Duration(r.MaxLag()), versions)
 	if more := RuleExtras(r); more != "" {
@@ -117,7 +120,7 @@ func ProtectCommand(u rule.Unprotected) string {
 
 // SelfCleaning warns that no rule keeps the versions of a table that cleans itself.
 func SelfCleaning(table string) string {
-	return table + " removes old versions by itself when it is written, whatever its rule keeps; to stop that, call optimize.disable_auto_cleanup() on it in pylance"
+	return table + " removes old versions by itself when it is written, whatever its rule says; to stop that, call optimize.disable_auto_cleanup() on it in pylance"
 }
 
 // Forbidden says what a change of rules does to an open job, or would do.

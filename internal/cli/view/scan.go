@@ -101,6 +101,8 @@ func scanSummary(r *flow.ScanResult) string {
 		return read + "1 needs maintenance"
 	case r.Space != nil:
 		return read + text.Bytes(r.Space.Dead) + " of dead space"
+	case len(r.Retention) > 0 && len(r.Unindexed) == 0:
+		return read + "no index needs maintenance"
 	case len(r.Unindexed) > 0:
 		return read + "none needs maintenance, but searches would gain from an index"
 	}

@@ -77,9 +77,9 @@ var fields = []Field{
 			}
 			return nil
 		},
-		lacks:         (*Rule).lacksRetention,
-		inherit:       (*Rule).inheritRetention,
-		ownValueStays: true,
+		lacks:       (*Rule).lacksRetention,
+		inherit:     (*Rule).inheritRetention,
+		isNotPassed: true,
 	},
 	{
 		Name:     "hours",

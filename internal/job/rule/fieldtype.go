@@ -42,6 +42,7 @@ type Field struct {
 	lacks         func(r, other *Rule) []string // names what other protects and r does not
 	inherit       func(r, other *Rule)          // gives r the protection of other
 	ownValueStays bool                          // a stored rule that sets the field inherits nothing for it
+	isNotPassed   bool                          // no stored rule inherits anything for it
 }
 
 // Fields returns the fields of a rule. The caller must not change them.

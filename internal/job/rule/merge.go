@@ -205,7 +205,7 @@ func (q *request) passTo(r *Rule) {
 		return
 	}
 	for _, f := range q.fields {
-		if f.inherit != nil && (!f.ownValueStays || f.IsDefault(r)) {
+		if f.inherit != nil && !f.isNotPassed && (!f.ownValueStays || f.IsDefault(r)) {
 			f.inherit(r, &q.values)
 		}
 	}

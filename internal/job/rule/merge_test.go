@@ -82,6 +82,7 @@ func TestMerge(t *testing.T) {
 			`{tables: l/**, keep_versions: 7d, erase_within: 30d, fresh_handles: true, protect_narrower: true}`,
 			`{tables: l/**, keep_versions: 7d, erase_within: 30d, fresh_handles: true}, {tables: l/b, keep_versions: 2d, erase_within: 30d, fresh_handles: true}`,
 		},
+		{"nor to one with only a deadline", `{tables: l/a, erase_within: 30d}`, `{tables: l/**, keep_versions: 90d, protect_narrower: true}`, `{tables: l/**, keep_versions: 90d}`},
 		{"a new rule has the retention that its tables had", `{tables: l/**, keep_versions: 2d}`, `{tables: l/a, lag: 5m}`, `{tables: l/a, lag: 5m, keep_versions: 2d}`},
 		{"a new rule has none if some of its tables had none", `{tables: l/**, erase_within: 30d, keep_versions: 2d}, {tables: l/*ed}`, `{tables: l/t*}`, `{tables: l/t*}`},
 		{"a new rule takes none from some of its tables", `{tables: l/*ed, erase_within: 30d, keep_versions: 20d}`, `{tables: l/t*}`, `{tables: l/t*}`},

@@ -16,8 +16,11 @@ const RetentionLevel int32 = 8
 // UsualRetention is the one that is advised, and that counts where deletions are asked for without one.
 const UsualRetention = times.Duration(7 * times.Day)
 
-// AddsOnly is the protection of a rule without a retention.
-const AddsOnly = "no compaction and no cleanup"
+// The protections of a rule without a retention.
+const (
+	NoCompaction = "no compaction"
+	NoCleanup    = "no cleanup"
+)
 
 // NeedsRetention reports whether a rule orders a kind of job only if it has a retention.
 func NeedsRetention(m mutation.Kind) bool { return m == mutation.Compact || m == mutation.Cleanup }
@@ -53,14 +56,18 @@ func (r *Rule) NeedsOnlyRetention() bool {
 	return !r.HasRetention() && (!r.Forbids(mutation.Compact) || !r.Forbids(mutation.Cleanup))
 }
 
-func (r *Rule) lacksRetention(other *Rule) []string {
-	switch {
-	case !other.HasRetention() && (r.Allows(mutation.Compact) || r.Allows(mutation.Cleanup)):
-		return []string{AddsOnly}
-	case r.Allows(mutation.Cleanup) && r.Keeps() < other.Keeps():
-		return []string{"versions kept " + KeptFor(other.Keeps())}
+func (r *Rule) lacksRetention(other *Rule) (lost []string) {
+	if !other.HasRetention() && r.Allows(mutation.Compact) {
+		lost = append(lost, NoCompaction)
 	}
-	return nil
+	switch {
+	case !r.Allows(mutation.Cleanup):
+	case !other.HasRetention():
+		lost = append(lost, NoCleanup)
+	case r.Keeps() < other.Keeps():
+		lost = append(lost, "versions kept "+keptFor(other.Keeps()))
+	}
+	return lost
 }
 
 // inheritRetention lengthens the rule's own or takes it away, but never gives it one.
@@ -73,8 +80,8 @@ func (r *Rule) inheritRetention(other *Rule) {
 	}
 }
 
-// KeptFor says for how long versions are kept, as "for 7 days".
-func KeptFor(keep times.Duration) string {
+// keptFor says for how long versions are kept, as "for 7 days".
+func keptFor(keep times.Duration) string {
 	if keep == times.Forever {
 		return keep.String()
 	}

@@ -27,10 +27,15 @@ type History struct {
 	Builds, DoubtfulBuilds []job.AppBuild
 	// Rebuilt says when an application whose upserts are unsafe may last have built each index. It is replaced, never changed.
 	Rebuilt map[string]times.Millis
+	// Split is the newest version in which a Lance has written an index that splits partitions whatever their target size.
+	Split   int64
 	Version int64                // the newest one that was considered
 	marked  readers.LanceVersion // the oldest reader at the last cleanup, if no version shows a writer
 	through time.Time            // manifests that were stored earlier have been considered
 }
+
+// heedsPartitionSize is the first Lance whose optimize goes by the target size of an index's partitions.
+var heedsPartitionSize = readers.Lance(12, 0)
 
 // LargeRewrite is from how many rows a ColumnRewrite counts.
 const LargeRewrite = 5000
@@ -153,6 +158,9 @@ func addCommit(o *lance.Outline, h *History) {
 		for _, s := range o.Segments {
 			h.Rewrite.Indexes = append(h.Rewrite.Indexes, s.Name)
 		}
+	}
+	if o.Operation == lance.OpCreateIndex && o.Writer.Before(heedsPartitionSize) {
+		h.Split = max(h.Split, o.Version)
 	}
 	h.Engine = cmp.Or(o.Engine, h.Engine)
 	if o.Writer.IsNewer() && at >= h.Newer.At {

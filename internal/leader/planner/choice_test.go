@@ -167,7 +167,7 @@ func TestAnIndexThatAwaitsAnUpgradeIsNotTriedInEachRun(t *testing.T) {
 		Mutation: mutation.Optimize, Index: "text_idx", Cause: job.CauseFailed, Outcome: job.OutcomeRefused, Code: reason.ExposesBug,
 		Message: "partial upserts", Failures: 1, TriedAt: times.MillisOf(now.Add(-time.Minute)), RetryAt: times.MillisOf(now.Add(time.Minute)),
 	}
-	plan := For(Input{
+	in := Input{
 		Table: "lake/t",
 		Rule:  &rule.Rule{Tables: "lake/t"},
 		Manifest: &lance.Dataset{
@@ -180,9 +180,16 @@ func TestAnIndexThatAwaitsAnUpgradeIsNotTriedInEachRun(t *testing.T) {
 			Indexes:  []job.IndexStatus{{Name: "text_idx", Column: "text", OptimizedAt: times.MillisOf(now)}},
 		},
 		Settings: job.NewLive().Settings(), Now: now, Evidence: Evidence{CatchUp: now},
-	})
-	left := slices.DeleteFunc(plan.Tasks, func(c Task) bool { return c.Mutation != mutation.Optimize })
+	}
+	isOther := func(c Task) bool { return c.Mutation != mutation.Optimize }
+	left := slices.DeleteFunc(For(in).Tasks, isOther)
 	if len(left) != 1 || left[0].Due(now) || left[0].State.NeedsPerson() || !left[0].State.IsRefusal() || left[0].Why.Code != reason.ExposesBug {
 		t.Errorf("the optimizes are %+v", left)
+	}
+
+	in.Written = now.Add(-time.Second) // it may be the upsert that doubles hits
+	in.Status.Indexes[0].OptimizedAt = 0
+	if left := slices.DeleteFunc(For(in).Tasks, isOther); len(left) != 1 || !left[0].Due(now) {
+		t.Errorf("after a write, the optimizes are %+v", left)
 	}
 }

@@ -143,6 +143,9 @@ func (p *planner) retryAt(b job.Backoff, c Task) time.Time {
 	if FailedItsTest(b.Mutation, b.Code) && b.Index != "" { // each try includes a rebuild
 		return tried.Add(job.LongestBackoff)
 	}
+	if p.mayNeedCure(b) {
+		return times.Earlier(b.RetryAt.Time(), tried.Add(p.Rule.MaxLag()))
+	}
 	if b.Postponed() { // to look again costs little, and a long backoff would miss the writer's pauses
 		b.RetryAt = min(b.RetryAt, times.MillisOf(tried.Add(time.Duration(min(b.Failures, postponements))*p.interval())))
 	}

@@ -81,6 +81,8 @@ func (p *planner) checkOf(st job.IndexStatus) Task {
 		c.Reason = "it has not been measured under " + indextype.FilterWords(filters)
 	case len(limits) > 0 && !slices.Equal(last.Limits, limits):
 		c.Reason = "it has not been measured at " + indextype.LimitWords(limits)
+	case st.Quality.IsUnsplit() && p.History.Split > last.Version:
+		c.Reason = "the application's optimize() may have split its partitions, which loses rows under a filter"
 	case float64(changed) >= max(checkShare*float64(p.report.Rows), 1):
 		c.Reason = fmt.Sprintf("%s changed since it was measured, and the table has %d", counted(changed, "row"), p.report.Rows)
 	case p.quality(st.Name).Current == nil && last.Built && p.Usage != nil:

@@ -54,7 +54,7 @@ func (p *planner) schedule(c *Task) {
 			c.Escalate(why.Then(b.Why().Step))
 			return
 		}
-		if b.TriedAt.Time().Before(p.CatchUp) && worthRetrying(b) {
+		if b.TriedAt.Time().Before(p.CatchUp) && (worthRetrying(b) || p.mayNeedCure(b)) {
 			continue
 		}
 		c.notBefore(p.retryAt(b, *c), b.Why())
@@ -100,6 +100,12 @@ func worthRetrying(b job.Backoff) bool {
 	}
 	cheap := b.Outcome == job.OutcomeRefused && !b.Mutation.Builds() || b.Postponed()
 	return b.Cause != job.CauseCancelled && (b.Failures < attention || cheap || b.OutOfMemory)
+}
+
+// mayNeedCure reports whether the application has written since an optimize was refused for its bug. That write may have
+// set the bug off, and only a worker can tell, whose optimize is then the cure.
+func (p *planner) mayNeedCure(b job.Backoff) bool {
+	return b.Mutation == mutation.Optimize && b.Code == reason.ExposesBug && p.appWrote().After(b.TriedAt.Time())
 }
 
 // needsPerson reports whether retries are unlikely to end a backoff.

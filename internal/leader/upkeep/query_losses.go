@@ -25,7 +25,7 @@ func lostProtections(before, after places, found []tables.Found) (list []report.
 			continue
 		}
 		for _, what := range next.Lacks(old) {
-			if what == rule.AddsOnly && (old.IsImplied() || old.Tables == next.Tables) { // the caller has asked for just that
+			if (what == rule.NoCompaction || what == rule.NoCleanup) && (old.IsImplied() || old.Tables == next.Tables) { // the caller has asked for just that
 				continue
 			}
 			i := slices.IndexFunc(list, func(l report.LostProtection) bool { return l.Protection == what && l.Rule == old.Tables })

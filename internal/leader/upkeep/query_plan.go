@@ -253,7 +253,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, a
 
 func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 	p.Tables++
-	if v.History.AutoCleanup && (v.rule.Forbids(mutation.Cleanup) || v.rule.HasRetention() && v.input.Manifest.Retention < v.rule.Keeps()) {
+	if v.History.AutoCleanup && (!v.rule.Allows(mutation.Cleanup) || v.input.Manifest.Retention < v.rule.Keeps()) {
 		p.SelfCleaning = append(p.SelfCleaning, name)
 	}
 	if v.ignoredFilters.Code != "" && len(p.IgnoredFilters) < mostWork {

@@ -427,6 +427,23 @@ func TestAnExactIndexStaysHoweverSlowItGets(t *testing.T) {
 	})
 }
 
+func TestAnExactIndexIsCheckedOnceAfterAnOldApplicationsOptimize(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w).set = []string{"num_partitions=1", "target_partition_size=1073741824"}
+		w.write("t", 100_000)
+		w.keep(aiming(0, "vec"))
+		w.wait(day)
+		w.write("t", 10)
+		w.wait(day)
+		w.expect(0, "check t", 0)
+
+		w.write("t", 10)
+		w.edit(func(d *lance.Dataset) { w.history.Split = d.Version })
+
+		w.expect(2*day, "check t", 1)
+	})
+}
+
 func TestAChosenIndexIsChosenAgainAfterAnOverwrite(t *testing.T) {
 	play(t, func(w *world) {
 		measuring(w)

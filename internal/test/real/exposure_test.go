@@ -18,5 +18,5 @@ func TestARuleExtendsTheIndexOfAnOldApplicationOnlyIfItAcceptsTheBugs(t *testing
 	d.says(0, "", "run", tb.folder, "--index", "vec:ivf_flat")
 	tb.lance("append", "1")
 	d.says(0, "give the rule --accept-client-bugs", "run", tb.folder, "--index", "vec:ivf_flat")
-	d.says(0, "indexed 300 rows in text_idx", "run", tb.folder, "--accept-client-bugs")
+	d.says(0, "indexed 600 rows in text_idx", "run", tb.folder, "--accept-client-bugs")
 }

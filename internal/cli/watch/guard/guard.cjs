@@ -53,7 +53,8 @@ function keepStderrOpen() {
   const { close, closeSync } = fs;
   const stays = (fd) => logsPlans && fd === STDERR;
   fs.closeSync = (fd) => (stays(fd) ? undefined : closeSync(fd));
-  fs.close = (fd, done) => (stays(fd) ? process.nextTick(() => done?.(null)) : close(fd, done));
+  const closeUnlessItStays = (fd, done) => (stays(fd) ? process.nextTick(() => done?.(null)) : close(fd, done));
+  fs.close = Object.assign(closeUnlessItStays, close);
 }
 
 if (variable) {

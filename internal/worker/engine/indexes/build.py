@@ -47,6 +47,10 @@ def build(
     column, name, settings = job.request.column_name, recipe.type, recipe.settings
     readers.check_build(job, ds, name, settings)
     fragments = exposure.fragments_to_index(job, ds, name, settings)
+    if len(fragments) < len(ds.get_fragments()) and not job.damaged:
+        rows = sum(fragment.count_rows() for fragment in ds.get_fragments() if fragment.fragment_id in fragments)
+        what = f"it has only {rows:,} of {ds.count_rows():,} rows, since more would expose the application to a bug"
+        job.warnings.append(Message(Reason.EXPOSES_BUG, what))
     try:
         width = widths.of_row(ds, column)
         job.supervisor.memory(least_memory(job, ds, recipe))

@@ -10,18 +10,19 @@ from lance import LanceDataset
 from engine.keys import hashes
 from engine.lancelib import fieldpaths
 
-NEARLY_ALL = 0.9  # of the values of a possible key are different; upserts that race leave some duplicates
+NEARLY_ALL = 0.9  # of the values of a unique key are different; upserts that race leave some duplicates
+MANY = 0.1  # of the values of a possible key are, as with the id of a document in its chunks
 STRETCHES = 8  # of neighbouring rows, among which a value is most likely to repeat
 STRETCH = 4096  # rows
 BATCH = 256  # rows; only their hashes are kept, since a column may be wide
 
 
 def completes_key(ds: LanceDataset, column: str, indexed: Collection[str]) -> bool:
-    """Say whether a column tells the rows apart, alone or with those indexed ones that do not do so by themselves."""
+    """Say whether a column has many values, or tells the rows apart with those indexed ones that do not."""
     if not fits(ds, column):
         return False
     own = sample(ds, column)
-    if differ([own]):
+    if not any(own) or differ([own], MANY):  # an empty column may get its keys later
         return True
     others = [sample(ds, name) for name in indexed if name != column and fits(ds, name)]
     parts = [values for values in others if not differ([values])]
@@ -47,6 +48,6 @@ def sample(ds: LanceDataset, column: str) -> list[int]:
     return found
 
 
-def differ(columns: list[list[int]]) -> bool:
+def differ(columns: list[list[int]], share: float = NEARLY_ALL) -> bool:
     rows = [row for row in zip(*columns, strict=True) if any(row)]
-    return bool(rows) and len(set(rows)) > NEARLY_ALL * len(rows)
+    return bool(rows) and len(set(rows)) > share * len(rows)

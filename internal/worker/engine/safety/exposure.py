@@ -119,7 +119,7 @@ def refusal(job: Job, index: str, bugs: list[Bug]) -> Message:
 
 def described(job: Job, index: str, bugs: list[Bug]) -> str:
     harms = ", and ".join(bug.harm for bug in bugs)
-    return f"{readers.used_with(job.request)}, and once new rows are in {index}, {harms}"
+    return f"{readers.used_with(job.request)}, and once more rows are in {index}, {harms}"
 
 
 def upgrade(bugs: list[Bug]) -> str:

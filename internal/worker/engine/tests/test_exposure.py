@@ -32,7 +32,7 @@ def test_an_index_is_left_alone_whoever_has_asked(tmp_path, column, stable, expo
     assert lance.dataset(ds.uri).version == ds.version
     ended = keep(ds.uri, "OPTIMIZE", oldest_reader=fixed)
     assert ended["outcome"] == Outcome.DONE
-    assert "once new rows" not in ended["message"]
+    assert "once more rows" not in ended["message"]
 
 
 @pytest.mark.parametrize(("marked", "fragments"), [(True, 2), (False, 1)])

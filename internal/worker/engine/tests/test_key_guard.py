@@ -6,6 +6,7 @@ import lance
 import pyarrow as pa
 import pytest
 
+from engine.keys import possible
 from engine.outcome import Outcome
 from engine.tests.test_engine import request, run
 
@@ -77,3 +78,12 @@ def test_a_check_finds_an_earlier_index_on_a_possible_key(uri, column, unsafe):
     lance.dataset(uri).create_scalar_index(column, "BTREE", name="found")
     ended = run(request(uri, "CHECK", index_name="found", oldest_reader="14.0.0", guards_keys=True))
     assert ("key is NULL" in str(ended["measurements"][0].get("notices"))) == unsafe
+
+
+@pytest.mark.parametrize(
+    ("values", "can_be_key"),
+    [([n // 3 for n in range(900)], True), ([None] * 900, True), ([n % 20 for n in range(900)], False)],
+)
+def test_a_key_may_repeat_or_be_yet_to_come(tmp_path, values, can_be_key):
+    ds = lance.write_dataset(pa.table({"id": pa.array(values, pa.int64())}), tmp_path)
+    assert possible.completes_key(ds, "id", []) == can_be_key
