@@ -19,6 +19,7 @@ from robustness.processes import PYTHON, lancemaster, run
 
 PATIENCE = 3600  # seconds
 INDEXES = ("--index", "vector", "--index", "id:btree", "--index", "text:fts")
+COMPRESSED = ("--max-size", "30%")  # as the cron job's index is
 
 CRON = """
 import sys, lancedb
@@ -60,7 +61,7 @@ class Ours(Keeper):
         return self.execute(lancemaster, "run", self.database, *flags, "--python", PYTHON)
 
     def maintain(self, retention: int) -> Usage:
-        return self.run(*INDEXES, "--keep-versions", f"{retention}s")
+        return self.run(*INDEXES, *COMPRESSED, "--keep-versions", f"{retention}s")
 
 
 class Fresh(Ours):
