@@ -44,9 +44,9 @@ func (a *cli) indexCreateCmd() *cobra.Command {
 		Long: `Create an index on a column. A worker queries it before the commit, and one that gives wrong rows is not committed.
 
 Without --type and --set, the worker chooses by a sample of the column. A vector index then returns exact distances, and
-has a recall@10 of at least 0.95 under any filter. It is compressed only if the full vectors exceed --max-size. With --type
-or --set you get exactly what you name, and a warning if its recall is low. Either way, an index that misses --recall or
---max-size is not committed. --dry-run estimates time, memory and size.
+has a recall@10 of at least 0.95 under any filter. It is compressed only if the full vectors exceed --max-size. With
+--type or --set you get exactly what you name, and a warning if its recall is low. Either way, an index that misses
+--recall or --max-size is not committed. --dry-run estimates time, memory and size.
 
 With --filter, the target must hold under filters on those columns, also for a named type.
 

@@ -322,7 +322,12 @@ func TestAPlanNamesTablesThatCleanThemselves(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1)
 		w.history.AutoCleanup = true
-		for want, r := range []rule.Rule{{Tables: "lake/t"}, {Tables: "lake/t", Never: []string{"CLEANUP"}}} {
+		week := times.Duration(7 * day)
+		w.edit(func(d *lance.Dataset) { d.Retention = 2 * week })
+		// Only the first of these rules keeps no longer than the table does.
+		for i, r := range []rule.Rule{{KeepVersions: week}, {}, {KeepVersions: 3 * week}, {KeepVersions: week, Never: []string{"CLEANUP"}}} {
+			r.Tables = "lake/t"
+			want := min(i, 1)
 			if plan, err := w.service.Plan(context.Background(), []rule.Rule{r}, false); err != nil || len(plan.SelfCleaning) != want {
 				t.Errorf("under %+v they are %v, %v", r, plan.SelfCleaning, err)
 			}
