@@ -35,9 +35,9 @@ def test_a_run_is_previewed_done_and_reported(tmp_path):
     done = lancemaster.run(tmp_path, index=["id"], keep_versions=timedelta(days=14), timeout=600)
     assert [(j.kind, j.state, j.index) for j in done.jobs] == [("CREATE", "COMMITTED", "id_idx")]
     assert (done.gains.rows_indexed, done.finished, done.raw["rules"][0]["keep_versions"]) == (1000, True, "336h")
-    with pytest.raises(lancemaster.Failed, match='has a column "di"') as failed:
+    with pytest.raises(lancemaster.UsageError, match='has a column "di"'):
         lancemaster.run(tmp_path, index="di")
-    assert failed.value.result.tables == 1
+    assert lancemaster.run(tmp_path).raw["rules"] == done.raw["rules"]
     with pytest.raises(lancemaster.UsageError, match=r"--keep-versions.* unit"):
         lancemaster.run(tmp_path, keep_versions=7)
 

@@ -228,8 +228,9 @@ func TestReclaimInABucket(t *testing.T) {
 	d, db := disk{t, append(s3.Env(), "XDG_STATE_HOME="+t.TempDir())}, s3.Bucket+"/db"
 	d.lance("imported", db+"/items.lance")
 	d.says(0, "lancemaster reclaim "+db, "scan", db)
-	d.says(0, `"reclaimable_bytes"`, "run", db, "-o", "json")
-	d.says(0, "Freed", "reclaim", db, "--yes")
+	d.says(0, "--keep-versions 7d", "run", db)
+	d.says(0, `"reclaimable_bytes"`, "run", db, "--keep-versions", "7d", "-o", "json")
+	d.says(0, "Freed", "reclaim", db, "--yes", "--ignore-rules")
 	d.versions(db+"/items.lance", "1")
 }
 

@@ -18,6 +18,15 @@ def build(table: Table) -> list[Result]:
     return [result]
 
 
+def optimize(table: Table) -> list[Result]:
+    """An old LanceDB has made the table, and nothing shows yet that only an engine writes it now."""
+    table.driver.master("keep", table.name, "--accept-client-bugs", "--never=optimize,replace,check,verify")
+    try:
+        return [table.driver.maintain(table, "optimize")]
+    finally:
+        table.driver.master("rule", "remove", table.name)
+
+
 def undo(table: Table) -> list[Result]:
     built = next((job for job in table.model.undoable if job.column), None)
     return [table.driver.undo(table, present(built, "build to undo").result)]
@@ -55,7 +64,7 @@ def rule(table: Table) -> list[Result]:
 
 ORDERS: dict[str, Callable[[Table], list[Result]]] = {
     "build": build,
-    "optimize": lambda table: [table.driver.maintain(table, "optimize")],
+    "optimize": optimize,
     "compact": lambda table: [table.driver.maintain(table, "compact")],
     "cleanup": lambda table: [table.driver.clean_up(table)],
     "erase": lambda table: table.driver.reclaim(table, "--erase"),
