@@ -120,7 +120,11 @@ func TestADriftingTableKeepsItsTarget(t *testing.T) {
 			if len(builds) < fewest || len(builds) > int(0.2*3/(0.98-c.target)) {
 				t.Fatalf("with a target %s there were %d builds", name, len(builds))
 			}
-			if b := builds[len(builds)-1]; !reflect.DeepEqual(b.Goal, indextype.Goal{Choose: c.chosen, Recall: c.target, NoWorse: !c.chosen}) || !c.chosen && b.IndexType != indextype.IVFSQ {
+			want := indextype.Goal{Choose: c.chosen, Recall: c.target, NoWorse: !c.chosen}
+			if c.chosen { // the simulated worker has chosen a compressed index, which keeps its kind
+				want.MaxShare = indextype.BelowColumn().Share
+			}
+			if b := builds[len(builds)-1]; !reflect.DeepEqual(b.Goal, want) || !c.chosen && b.IndexType != indextype.IVFSQ {
 				t.Errorf("with a target %s the last build was %+v", name, b)
 			}
 			if q := w.quality(); q.Target != c.target || len(q.History) != job.MaxSamples || q.Low != "" {
