@@ -48,7 +48,8 @@ shown() { b run --isolation chroot "$@" "$container" -- /usr/bin/lancemaster con
 printf 'data_dir: /var/lib/lancemaster/own\nhttp: {listen: "127.0.0.1:8099"}\n' >"$store/own.yaml"
 chmod 0644 "$store/own.yaml"
 for want in '"value":"json"' '"value":"/var/lib/lancemaster/data"'; do
-  [[ $(shown) == *"$want"* ]] || { echo "image: without a file of its own a node's configuration has no $want" >&2; exit 1; }
+  got=$(shown)
+  [[ $got == *"$want"* ]] || { echo "image: without a file of its own a node's configuration has no $want: $got" >&2; exit 1; }
 done
 for want in '"value":"127.0.0.1:8099"' '"value":"/var/lib/lancemaster/own"'; do
   [[ $(shown --volume "$store/own.yaml:/etc/lancemaster/lancemaster.yaml:ro") == *"$want"* ]] ||

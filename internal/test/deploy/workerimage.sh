@@ -40,7 +40,11 @@ in_container() { b run --isolation chroot --user 65532:65532 --env IMAGE_TEST=$$
 in_container python3 -c "
 import lance, pyarrow as pa
 lance.write_dataset(pa.table({'id': range(1000)}), '$store/tables/items.lance')"
-bin/lancemaster serve --data-dir "$store/data" --http-listen "$LANCEMASTER_ADDR" --raft-listen 127.0.0.1:0 --report-listen 127.0.0.1:0 >"$store/master" 2>&1 &
+# Without a token, a master talks only to its own user and to root.
+install -d -m 0700 -o 65532 "$store/data"
+install -m 0755 bin/lancemaster "$store/"
+setpriv --reuid 65532 --regid 65532 --clear-groups \
+  "$store/lancemaster" serve --data-dir "$store/data" --http-listen "$LANCEMASTER_ADDR" --raft-listen 127.0.0.1:0 --report-listen 127.0.0.1:0 >"$store/master" 2>&1 &
 master=$!
 in_container lancemaster worker --master "$LANCEMASTER_ADDR" --port 0 --heartbeat-port 0 </dev/null >"$store/worker" 2>&1 &
 worker=$!
