@@ -350,7 +350,10 @@ class Chooser:
         return not graph.density or (not self.space.multivector and self.size(graph) <= LARGEST_GRAPH)
 
     def objection(self, candidate: Candidate) -> Message | None:
-        return self.readers.objection(candidate.type, self.parameters(candidate))
+        parameters = self.parameters(candidate)
+        why = self.readers.objection(candidate.type, parameters)
+        is_new = not self.old or self.old.type != candidate.type
+        return why or (self.readers.for_unnamed(candidate.type, "IVF_SQ", parameters) if is_new else None)
 
     def parameters(self, candidate: Candidate) -> Parameters:
         bits = {"num_bits": candidate.bits} if candidate.type == "IVF_RQ" else {}

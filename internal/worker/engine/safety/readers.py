@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from lance import LanceDataset, LanceFragment
@@ -26,6 +27,7 @@ COMPACT_UNINDEXED = "compact_unindexed"  # a compaction that leaves out the frag
 WORK = {"build": "building", "optimize": "optimizing", "compact": "compacting", "cleanup": "cleaning up"}
 
 UPGRADE = "upgrade the application"
+UNNAMED = "4.0.0"  # the Lance of a reader that nobody has named: that of lancedb 0.30.2
 
 
 class Build:
@@ -50,6 +52,19 @@ class Build:
                 what = f"{WORK[job]} {index_type}{described(finding.features)}"
                 why = f"{used_with(self.request)}, and {what} needs {need(finding)}"
                 return Message(Reason.READER_TOO_OLD, why, UPGRADE)
+        return None
+
+    def for_unnamed(self, index_type: str, usual: str, parameters: Parameters) -> Message | None:
+        """Say why a type would fail an older reader that copes with the usual one, if nobody has named the oldest."""
+        if self.request.by_name or self.request.goal.knows_readers:
+            return None
+        older = replace(self.request, oldest_reader=UNNAMED)
+        shared = [finding.features for finding in applying(older, "build", usual, self.features, parameters)]
+        for finding in applying(older, "build", index_type, self.features, parameters):
+            if finding.features not in shared:
+                what = f"{index_type}{described(finding.features)} needs {need(finding)}"
+                why = f"{what}, and the table does not show which releases read it"
+                return Message(Reason.READER_TOO_OLD, why, "name the oldest reader in the rule, with --oldest-reader")
         return None
 
     def tolerated(self, index_type: str, parameters: Parameters) -> list[Message]:

@@ -112,6 +112,19 @@ def test_without_a_bound_a_reader_that_needs_codes_gets_no_index(tmp_path: Path)
     assert (ended["outcome"], lance.dataset(uri).describe_indices()) == (Outcome.REFUSED, [])
 
 
+@pytest.mark.parametrize("kind", [np.float16, np.float64])
+@pytest.mark.parametrize("consent", [{"knows_readers": True}, {"by_name": True}])
+def test_a_rule_builds_no_index_that_an_unnamed_reader_cannot_search(
+    tmp_path: Path, kind: type, consent: dict[str, bool]
+) -> None:
+    uri = write(tmp_path / "t", 300, kind=kind)
+    ended = chosen(uri)
+    assert (ended["outcome"], lance.dataset(uri).describe_indices()) == (Outcome.REFUSED, [])
+    assert "--oldest-reader" in ended["message"]
+    assert measured(chosen(uri, **consent))["type"] == "IVF_FLAT"
+    assert measured(chosen(uri, "REPLACE"))["type"] == "IVF_FLAT"  # its readers cope with it
+
+
 @pytest.mark.usefixtures("little_memory")
 @pytest.mark.parametrize(
     ("metric", "kind", "options"),
@@ -129,7 +142,7 @@ def test_no_segment_exceeds_the_memory_unless_its_fragment_does(
     size = 4 // np.dtype(kind).itemsize
     uri = write(tmp_path / "t", 400 * size, 400 * size, 2500 * size, 900 * size, kind=kind, **options)
     lance.dataset(uri).delete("id % 50 = 1")
-    found = measured(chosen(uri, metric=metric))
+    found = measured(chosen(uri, metric=metric, by_name=True))
     assert (found["recall"], "compared with the table" in warnings_of(found)[-1]) == (1, True)
     assert segments(uri) == [[0, 1], [2], [3]]
     assert len(list(Path(uri).glob("_indices/*"))) == 3

@@ -307,7 +307,7 @@ def test_duplicates_are_no_misses(tmp_path, metric):
 def test_other_vectors(tmp_path, vectors, metric):
     uri = table(tmp_path / "t", vectors)
     target = 0.95
-    assert measured(chosen(uri, metric=metric, min_recall=target))["recall"] >= target
+    assert measured(chosen(uri, metric=metric, min_recall=target, by_name=True))["recall"] >= target
     assert measured(checked(uri))["recall"] >= target
 
 
