@@ -30,7 +30,7 @@ func TestSeaweedMaintenance(t *testing.T) {
 	l.succeeds("index", "create", events.name, "vec", "--wait")
 	l.succeeds("table", "compact", events.name, "--wait")
 
-	l.says("keep lake/** --index vec --index id --lag 10s", "3 tables under")
+	l.says("keep lake/** --index vec --index id --lag 10s --keep-versions 7d", "3 tables under")
 	tables = append(tables, l.createTable("media/raw/images", 2000))
 	l.awaitSays("catalog tables lake", "media/raw/images")
 	l.succeeds("keep", "lake/**", "--rows", "100") // a change of the rule looks for new tables at once
