@@ -36,17 +36,22 @@ container=$(b from lanceworker:test)
 
 export LANCEMASTER_ADDR=127.0.0.1:18931 # of the test's own, on this machine's loopback, which the container shares
 mkdir -m 0777 "$store/tables"
-in_container() { b run --isolation chroot --user 65532:65532 --env IMAGE_TEST=$$ --volume "$store/tables:$store/tables" "$container" -- "$@"; }
+mkdir -m 0755 "$store/keys"
+in_container() { b run --isolation chroot --user 65532:65532 --env IMAGE_TEST=$$ --volume "$store/tables:$store/tables" --volume "$store/keys:/keys:ro" "$container" -- "$@"; }
 in_container python3 -c "
 import lance, pyarrow as pa
 lance.write_dataset(pa.table({'id': range(1000)}), '$store/tables/items.lance')"
-# Without a token, a master talks only to its own user and to root.
-install -d -m 0700 -o 65532 "$store/data"
-install -m 0755 bin/lancemaster "$store/"
-setpriv --reuid 65532 --regid 65532 --clear-groups \
-  "$store/lancemaster" serve --data-dir "$store/data" --http-listen "$LANCEMASTER_ADDR" --raft-listen 127.0.0.1:0 --report-listen 127.0.0.1:0 >"$store/master" 2>&1 &
+# The worker is another user than the master, so it needs a token.
+for role in admin worker; do
+  printf 'lm_%s' "$(head -c 32 /dev/urandom | base64 | tr '+/' '-_' | tr -d '=\n')" >"$store/keys/$role"
+  echo "$role $role $(sha256sum <"$store/keys/$role" | cut -d ' ' -f 1)" >>"$store/tokens"
+done
+chmod 0600 "$store"/keys/*
+chown 65532 "$store/keys/worker"
+LANCEMASTER_HTTP_AUTH=required LANCEMASTER_HTTP_TOKENS_FILE=$store/tokens \
+  bin/lancemaster serve --data-dir "$store/data" --http-listen "$LANCEMASTER_ADDR" --raft-listen 127.0.0.1:0 --report-listen 127.0.0.1:0 >"$store/master" 2>&1 &
 master=$!
-in_container lancemaster worker --master "$LANCEMASTER_ADDR" --port 0 --heartbeat-port 0 </dev/null >"$store/worker" 2>&1 &
+in_container lancemaster worker --master "$LANCEMASTER_ADDR" --token-file /keys/worker --port 0 --heartbeat-port 0 </dev/null >"$store/worker" 2>&1 &
 worker=$!
 for ((i = 0; ; i++)); do
   if grep -q 'worker is registered' "$store/worker"; then break; fi
@@ -56,6 +61,7 @@ for ((i = 0; ; i++)); do
   fi
   sleep 0.5
 done
+export LANCEMASTER_TOKEN_FILE=$store/keys/admin
 bin/lancemaster settings set admission.enabled=true local_datasets.allowed=true
 bin/lancemaster catalog create lake "$store/tables"
 bin/lancemaster index create lake/items id --wait --timeout 1m
