@@ -4,14 +4,15 @@ package real
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -94,14 +95,14 @@ func browseForTrouble(t *testing.T) {
 	b := openTab(t, "http://"+c.env[0][len("LANCEMASTER_ADDR="):])
 	b.looks(map[string]string{"first": "/"})
 	c.run("keep", "local/teams/**", "--hours", "22:00-06:00", "--never", "compact", "--keep-versions", "30d")
-	c.run("keep", "local/shop/*", "--index", "vector")
+	c.run("keep", "local/shop/*", "--index", "vector", "--max-size", "30%", "--unfiltered") // an exact index has no curve
 
 	b.open("/")
 	b.says("is damaged")
 	b.says("Our query without it")
 	b.holds(`document.querySelector("[action='/do/retry']") === null`)
-	listed := programs.Run(t, c.env, programs.Path(t, "lancemaster"), "job", "list", "--state", "failed", "--table", "local/shop/reviews", "-o", "name")
-	failed := strings.TrimSpace(listed.Stdout)
+	listed := programs.Run(t, c.env, programs.Path(t, "lancemaster"), "job", "list", "--state", "failed", "--table", "local/shop/reviews", "-o", "json")
+	failed := fmt.Sprint(decoded[api.Jobs](t, listed.Stdout).Jobs[0].ID)
 	c.run("job", "retry", failed)
 	b.open("/jobs/" + failed)
 	b.says("NOT_COMMITTED: the table is as it was")
