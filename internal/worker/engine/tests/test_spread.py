@@ -191,13 +191,14 @@ def test_a_cluster_grows_from_nothing_and_no_task_keeps_more_than_its_part(tmp_p
 @pytest.mark.parametrize(
     ("dimension", "more"), [(20, {}), (32, {"unreadable_index_types": {"IVF_RQ": "an old reader"}})]
 )
-def test_the_choice_avoids_what_cannot_be_joined(tmp_path, dimension, more):
+def test_a_chosen_index_is_spread_unless_only_a_code_fits_that_cannot_be_joined(tmp_path, dimension, more):
     vectors = clustered(ROWS, dimension)
     uri = write_vectors(tmp_path, vectors, fragments=2)
-    asked = {"column": "vector", "kind": "IVF_PQ", "choose": True, "min_recall": 0.9} | SPREAD | more
-    assert build(request(twin_of(uri), **asked), None)[1]["type"] in parts.NOT_SPREAD
+    asked = {"column": "vector", "kind": "IVF_PQ", "choose": True, "min_recall": 0.9} | more
+    count, found = build(request(twin_of(uri), **asked, **SPREAD), spread.Ray())
+    assert (count, found["type"] in parts.NOT_SPREAD) == (0, True)
     assert count_parts(request(uri, **asked)) == 2
-    assert recall(uri, vectors) >= 0.9
+    assert recall(uri, vectors) >= 0.99
 
 
 @pytest.mark.parametrize(
@@ -305,7 +306,8 @@ def test_tasks_with_another_umask_write_nothing(large):
 
 
 def test_the_wait_for_a_node_ends(large, monkeypatch):
-    monkeypatch.setattr(spread, "PATIENCE", 1)
+    # Only the wait for the parts is cut short, since the first task may take longer on a busy machine.
+    monkeypatch.setattr(spread, "collect", mock.patch.object(spread, "PATIENCE", 1)(spread.collect))
     monkeypatch.setattr(spread, "largest_node", lambda: None)
     monkeypatch.setattr(parts, "OVERHEAD", raycluster.NODE["memory"])
     with monkeypatch.context() as too_large_for_the_worker:
