@@ -24,7 +24,8 @@ def files(table: Table) -> None:
     twin = table.untouched
     gone = table.missing(twin.files)
     require(not gone, "files of the untouched table are gone", gone)
-    twin.files.update(of_kind(table.files(), "data", "deletion", "manifest"))
+    written = of_kind(table.files(), "data", "deletion", "manifest")
+    twin.files.update(path for path in written if "#" not in path)  # a write that is under way has such a name
 
 
 def jobs(table: Table) -> None:
