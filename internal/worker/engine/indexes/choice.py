@@ -126,6 +126,8 @@ class Chooser:
                 if not self.most_bytes and self.readers.flawless("IVF_SQ", self.parameters(self.exact)):
                     objection = replace(objection, action=f"{objection.action}, or allow compression with --max-size")
                 raise Failure(Outcome.REFUSED, objection).within(why)
+            if doubt := self.doubt(self.exact):
+                raise Failure(Outcome.REFUSED, doubt).within(why)
             raise Refusal(Reason.INVALID, why, "name a --type")
         if not self.offered:  # the table itself has the last word
             most = max(self.recalls.values())
@@ -336,7 +338,7 @@ class Chooser:
         if candidate.type == "IVF_PQ" and self.space.metric == "dot":  # it could not be optimized
             return False
         if candidate.type == "IVF_FLAT":  # no other type does without a fault that is tolerated in this one
-            return not self.objection(candidate)
+            return not self.objection(candidate) and not self.doubt(candidate)
         return self.readers.flawless(candidate.type, self.parameters(candidate))
 
     def takes_graph(self, graph: Candidate) -> bool:
@@ -350,10 +352,13 @@ class Chooser:
         return not graph.density or (not self.space.multivector and self.size(graph) <= LARGEST_GRAPH)
 
     def objection(self, candidate: Candidate) -> Message | None:
-        parameters = self.parameters(candidate)
-        why = self.readers.objection(candidate.type, parameters)
-        is_new = not self.old or self.old.type != candidate.type
-        return why or (self.readers.for_unnamed(candidate.type, "IVF_SQ", parameters) if is_new else None)
+        return self.readers.objection(candidate.type, self.parameters(candidate))
+
+    def doubt(self, candidate: Candidate) -> Message | None:
+        """Say why a new type may fail a reader that nobody has named. That is no reason to compress: codes may, too."""
+        if self.old and self.old.type == candidate.type:
+            return None
+        return self.readers.for_unnamed(candidate.type, "IVF_SQ", self.parameters(candidate))
 
     def parameters(self, candidate: Candidate) -> Parameters:
         bits = {"num_bits": candidate.bits} if candidate.type == "IVF_RQ" else {}

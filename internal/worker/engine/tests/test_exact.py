@@ -118,9 +118,10 @@ def test_a_rule_builds_no_index_that_an_unnamed_reader_cannot_search(
     tmp_path: Path, kind: type, consent: dict[str, bool]
 ) -> None:
     uri = write(tmp_path / "t", 300, kind=kind)
-    ended = chosen(uri)
-    assert (ended["outcome"], lance.dataset(uri).describe_indices()) == (Outcome.REFUSED, [])
-    assert "--oldest-reader" in ended["message"]
+    for generous in ({}, {"max_index_bytes": 10**9}):
+        ended = chosen(uri, **generous)
+        assert (ended["outcome"], lance.dataset(uri).describe_indices()) == (Outcome.REFUSED, [])
+        assert ("--oldest-reader" in ended["message"], "--max-size" in ended["message"]) == (True, False)
     assert measured(chosen(uri, **consent))["type"] == "IVF_FLAT"
     assert measured(chosen(uri, "REPLACE"))["type"] == "IVF_FLAT"  # its readers cope with it
 
