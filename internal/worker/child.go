@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -98,7 +99,7 @@ type child struct {
 // launch says how a child is started.
 type launch struct {
 	ray     bool
-	compile bool     // it leaves the engine's bytecode in its folder
+	compile bool     // it leaves the engine's bytecode in its folder, unless that has it
 	hidden  []string // variables that it must not see
 	vended  bool     // its jobs ask a keyring
 	retries int      // how often its job has run out of memory
@@ -280,6 +281,8 @@ func (c *child) send(line any) {
 
 // selftest has pylance build, commit and query an index of each type.
 func (w *Worker) selftest(ctx context.Context) (_ event, err error) {
+	cache := bytecodeCacheIn(w.cfg.Cache)
+	w.bytecode = cache.load()
 	c, err := w.start(launch{ray: w.cfg.Ray, compile: true})
 	if err != nil {
 		return event{}, err
@@ -297,7 +300,7 @@ func (w *Worker) selftest(ctx context.Context) (_ event, err error) {
 		switch {
 		case e.Event != "result":
 		case e.Outcome == job.OutcomeDone:
-			w.bytecode = readBytecode(filepath.Dir(c.temp))
+			w.keepBytecode(cache, os.DirFS(filepath.Dir(c.temp)))
 			return e, nil
 		default:
 			return event{}, errors.New(e.Message)
@@ -308,6 +311,17 @@ func (w *Worker) selftest(ctx context.Context) (_ event, err error) {
 		return event{}, fmt.Errorf("the worker's self-test was stopped: %w", context.Cause(ctx))
 	}
 	return event{}, w.whyNoEngine(ctx, c)
+}
+
+// keepBytecode takes what the self-test has compiled, for later processes and later workers.
+func (w *Worker) keepBytecode(cache bytecodeCache, folder fs.FS) {
+	if !w.bytecode.lacksAnyOf(folder) {
+		return
+	}
+	w.bytecode = readBytecode(folder)
+	if err := cache.save(w.bytecode); err != nil {
+		w.log.Debug("the engine's bytecode is not kept, so the next start is slower", "error", err)
+	}
 }
 
 // whyNoEngine explains the end of a child that has not finished its self-test.

@@ -96,7 +96,11 @@ func Check(ctx context.Context, python string) error {
 
 // QuickCheck is Check without the half second that pylance takes to load, so it passes a broken installation.
 func QuickCheck(ctx context.Context, python string) error {
-	err := checkWith(ctx, python, "from importlib.metadata import version; found = version('pylance')")
+	// Even importlib.metadata takes several times as long to load as Python itself.
+	const fromMetadata = `import os, importlib.machinery as m
+beside = os.listdir(os.path.dirname(m.PathFinder.find_spec('lance').submodule_search_locations[0]))
+found, = [name[8:-10] for name in beside if name.startswith('pylance-') and name.endswith('.dist-info')]`
+	err := checkWith(ctx, python, fromMetadata)
 	if err != nil {
 		return Check(ctx, python) // not every installation has metadata
 	}

@@ -59,11 +59,15 @@ func TestAJobThatWouldNotFitReportsItsMemory(t *testing.T) {
 
 func TestLaterProcessesGetTheBytecodeOfTheSelfTest(t *testing.T) {
 	w, tk := scriptedEngine(t, shared.TLanceIndexMutationType_CREATE, `
-cache=engine/quality/__pycache__
-case $* in *--compile) mkdir $cache; echo done >$cache/exam.pyc ;; esac
-echo '{"event": "result", "outcome": "'$(cat $cache/exam.pyc)'"}'; read never`)
-	if _, err := w.selftest(tk.life); err != nil {
-		t.Fatal(err)
+cache=engine/__pycache__
+case $* in *--compile) [ -e "$0.compiled" ] || { : >"$0.compiled"; mkdir $cache; echo done >$cache/job.pyc; } ;; esac
+echo '{"event": "result", "outcome": "'$(cat $cache/job.pyc)'"}'; read never`)
+	w.cfg.Cache = t.TempDir()
+	for range 2 { // the second one has only the cache, as in a later command
+		w.bytecode = nil
+		if _, err := w.selftest(tk.life); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if r := w.perform(tk); r.GetOutcome() != "done" {
 		t.Errorf("got %v", r)

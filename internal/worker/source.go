@@ -3,7 +3,6 @@ package worker
 import (
 	"embed"
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -14,9 +13,6 @@ import (
 //go:embed engine/*.py engine/damage/*.py engine/erasure/*.py engine/indexes/*.py engine/integrity/*.py engine/keys/*.py
 //go:embed engine/calls/*.py engine/lancelib/*.py engine/maintenance/*.py engine/quality/*.py engine/readback/*.py engine/safety/*.py
 var engine embed.FS
-
-// bytecode is the compiled engine, by path. To compile it takes each process as long as to load pylance.
-type bytecode map[string][]byte
 
 // unpack writes the engine into a child's folder.
 func unpack(dir string, compiled bytecode) error {
@@ -33,18 +29,4 @@ func unpack(dir string, compiled bytecode) error {
 		write(path, content)
 	}
 	return err
-}
-
-// readBytecode returns what a child has compiled in its folder. Later ones compile for themselves what is missing.
-func readBytecode(dir string) bytecode {
-	compiled, files := bytecode{}, os.DirFS(dir)
-	for _, pattern := range []string{"engine/__pycache__/*.pyc", "engine/*/__pycache__/*.pyc"} {
-		paths, _ := fs.Glob(files, pattern) // the patterns are valid
-		for _, path := range paths {
-			if content, err := fs.ReadFile(files, path); err == nil {
-				compiled[path] = content
-			}
-		}
-	}
-	return compiled
 }

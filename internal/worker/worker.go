@@ -22,6 +22,7 @@ type Config struct {
 	Endpoint   endpoint.Config // addresses, TLS and logger; the worker sets its behaviour
 	Python     string          // default: python3 beside this program, else in PATH
 	Folder     string          // for temporary files, which can get as large as an index; default: os.TempDir()
+	Cache      string          // a private folder that keeps the engine's bytecode for the next worker; default: none
 	Slots      int             // builds that run at once; default: by the machine
 	ShortSlots int             // other jobs that run beside them; default: by the machine
 	JobMemory  int64           // bytes that a job may use; default: MemoryShare, divided by the slots

@@ -149,5 +149,8 @@ func (h *Host) newWorker(ctx context.Context, o Options, cfg worker.Config, chec
 	cfg.Slots = o.Slots
 	cfg.ShortSlots = o.ShortSlots
 	cfg.Folder = o.Temp
+	if cache, err := cacheFolder(); err == nil {
+		cfg.Cache = filepath.Join(cache, "lancemaster")
+	}
 	return worker.New(cfg)
 }

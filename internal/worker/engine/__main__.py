@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import compileall
+import gc
 import sys
+from importlib.util import cache_from_source
 from pathlib import Path
-from py_compile import PycInvalidationMode
 
 from engine import budget, pin
 from engine.message import Message, Reason
@@ -15,7 +15,12 @@ OLDEST = min(13, pin.major(pin.PYLANCE))  # of pylance, even to check indexes; w
 REQUIREMENT = f"pylance[numpy]=={pin.PYLANCE}"
 MISSING_PACKAGE = 3  # exit code
 
-if "--compile" in sys.argv:  # for the worker's later processes, whose copies of the source have other timestamps
+gc.disable()  # what the imports create stays for good
+if "--compile" in sys.argv and not Path(cache_from_source(__file__)).exists():
+    import compileall
+    from py_compile import PycInvalidationMode
+
+    # It is for the worker's later processes, whose copies of the source have other timestamps.
     compileall.compile_dir(Path(__file__).parent, quiet=2, invalidation_mode=PycInvalidationMode.UNCHECKED_HASH)
 budget.apply()
 try:
@@ -45,6 +50,8 @@ except ImportError as error:
     print(Message(Reason.WORKER_OUTDATED, str(error), "run", install), file=sys.stderr)
     sys.exit(MISSING_PACKAGE)
 
+gc.freeze()
+gc.enable()
 worker = Pipes()
 while True:
     line = worker.request()

@@ -15,7 +15,7 @@ import tempfile
 import time
 import uuid
 from collections.abc import Callable, Collection, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from enum import Enum, auto
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -193,8 +193,8 @@ def optimize(job: Job, ds: LanceDataset, index: IndexDescription, merged: int | 
 
     Raise WrongAnswersError if Lance cannot change the index, or if that fails its queries in a preview.
     """
-    change = Change(size=size, added_flags=lambda: flags.of_optimize(job, ds, index.name))
-    check(job, ds, change)
+    trial = functools.partial(flags.of_optimize, job, ds, index.name)
+    check(job, ds, Change(size=size, added_flags=lambda: flags.forecast(trial, ds, f"optimize {index.type_url}")))
     merged = division.merged(job.request, ds, index, merged)
     try:
         with writers.unnamed_indexes(job):
@@ -205,12 +205,15 @@ def optimize(job: Job, ds: LanceDataset, index: IndexDescription, merged: int | 
         raise WrongAnswersError(index.name, f"the optimize fails: {errors.brief(error)}") from error
     job.own.update(made.folders)
     offered = NEVER_OFFERED
+    added = Flags()
     try:
         if made.results:
             with made.previewed(job.table, ds, vectors.cache_for(ds, index)) as preview:
+                added = flags.added_in(preview, ds)
+                flags.check(job, lambda: added)
                 indexes.check(job, ds, preview, [index.name])
         with job.table.synced():
-            Permit(job, lambda: check(job, job.table.open(), replace(change, size=0))).require()
+            Permit(job, lambda: check(job, job.table.open(), Change(added_flags=lambda: added))).require()
             offered = ds.version
             with writers.unnamed_indexes(job):
                 made.commit(ds)
@@ -221,7 +224,9 @@ def optimize(job: Job, ds: LanceDataset, index: IndexDescription, merged: int | 
 
 
 def any_compaction(job: Job, ds: LanceDataset) -> Change:
-    return Change(COMPACTION_COMMITS, foreign_harm=MOVES_ROWS, added_flags=lambda: flags.of_compaction(job, ds))
+    """Describe one whose work is yet to be done."""
+    trial = functools.partial(flags.of_compaction, job, ds)
+    return Change(0, foreign_harm=MOVES_ROWS, added_flags=lambda: flags.forecast(trial, ds, "compaction"))
 
 
 def prepare_compaction(job: Job, ds: LanceDataset, results: list[RewriteResult]) -> Callable[[], LanceDataset]:
@@ -229,7 +234,7 @@ def prepare_compaction(job: Job, ds: LanceDataset, results: list[RewriteResult])
     table = job.table
     large = remap.is_large(ds, results)
     size = remap.Affected(ds).size({f.id for result in results for f in result.original_fragments})
-    change = replace(any_compaction(job, ds), commits=COMPACTION_COMMITS + large, size=size)
+    change = Change(COMPACTION_COMMITS + large, size, MOVES_ROWS, lambda: flags.of_compaction(job, ds))
     check(job, ds, change)
     if rewrites.over(ds, results):  # the commit shows nothing beforehand, so the indexes are remapped twice
         rewrites.check_remap(job, ds, results)

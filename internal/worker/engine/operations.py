@@ -3,39 +3,31 @@
 from __future__ import annotations
 
 import contextlib
+import pkgutil
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, cast
 
 import lance
 
 from engine import commit, failures, pin
 from engine.commit import Change
-from engine.indexes.create import abandon, create
-from engine.indexes.drop import drop
-from engine.integrity.repair import repair
-from engine.integrity.undo import undo
-from engine.integrity.verify import verify
 from engine.job import Cluster, Job
 from engine.lancelib import disk
 from engine.maintenance import marks
-from engine.maintenance.cleanup import cleanup
-from engine.maintenance.erase import compact
-from engine.maintenance.landing import discard_drafts
-from engine.maintenance.optimize import optimize
 from engine.maintenance.overwritten import caught_up
 from engine.message import Message, Reason, Severity
 from engine.outcome import Failure, LackOfMemory, Outcome, Refusal
 from engine.protocol import Result, Supervisor, failure_result
-from engine.quality.check import check
 from engine.request import Step, decode, merging_of
 from engine.safety import compatibility, denial, diskwatch, formats, owner, readers, writers
-from engine.settle import settle
+
+Run = Callable[[Job[Any]], Result]
 
 
 @dataclass(frozen=True)
 class Operation:
-    run: Callable[[Job[Any]], Result]
+    function: str  # as module:name
     idempotent: bool = False  # it proves nothing from the table's history, so it may cache what it reads
     reads_data: bool = True  # or only manifests
     creates_files: bool = True
@@ -47,21 +39,38 @@ class Operation:
 
 # By the names in request.KINDS.
 OPERATIONS = {
-    "CREATE": Operation(create),
-    "REPLACE": Operation(create),
-    "DROP": Operation(drop, reads_data=False, frees_space=True),
-    "OPTIMIZE": Operation(optimize, idempotent=True),
-    "COMPACT": Operation(compact, idempotent=True, waits_for_holds=True),
+    "CREATE": Operation("indexes.create:create"),
+    "REPLACE": Operation("indexes.create:create"),
+    "DROP": Operation("indexes.drop:drop", reads_data=False, frees_space=True),
+    "OPTIMIZE": Operation("maintenance.optimize:optimize", idempotent=True),
+    "COMPACT": Operation("maintenance.erase:compact", idempotent=True, waits_for_holds=True),
     "CLEANUP": Operation(
-        cleanup, idempotent=True, reads_data=False, creates_files=False, frees_space=True, waits_for_holds=True
+        "maintenance.cleanup:cleanup",
+        idempotent=True,
+        reads_data=False,
+        creates_files=False,
+        frees_space=True,
+        waits_for_holds=True,
     ),
-    "CHECK": Operation(check, idempotent=True, read_only=True),
-    "VERIFY": Operation(verify, idempotent=True, reads_data=False, read_only=True, on_damage=True),
-    "REPAIR": Operation(repair, idempotent=True, reads_data=False, on_damage=True, waits_for_holds=True),
-    "UNDO": Operation(undo, idempotent=True, reads_data=False, on_damage=True, waits_for_holds=True),
+    "CHECK": Operation("quality.check:check", idempotent=True, read_only=True),
+    "VERIFY": Operation("integrity.verify:verify", idempotent=True, reads_data=False, read_only=True, on_damage=True),
+    "REPAIR": Operation(
+        "integrity.repair:repair", idempotent=True, reads_data=False, on_damage=True, waits_for_holds=True
+    ),
+    "UNDO": Operation("integrity.undo:undo", idempotent=True, reads_data=False, on_damage=True, waits_for_holds=True),
 }
 
-ERRANDS = {Step.SETTLE: settle, Step.ABANDON: abandon, Step.DISCARD_DRAFTS: discard_drafts}  # in place of the job
+# They run in place of the job.
+ERRANDS = {
+    Step.SETTLE: "settle:settle",
+    Step.ABANDON: "indexes.create:abandon",
+    Step.DISCARD_DRAFTS: "maintenance.landing:discard_drafts",
+}
+
+
+def load(function: str) -> Run:
+    """Import what a job uses, and no more: a command on one small table spends most of its time on imports."""
+    return cast(Run, pkgutil.resolve_name(f"engine.{function}"))
 
 
 def offered() -> list[str]:
@@ -96,37 +105,38 @@ def run(dispatch: Mapping[str, Any], supervisor: Supervisor, cluster: Cluster | 
 
 def perform(job: Job, operation: Operation) -> Result:
     """Run the job's operation, with the precautions that keep the application's own writes working."""
+    work = load(ERRANDS.get(job.request.step, operation.function))  # before this process may become another user
     if operation.read_only and not operation.on_damage and job.request.step != Step.SETTLE:
         ds = job.table.open()
         formats.check_table(job, ds)
         formats.check_segments(job, ds)
-        return operation.run(job)
+        return work(job)
     if not compatibility.may_write():
         why = f"this worker has pylance {lance.__version__}, and changes tables only with {pin.PYLANCE}"
         raise Failure(Outcome.FAILED, Message(Reason.WORKER_OUTDATED, why, "install that"), retry=True)
     if operation.read_only and job.request.step != Step.SETTLE:  # another pylance could take a whole file for damaged
-        return operation.run(job)
+        return work(job)
     with owner.adopted(job.table.uri, creates=operation.creates_files), job.table.durable():
         if job.request.step in ERRANDS:
-            return ERRANDS[job.request.step](job)
-        result = change(job, operation)
+            return work(job)
+        result = change(job, operation, work)
         if result["outcome"] == Outcome.DONE:
             marks.leave(job)
         return result
 
 
-def change(job: Job, operation: Operation) -> Result:
+def change(job: Job, operation: Operation, work: Run) -> Result:
     """Run an operation that changes the table, after the guards that apply to the whole job."""
     if operation.waits_for_holds:
         writers.of(job).check_holds()
     if operation.on_damage:
         with caught_up(job):
-            return operation.run(job)
+            return work(job)
     if operation.idempotent:
         job.table.cache()
     ds = job.table.open()
     formats.check_table(job, ds)
-    if operation.run is cleanup:
+    if operation is OPERATIONS["CLEANUP"]:
         commit.check_cleanup(job, ds)
     else:
         commit.check(job, ds, Change(commits=0))
@@ -135,7 +145,7 @@ def change(job: Job, operation: Operation) -> Result:
         if not operation.frees_space:
             precautions.enter_context(diskwatch.watched(job.table.uri, job.admitted))
             precautions.enter_context(caught_up(job))
-        return operation.run(job)
+        return work(job)
 
 
 def failed(job: Job, failure: Failure) -> Result:

@@ -93,13 +93,17 @@ def refuse(numbers: Collection[int]) -> None:
 def check_rewrite(before: ManifestFile, in_clone: ManifestFile, old: set[int], new: set[int]) -> None:
     """Raise unless a compaction in a clone has changed only its fragments, and the index segments over them."""
     refuse(changes(before.message, in_clone.message))
-    kept = [without_bases(fragment) for fragment in before.fragments() if fragment_id(fragment) not in old]
-    if kept != [without_bases(fragment) for fragment in in_clone.fragments() if fragment_id(fragment) not in new]:
-        raise ObstacleError("Lance's commit changes other fragments too")
+    check_fragments(before, in_clone, old, new)
     added = len(in_clone.index_entries()) - len(before.index_entries())
     others = {described(entry) for entry in before.index_entries() if not StoredSegment.parse(entry).fragments & old}
     if added or others.difference(map(described, in_clone.index_entries())):
         raise ObstacleError("Lance's commit changes other indexes too")
+
+
+def check_fragments(before: ManifestFile, in_clone: ManifestFile, old: set[int], new: set[int]) -> None:
+    kept = [without_bases(fragment) for fragment in before.fragments() if fragment_id(fragment) not in old]
+    if kept != [without_bases(fragment) for fragment in in_clone.fragments() if fragment_id(fragment) not in new]:
+        raise ObstacleError("Lance's commit changes other fragments too")
 
 
 def without_bases(fragment: bytes) -> bytes:
@@ -126,8 +130,11 @@ def described(entry: bytes) -> tuple[bytes, frozenset[int]]:
     return protobuf.canonical(protobuf.replaced(entry, dict.fromkeys(apart))), StoredSegment.parse(entry).fragments
 
 
-def check_copy(table: Table, ds: LanceDataset, stored: ManifestFile) -> None:
-    """Raise unless a commit of Lance that changes nothing would copy the manifest of a version, as ours does."""
+def check_copy(table: Table, ds: LanceDataset, stored: ManifestFile, in_clone: bytes = b"") -> None:
+    """Raise unless a commit of Lance that changes nothing would copy the manifest of a version, as ours does.
+
+    `in_clone` is the manifest after some commit in a clone of that version, if the caller has one.
+    """
     contents = copied(stored.message), stored.fragments(), stored.flags, stored.index_entries()
     if _copied_unchanged.get(table) == contents:
         return
@@ -135,6 +142,8 @@ def check_copy(table: Table, ds: LanceDataset, stored: ManifestFile) -> None:
     for ours, theirs in zip(stored.fragments(), as_lance_reads, strict=False):
         if ours != theirs and without_bases(ours) != without_bases(theirs):
             refuse([manifest.FRAGMENTS])
-    with previewed(table, ds, transactions.no_change()) as clone:
-        refuse(changes(stored.message, serialized_manifest(clone)))
+    if not in_clone:
+        with previewed(table, ds, transactions.no_change()) as clone:
+            in_clone = serialized_manifest(clone)
+    refuse(changes(stored.message, in_clone))
     _copied_unchanged[table] = contents

@@ -23,19 +23,21 @@ from pathlib import Path
 
 from lance import LanceDataset
 
-from engine.lancelib import disk, retired
+from engine.lancelib import disk, retired, watchers
 
 OPTION = "local_fsync"
 WRITEBACK = 600  # seconds that the kernel gets to write a file once that is due
-CLOCK_TICK = 2  # seconds; within one, a folder can change and keep its timestamp
+COARSE_TICK, FINE_TICK = 2, 0.03  # seconds, on file systems without and with fractions of a second in their times
 PASSES = 3  # of one sync, while others keep writing
 POLL = 0.01  # seconds between two checks for new commits
+QUIET = 2  # seconds without a commit, after which none is expected during a short job
 THREADS = 16  # the kernel merges their cache flushes
 FILES_PER_THREAD = 50
 WRITE, WRITE_AND_WAIT = 2, 7  # flags of sync_file_range(2)
 UNSUPPORTED = (errno.EINVAL, errno.ENOTSUP, errno.ENOSYS)
 VERSIONS = "/_versions"
-REMEMBERED = 100_000  # files
+TRANSIENT = "_lancemaster/holds"  # its files stand for running processes, which a power cut ends
+REMEMBERED = 100_000  # files and folders
 
 Stamp = tuple[int, int]  # inode and ctime
 Content = tuple[int, int, int, int]  # device, inode, ctime and a hash of the name; any write gives another ctime
@@ -113,28 +115,23 @@ class Syncer:
     @contextlib.contextmanager
     def following(self) -> Iterator[None]:
         """Sync in the background after each commit, whoever makes it."""
-        done = threading.Event()
         versions = self._known.get(f"{self._table}{VERSIONS}")
-        idle = versions.stamp if versions and versions.settled else None  # no commit has come near the last sync
+        # It is from before a sync, whose last pass can list a new manifest and miss its data.
+        seen = versions.stamp if versions and versions.settled else None
 
-        def follow() -> None:
-            seen = idle  # from before a sync, whose last pass can list a new manifest and miss its data
-            while not done.wait(POLL):
-                began = time.monotonic()
-                with contextlib.suppress(OSError):  # the job's own next sync reports it
-                    stamp = stamp_of((self._table / "_versions").stat())
-                    if stamp != seen:
-                        seen = stamp
-                        self.sync()
-                done.wait(time.monotonic() - began)  # leaves half of the time to a busy application
+        def follow() -> float:
+            nonlocal seen
+            began = time.monotonic()
+            with contextlib.suppress(OSError):  # the job's own next sync reports it
+                stamp = stamp_of((self._table / "_versions").stat())
+                if stamp != seen:
+                    seen = stamp
+                    self.sync()
+            return POLL + time.monotonic() - began  # leaves half of the time to a busy application
 
-        thread = threading.Thread(target=follow, daemon=True)
-        thread.start()
-        try:
+        is_quiet = seen is not None and seen[1] < time.time_ns() - QUIET * 10**9
+        with watchers.watching(follow, POLL + (watchers.MOMENT if is_quiet else 0)):
             yield
-        finally:
-            done.set()
-            thread.join()
 
 
 class Changes:
@@ -144,7 +141,7 @@ class Changes:
         self.files: dict[str, Content | None] = {}  # None: it is so new that a write might leave its ctime
         self.folders: dict[str, Folder] = {}  # all of them, as they are once this is synced
         self._known = known
-        self._changed: list[str] = []
+        self._changed: dict[str, Content | None] = {}  # folders, like the files
         self._visited: set[tuple[int, int]] = set()  # links may lead in circles
         self._now = time.time()
         self._horizon = self._now - delay
@@ -152,7 +149,17 @@ class Changes:
     def collect(self, root: Path) -> None:
         self._walk(str(root))
         if str(root) not in self._known:  # the table itself may be new
-            self._changed += [str(parent) for parent in root.parents if self._recent(status(parent))]
+            for parent in map(str, root.parents):
+                if (found := status(parent)) and self._recent(found):
+                    self._changed[parent] = self._content(parent, found)
+
+    def _is_settled(self, found: os.stat_result) -> bool:
+        """Say whether any further change gives a file or a folder another ctime."""
+        return found.st_ctime < self._now - tick_of(found)
+
+    def _content(self, name: str, found: os.stat_result) -> Content | None:
+        content = content_of(name, found)
+        return content if content in _synced or self._is_settled(found) else None
 
     def _recent(self, found: os.stat_result | None) -> bool:
         return found is not None and found.st_ctime >= self._horizon  # unlike mtime, a copy cannot backdate it
@@ -168,46 +175,46 @@ class Changes:
                 folder = self._list(path, found, folder)
         self.folders[path] = folder
         for name in folder.folders:
-            self._walk(f"{path}/{name}")
+            if not (inner := f"{path}/{name}").endswith(TRANSIENT):
+                self._walk(inner)
 
     def _list(self, path: str, found: os.stat_result, before: Folder) -> Folder:
         """Note what is new in a folder. Lance replaces only JSON files: tags, branches and the version hint."""
         with os.scandir(path) as listing:
             entries = list(listing)
-        after = Folder(stamp_of(found), settled=found.st_ctime < self._now - CLOCK_TICK)
+        after = Folder(stamp_of(found), settled=self._is_settled(found))
         after.folders = {entry.name for entry in entries if entry.is_dir()}
         after.files = {entry.name for entry in entries} - after.folders
         if not self._recent(found):
             return after
         if (after.stamp, after.files, after.folders) == (before.stamp, before.files, before.folders):
             return after
-        self._changed.append(path)
+        self._changed[path] = self._content(path, found)
         for name in after.files:
             if name.startswith(retired.NAME):  # it was synced under its former name
                 continue
             if (name not in before.files or name.endswith(".json")) and not unfinished(name):
                 file = status(f"{path}/{name}")
                 if file and stat.S_ISREG(file.st_mode) and self._recent(file):
-                    content = content_of(name, file)
-                    settled = content in _synced or file.st_ctime < self._now - CLOCK_TICK
-                    self.files[f"{path}/{name}"] = content if settled else None
+                    self.files[f"{path}/{name}"] = self._content(name, file)
         return after
 
     def sync(self) -> None:
         """Write all contents before the first fsync stores the names, and sync manifests after what they refer to."""
         files = [path for path, content in self.files.items() if content not in _synced]
-        if not files and not self._changed:
+        folders = [path for path, content in self._changed.items() if content not in _synced]
+        if not files and not folders:
             return
-        if sys.platform == "linux":
+        if sys.platform == "linux" and len(files) > 1:
             each(files, lambda fd: write_back(fd, WRITE))
             each(files, lambda fd: write_back(fd, WRITE_AND_WAIT))
         done = []
         for manifests in (False, True):
             done += each([file for file in files if file.rpartition("/")[0].endswith(VERSIONS) == manifests], os.fsync)
-            each([folder for folder in self._changed if folder.endswith(VERSIONS) == manifests], os.fsync)
+            done += each([folder for folder in folders if folder.endswith(VERSIONS) == manifests], os.fsync)
         if sys.platform == "darwin":  # its fsync leaves the data in the drive's cache
-            each(self._changed[:1], lambda fd: fcntl.fcntl(fd, fcntl.F_FULLFSYNC))
-        remember(filter(None, map(self.files.get, done[:REMEMBERED])))
+            each((folders or files)[:1], lambda fd: fcntl.fcntl(fd, fcntl.F_FULLFSYNC))
+        remember(filter(None, map((self.files | self._changed).get, done[:REMEMBERED])))
 
 
 def remember(contents: Iterable[Content]) -> None:
@@ -250,6 +257,11 @@ def status(path: Path | str) -> os.stat_result | None:
         if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.EACCES, errno.ELOOP, errno.ESTALE):
             raise
     return None
+
+
+def tick_of(found: os.stat_result) -> float:
+    """Return for how long a file or a folder can change and keep its ctime."""
+    return FINE_TICK if found.st_ctime_ns % 10**9 else COARSE_TICK
 
 
 def stamp_of(found: os.stat_result) -> Stamp:

@@ -95,6 +95,9 @@ class Store:
 
     def each(self, items: list[T], work: Callable[[T], R]) -> Iterator[R]:
         """Map with as many threads as pay for work that waits for this store."""
+        if len(items) <= 1:
+            yield from map(work, items)
+            return
         pool = ThreadPoolExecutor(THREADS)
         try:
             yield from pool.map(work, items)
@@ -208,6 +211,10 @@ class Store:
             file.flush()
             self.put(path, Path(file.name))
 
+    def touch(self, path: str) -> None:
+        """Write an empty file that means nothing after a power cut, and so need not survive one."""
+        self.write(path, b"")
+
     def create(self, path: str, content: bytes) -> None:
         """Write a new file. Raise FileExistsError only if another's is there; after any other error, ours may come.
 
@@ -292,7 +299,7 @@ class Store:
     def _unlink(self, path: str) -> None:
         self.remove(path)
 
-    def remove(self, path: str) -> None:
+    def remove(self, path: str, *, synced: bool = True) -> None:
         session, inner = self._at(path)
         session.delete_file(inner)
 
@@ -423,6 +430,9 @@ class LocalStore(Store):
         with self._replacing(path) as temporary:
             temporary.write_bytes(content)
 
+    def touch(self, path: str) -> None:
+        self._make_parent(path).touch()
+
     def _create(self, path: str, content: bytes) -> None:
         with self._drafting(path, link) as temporary:
             temporary.write_bytes(content)
@@ -458,9 +468,10 @@ class LocalStore(Store):
                 for part, parent in reversed(list(zip(inner, folders, strict=False))):
                     os.rmdir(part, dir_fd=parent)
 
-    def remove(self, path: str) -> None:
+    def remove(self, path: str, *, synced: bool = True) -> None:
         (self.folder / path).unlink(missing_ok=True)
-        sync((self.folder / path).parent)
+        if synced:
+            sync((self.folder / path).parent)
 
     def remove_folder(self, folder: str) -> None:
         shutil.rmtree(self.folder / folder, ignore_errors=True)
@@ -474,11 +485,7 @@ class LocalStore(Store):
     @contextlib.contextmanager
     def _drafting(self, path: str, name: Callable[[Path, Path], object]) -> Iterator[Path]:
         """Yield a temporary file to write, sync it, and have `name` give it its name."""
-        target = self.folder / path
-        if not target.parent.is_dir():
-            target.parent.mkdir(parents=True, exist_ok=True)
-            for parent in Path(path).parent.parents:
-                sync(self.folder / parent)
+        target = self._make_parent(path)
         temporary = target.with_name(f".tmp{uuid.uuid4().hex}")
         try:
             yield temporary
@@ -489,6 +496,15 @@ class LocalStore(Store):
             with contextlib.suppress(OSError):  # a cleanup takes it
                 temporary.unlink()
         durability.remember_own(target, inode)
+
+    def _make_parent(self, path: str) -> Path:
+        """Return where a file is to be written."""
+        target = self.folder / path
+        if not target.parent.is_dir():
+            target.parent.mkdir(parents=True, exist_ok=True)
+            for parent in Path(path).parent.parents:
+                sync(self.folder / parent)
+        return target
 
 
 def link(source: Path, target: Path) -> None:

@@ -9,7 +9,7 @@ import contextlib
 import json
 import shutil
 import uuid
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -30,7 +30,7 @@ from engine.lancelib import (
     successors,
     transactions,
 )
-from engine.lancelib.clone import clone_beside, fragment_in, lacks_indexes, previewed
+from engine.lancelib.clone import clone_beside, cloned, fragment_in, lacks_indexes, previewed
 from engine.lancelib.conflicts import fragment_id
 from engine.lancelib.derived import ObstacleError
 from engine.lancelib.manifest import Flags, ManifestFile, StoredSegment
@@ -87,27 +87,34 @@ class Group:
 class Rehearsal:
     """What Lance's commit has done to the clone."""
 
-    def __init__(self, sources: Sources, made: ManifestFile, transaction: bytes) -> None:
-        _, operation = transactions.operation_of(transaction)
-        if dict(protobuf.fields(operation)).keys() - {GROUPS, REWRITTEN_INDEXES}:
-            raise ObstacleError("Lance's transaction has more than fragments and indexes")
-        fragments = {number: in_own_folder(fragment) for number, fragment in fragments_in(made.message).items()}
-        self.groups = [
-            Group([*map(fragment_id, repeated(group, OLD))], [fragments[fragment_id(f)] for f in repeated(group, NEW)])
-            for group in repeated(operation, GROUPS)
-        ]
+    def __init__(
+        self, sources: Sources, made: ManifestFile, groups: list[Group], indexes: Iterable[bytes] = ()
+    ) -> None:
+        """`indexes` are the rewritten segments, as its transaction has them."""
+        self.groups = groups
         self.old = {number for group in self.groups for number in group.old}
         self.new = {fragment_id(fragment) for group in self.groups for fragment in group.new}
         self.added_flags: Flags = made.flags - sources.planned.flags - OF_THE_CLONE
         self._dropped_flags = sources.planned.flags - made.flags - OF_THE_CLONE
         self._sources = sources
-        self._rewritten = {segment_id(index, OLD): index for index in repeated(operation, REWRITTEN_INDEXES)}
-        entries = {StoredSegment.parse(entry).id: entry for entry in made.index_entries()}
+        self._rewritten = {segment_id(index, OLD): index for index in indexes}
         renamed = {old: segment_id(index, NEW) for old, index in self._rewritten.items()}
         touched = [segment.id for segment in sources.planned.segments() if segment.fragments & self.old]
+        entries = {StoredSegment.parse(entry).id: entry for entry in made.index_entries()} if touched else {}
         self._entries = {old: entries[renamed.get(old, old)] for old in touched}
         # The segments that have new files, by the ids of those that they replace.
         self.remapped = {old: StoredSegment.parse(entries[new]) for old, new in renamed.items() if old != new}
+
+    @classmethod
+    def of(cls, sources: Sources, made: ManifestFile, transaction: bytes) -> Rehearsal:
+        _, operation = transactions.operation_of(transaction)
+        if dict(protobuf.fields(operation)).keys() - {GROUPS, REWRITTEN_INDEXES}:
+            raise ObstacleError("Lance's transaction has more than fragments and indexes")
+        ids = [
+            ([*map(fragment_id, repeated(group, OLD))], [*map(fragment_id, repeated(group, NEW))])
+            for group in repeated(operation, GROUPS)
+        ]
+        return cls(sources, made, groups_in(made, ids), repeated(operation, REWRITTEN_INDEXES))
 
     def on(self, head: ManifestFile, uid: str, *, carrying: bool) -> Successor:
         """Return the version in which the new fragments replace their sources as `head` has them."""
@@ -176,8 +183,42 @@ class Rehearsal:
         return protobuf.ordered(protobuf.replaced(self._entries[segment.id], values))
 
 
+def groups_in(made: ManifestFile, ids: list[tuple[list[int], list[int]]]) -> list[Group]:
+    """Look up the new fragments of each pair of old and new ids."""
+    fragments = fragments_in(made.message)
+    return [Group(old, [in_own_folder(fragments[number]) for number in new]) for old, new in ids]
+
+
 def segment_id(rewritten: bytes, field: int) -> str:
     return str(uuid.UUID(bytes=repeated(repeated(rewritten, field)[0], 1)[0]))
+
+
+def in_memory(table: Table, ds: LanceDataset, sources: Sources, results: list[RewriteResult]) -> Rehearsal | None:
+    """Rehearse a commit that changes no index, on the version that it has read. Return None for any other.
+
+    That needs no files. It holds if the table then reserves the ids that the clone has given to the new fragments.
+    """
+    old = {f.id for result in results for f in result.original_fragments}
+    if sources.rows_of != ds.version or any(segment.fragments & old for segment in sources.planned.segments()):
+        return None
+    with cloned(table, ds, 0) as clone:
+        indexes = segments_of(clone)
+        commit_in(clone, ds, results, clone.uri)
+        made = manifest.of(clone)
+        groups = transactions.compacted(transactions.read(clone, clone.version))
+        if segments_of(clone) != indexes:
+            return None
+    ids = [([f.id for f in group.old_fragments], [f.id for f in group.new_fragments]) for group in groups]
+    rehearsal = Rehearsal(sources, made, groups_in(made, ids))
+    if rehearsal.old != old or not rehearsal.new:
+        return None
+    derived.check_fragments(sources.planned, made, rehearsal.old, rehearsal.new)
+    derived.check_copy(table, ds, sources.planned, made.message)
+    return rehearsal
+
+
+def segments_of(ds: LanceDataset) -> dict[str, set[int]]:
+    return {s.uuid: set(s.fragment_ids) for index in ds.describe_indices() for s in index.segments}
 
 
 def rehearse(
@@ -194,10 +235,10 @@ def rehearse(
     ds, sources, first = plan.ds, plan.sources, plan.first_id
     old = {f.id for result in results for f in result.original_fragments}
     stored = as_read(plan, old, compact=remap.is_large(ds, results))
-    staged, clone = cloned(table, stored)
+    staged, clone = staged_clone(table, stored)
     if lacks_indexes(clone, ds):
         stored = with_details(table, ds, stored)
-        staged, clone = cloned(table, stored)
+        staged, clone = staged_clone(table, stored)
     if lacks_indexes(clone, ds):
         raise ObstacleError(OLD_WRITER)
     scratch = Table(staged.address, None)
@@ -208,7 +249,7 @@ def rehearse(
                 shutil.copyfile(file, folder / path)
         commit_in(clone, staged.ds, results, staged.address.lstrip("/"))
         _, made = manifest.stored(scratch, clone.version)
-        rehearsal = Rehearsal(sources, made, manifest.transaction(scratch.files, made))
+        rehearsal = Rehearsal.of(sources, made, manifest.transaction(scratch.files, made))
         if rehearsal.new != set(range(first, first + len(rehearsal.new))):
             raise ValueError("Lance has given the new fragments other ids than the reserved ones")
         derived.check_rewrite(stored, made, rehearsal.old, rehearsal.new)
@@ -231,7 +272,7 @@ def legacy_files(table: Table, stored: ManifestFile, old: set[int]) -> Iterator[
                 yield f"{segment.id}/{LEGACY_FILE}"
 
 
-def cloned(table: Table, stored: ManifestFile) -> tuple[Staged, LanceDataset]:
+def staged_clone(table: Table, stored: ManifestFile) -> tuple[Staged, LanceDataset]:
     """The clone's own files are thrown away, and its segments are synced as the table adopts them."""
     staged = Staged(table, stored, b"")
     return staged, access.dataset(staged.address, options_of(table), session=remap.session())

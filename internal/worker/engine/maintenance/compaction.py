@@ -53,6 +53,7 @@ IDLE = note(Reason.NOT_COMPACTABLE, "no neighbouring fragments of similar size a
 APART = note(Reason.NOT_WORTHWHILE, "no partition has fragments of similar size in the same index segments")
 REWRITE = "RewriteFragments"  # a kind of task
 NOTICED = 10  # seconds of waiting, from which the result explains it
+SMALL = 1 << 20  # bytes of a task that takes only milliseconds
 CHECKPOINT = 900  # seconds of work after which it is committed, since a job that is stopped loses the rest
 
 
@@ -103,7 +104,7 @@ def compact(job: Job[MergeRequest], choice: Choice = what_pays, finish: Finish |
 
 
 def compact_from(job: Job[MergeRequest], ds: LanceDataset, choice: Choice, finish: Finish | None) -> Result:
-    commit.check(job, ds, replace(commit.any_compaction(job, ds), commits=0))
+    commit.check(job, ds, commit.any_compaction(job, ds))
     if job.request.reclaim:  # without the cleanup that follows, the table would only grow
         links.check_all(job, ds)
     unsafe = readers.unreadable(job.request, ds)
@@ -415,7 +416,8 @@ class Run:
 
     def write(self, landing: Landing, task: CompactionTask) -> RewriteResult:
         """Write the new files of a task, and give them to the landing, which reads them. Raise WrongRowsError."""
-        with rewrites.blaming_rows(self.job, "the rewrite fails"), landing.drafts.watching():
+        is_small = sum(map(self.blobs.live_bytes, task.fragments)) < SMALL and self.job.erasure is None
+        with rewrites.blaming_rows(self.job, "the rewrite fails"), landing.drafts.watching(is_small=is_small):
             result = pages.compact(self.job.table, landing.ds, task)
         if self.finish:
             landing.drafts.add(figures.data(result.new_fragments))

@@ -145,14 +145,14 @@ class Landing:
 
     def _rehearsed(self, newest: LanceDataset) -> None:
         job, results = self.job, self.results
+        made = None
+        if not self._first_id and newest.version == self.sources.rows_of:
+            made = rehearsal.in_memory(job.table, self.ds, self.sources, self._for_reader())
         self._first_id = self._first_id or self._reserve()
         job.supervisor.progress("updating indexes")
-        budget.release()
         plan = Plan(self.ds, self.sources, newest, self._first_id)
-        read = functools.partial(rewrites.check_indexes, job, self.ds, results)
-        for_reader = self._for_reader()
-        with rewrites.blaming_indexes(job, self.ds, results):
-            made = rehearsal.rehearse(job.table, plan, for_reader, self.drafts.add, read)
+        if not made or min(made.new) != self._first_id:  # others have added fragments
+            made = self._rehearse_on_disk(plan)
         race = Race(job, lambda ds: self._guard(ds, plan, made), self._new_files(made), self.drafts.claim)
         self._offer(newest)
         try:
@@ -165,6 +165,13 @@ class Landing:
             else:
                 self.drafts.settle()
                 self.drafts.discard([f"_indices/{segment.id}" for segment in made.remapped.values()])
+
+    def _rehearse_on_disk(self, plan: Plan) -> Rehearsal:
+        budget.release()
+        read = functools.partial(rewrites.check_indexes, self.job, self.ds, self.results)
+        for_reader = self._for_reader()
+        with rewrites.blaming_indexes(self.job, self.ds, self.results):
+            return rehearsal.rehearse(self.job.table, plan, for_reader, self.drafts.add, read)
 
     def _offer(self, read: LanceDataset) -> None:
         self.drafts.offer(read.version, groups=[sorted(ids_of([result])) for result in self.results])
@@ -184,9 +191,7 @@ class Landing:
         def reservation(head: ManifestFile) -> Successor:
             return successors.reservation(head, count, self.drafts.transaction_id())
 
-        race = Race(
-            job, lambda ds: commit.check(job, ds, replace(commit.any_compaction(job, ds), commits=0, size=size))
-        )
+        race = Race(job, lambda ds: commit.check(job, ds, replace(commit.any_compaction(job, ds), size=size)))
         try:
             reserved = self._won(race.run(reservation, harmless=True))
         except Failure as failure:

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+import numpy as np
 import pyarrow as pa
-import pyarrow.compute as pc
 from lance import LanceDataset, LanceScanner
 from lance.fragment import LanceFragment
 
@@ -33,7 +33,7 @@ ROWS, SHARE = 1_000_000, 100
 BATCHES = 8  # of the usual size in one, since these scans keep only row ids
 CAN_IGNORE = "ignored_scalar_indices" in inspect.signature(LanceDataset.scanner).parameters  # from pylance 15 on
 SHOWN = 120  # characters of a filter in a message
-MIXER, HALF = pa.scalar(0x9E3779B97F4A7C15, pa.uint64()), pa.scalar(32, pa.uint64())
+MIXER, HALF = np.uint64(0x9E3779B97F4A7C15), np.uint64(32)
 
 
 @dataclass
@@ -45,11 +45,9 @@ class Rows:
 
     def add(self, ids: pa.Array) -> None:
         if len(ids):
-            mixed = pc.multiply(ids, MIXER)  # a plain sum is the same for many sets
+            mixed = ids.to_numpy() * MIXER  # a plain sum is the same for many sets
             self.count += len(ids)
-            self.checksum = (
-                self.checksum + pc.sum(pc.bit_wise_xor(mixed, pc.shift_right(mixed, HALF))).as_py()
-            ) % 2**64
+            self.checksum = (self.checksum + int((mixed ^ mixed >> HALF).sum())) % 2**64
 
 
 class Part:

@@ -40,7 +40,14 @@ def wrong(change: IndexChange) -> str:
     if kind == "RTREE":
         values += outermost(part, column)
     candidates = (where for some in values or [pa.nulls(0)] for where in predicates.for_values(kind, column, some))
-    wheres = list(filter(part.understands, dict.fromkeys(candidates)))
+    wheres = list(dict.fromkeys(candidates))
+    try:
+        return first_fault(change, part, wheres)
+    except ValueError:  # Lance may not understand one of them; asking it about each costs as much as the queries
+        return first_fault(change, part, list(filter(part.understands, wheres)))
+
+
+def first_fault(change: IndexChange, part: Part, wheres: list[str]) -> str:
     for where, expected in zip(wheres, part.truth(wheres) if wheres else [], strict=True):
         if part.found(where) != expected and (fault := new_fault(change, where)):
             return fault

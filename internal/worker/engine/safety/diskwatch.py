@@ -9,18 +9,19 @@ import resource
 import signal
 import stat
 import sys
-import threading
+import tempfile
 import time
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from engine.lancelib import disk, errors
+from engine.lancelib import disk, errors, watchers
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
 from engine.safety.discard import discard
 
 POLL, SLOW_POLL = 0.01, 0.05  # seconds
 LONG_JOB = 10  # seconds, after which it is polled slowly: the polls took a tenth of its CPU
+AMPLE = 4 * disk.GB  # bytes of room that no job fills within a moment
 MOST_OPEN = 100  # files; those of a long job's earlier steps are committed anyway
 
 Inode = tuple[int, int]
@@ -61,23 +62,22 @@ class Watch:
 
     @contextlib.contextmanager
     def running(self, table: Path | None) -> Iterator[None]:
-        self._table, done = table, threading.Event()
+        self._table = table
+        began = time.monotonic()
 
-        def run() -> None:
-            began = time.monotonic()
-            while not done.wait(POLL if time.monotonic() - began < LONG_JOB else SLOW_POLL):
-                with contextlib.suppress(OSError):
-                    self.poll()
+        def poll() -> float:
+            with contextlib.suppress(OSError):
+                self.poll()
+            return POLL if time.monotonic() - began < LONG_JOB else SLOW_POLL
 
+        is_ample = False
         with contextlib.suppress(OSError):  # the job says what is wrong with the table
-            self.poll()
-        thread = threading.Thread(target=run, daemon=True)
-        thread.start()
+            self.limit(0)
+            is_ample = all(room_on(os.statvfs(folder)) >= AMPLE for folder in (table, tempfile.gettempdir()) if folder)
         try:
-            yield
+            with watchers.watching(poll, max(POLL, watchers.MOMENT if is_ample else 0)):
+                yield
         finally:
-            done.set()
-            thread.join()
             resource.setrlimit(resource.RLIMIT_FSIZE, self._limits)
 
     def poll(self) -> None:
@@ -101,13 +101,18 @@ class Watch:
         """
         disks = [os.fstatvfs(fd) for fd in {device: fd for (device, _), fd in self.written.items()}.values()]
         disks += [os.statvfs(self._table)] if self._table else []
-        rooms = [d.f_bavail * d.f_frsize - disk.reserve(d.f_blocks * d.f_frsize) // 2 for d in disks if d.f_blocks]
+        rooms = [room_on(found) for found in disks if found.f_blocks]
         if not rooms:
             return
         self.stopped |= min(rooms) < 0 and bool(self.written)
         most = 0 if self.stopped else max(largest + min(rooms), 0)
         soft, hard = self._limits
         resource.setrlimit(resource.RLIMIT_FSIZE, (most if soft == resource.RLIM_INFINITY else min(most, soft), hard))
+
+
+def room_on(found: os.statvfs_result) -> int:
+    """Return the free bytes of a disk before the last half of its reserve."""
+    return found.f_bavail * found.f_frsize - disk.reserve(found.f_blocks * found.f_frsize) // 2
 
 
 def writing(but: Iterable[int] = ()) -> dict[Inode, int]:

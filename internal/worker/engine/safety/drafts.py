@@ -22,7 +22,7 @@ from pathlib import Path
 from lance import LanceDataset
 
 from engine.job import Job
-from engine.lancelib import disk, durability, transactions
+from engine.lancelib import disk, durability, transactions, watchers
 from engine.lancelib.files import birth_time
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
@@ -85,29 +85,27 @@ class Drafts:
                 self._save()
 
     @contextlib.contextmanager
-    def watching(self) -> Iterator[None]:
-        """Add the files that Lance is writing into a local table, until it returns and tells their names."""
+    def watching(self, *, is_small: bool = False) -> Iterator[None]:
+        """Add the files that Lance is writing into a local table, until it returns and tells their names.
+
+        A small file is finished before a poll would see it, so that work is watched only if it takes long after all.
+        """
         root = disk.local(self._table.uri)
         if not root or not self._listed:
             yield
             return
         self._claim()
         known = set(self._listing.paths)
-        before, done = set(diskwatch.writing()), threading.Event()
+        before = set(diskwatch.writing())
 
-        def watch() -> None:
-            while not done.wait(diskwatch.POLL):
-                with contextlib.suppress(OSError):  # a file that is missed goes with a later cleanup
-                    new = {file: fd for file, fd in diskwatch.writing().items() if file not in before}
-                    self.add(drafts_among(root, new))
+        def poll() -> float:
+            with contextlib.suppress(OSError):  # a file that is missed goes with a later cleanup
+                new = {file: fd for file, fd in diskwatch.writing().items() if file not in before}
+                self.add(drafts_among(root, new))
+            return diskwatch.POLL
 
-        thread = threading.Thread(target=watch, daemon=True)
-        thread.start()
-        try:
+        with watchers.watching(poll, watchers.MOMENT if is_small else diskwatch.POLL):
             yield
-        finally:
-            done.set()
-            thread.join()
         self._strike(set(self._listing.paths) - known)
 
     def offer(self, version: int, *, groups: Iterable[list[int]] = (), index: str = "") -> None:
@@ -146,8 +144,8 @@ class Drafts:
             if self._claimed:
                 self._job.supervisor.drafts([])
                 if not self._listing.offered and not existing(self._table, self._listing.paths):
-                    self._table.files.remove(f"{self._name}.json")
-                self._table.files.remove(self.claim)
+                    self._table.files.remove(f"{self._name}.json", synced=False)
+                self._table.files.remove(self.claim, synced=False)
 
     def _strike(self, paths: Collection[str]) -> None:
         self._listing.paths = [path for path in self._listing.paths if path not in paths]
@@ -158,7 +156,7 @@ class Drafts:
         self._job.supervisor.drafts([self._name])
         self._claimed = True
         self._job.own.add(f"{self._name}.json")
-        self._table.files.write(self.claim, b"")
+        self._table.files.touch(self.claim)
         if root := disk.local(self._table.uri):
             file = self._open_files.enter_context((root / self.claim).open("rb"))
             with contextlib.suppress(OSError):  # some network file systems have no locks

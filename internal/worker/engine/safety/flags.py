@@ -1,7 +1,7 @@
 """Keeps a commit from adding a feature flag that the oldest reader lacks, which would lock the application out.
 
-Lance derives the flags again in each commit, so any can add one. Each is therefore tried on a clone first. For an
-optimize or a compaction, the clone is cut down to a few rows.
+Lance derives the flags again in each commit, so any can add one. Each is therefore tried on a clone first. To spare
+work that would be refused, an optimize or a compaction is also tried beforehand, in a clone of a few rows.
 """
 
 from __future__ import annotations
@@ -24,6 +24,9 @@ from engine.safety import compatibility, readers
 ROWS = 256  # that stay of a fragment
 COPIED_ROWS = 2  # likewise for a compaction, which copies whole rows with their blobs into memory
 LARGE = 64 << 20  # bytes of an index that a trial does not remap
+KINDS_OF_TABLES = 1000  # that are remembered
+
+_harmless: set[object] = set()  # the changes whose trial on some table has added no flag
 
 
 def check(job: Job, added: Callable[[], Flags]) -> None:
@@ -34,6 +37,18 @@ def check(job: Job, added: Callable[[], Flags]) -> None:
         who, harm, flag = found
         why = f"the table is used with {who}, which could no longer {harm} it: the commit would add {flag}"
         raise Refusal(Reason.READER_TOO_OLD, why, "upgrade the application")
+
+
+def forecast(trial: Callable[[], Flags], ds: LanceDataset, change: str) -> Flags:
+    """Skip the trial of a change that a similar table has passed. The caller still checks the real one in a preview."""
+    indexes = frozenset((type_url, version) for _, type_url, version in formats(ds))
+    kind = (change, indexes, manifest.flags(ds), ds.data_storage_version, frozenset(ds.config().items()))
+    if kind in _harmless:
+        return Flags()
+    added = trial()
+    if added == Flags() and len(_harmless) < KINDS_OF_TABLES:
+        _harmless.add(kind)
+    return added
 
 
 def lockout(job: Job, flags: Flags) -> tuple[str, str, str] | None:

@@ -9,18 +9,18 @@ from __future__ import annotations
 import contextlib
 import json
 import math
-import threading
 import time
 import uuid
 from collections.abc import Mapping
 
-from engine.lancelib import disk, errors
+from engine.lancelib import disk, durability, errors
 from engine.lancelib.files import Entry, LocalStore
 from engine.lancelib.table import Table
+from engine.lancelib.watchers import Watcher
 from engine.outcome import Failure
 from engine.safety import owner
 
-FOLDER = "_lancemaster/holds"
+FOLDER = durability.TRANSIENT
 LAST = "_lancemaster/last-hold.json"  # written when a hold ends
 TERM, RENEWAL = 30.0, 5.0  # seconds
 LONG_DEAD = 3600
@@ -82,8 +82,7 @@ class CommitLock:
         self._table = table
         self._path = f"{FOLDER}/{uuid.uuid4().hex}.commit"
         self._renewed = 0.0  # by this machine's clock, before the file was written
-        self._ended = threading.Event()
-        self._renewing: threading.Thread | None = None
+        self._renewing: Watcher | None = None
         self._lapsed = False
 
     def stands(self) -> bool:
@@ -96,9 +95,7 @@ class CommitLock:
         self.release()
         self._write()
         self._lapsed = False
-        self._ended.clear()
-        self._renewing = threading.Thread(target=self._renew, daemon=True)
-        self._renewing.start()
+        self._renewing = Watcher(self._renew, RENEWAL)
 
     def skew(self, files: Mapping[str, Entry]) -> float:
         """Return by how much the store's clock is ahead, from a listing. Its times may be cut to whole seconds."""
@@ -118,19 +115,18 @@ class CommitLock:
         """The file of a commit that may still land is left to expire."""
         if not self._renewing:
             return
-        self._ended.set()
-        self._renewing.join(TERM)
+        self._renewing.stop(TERM)
         self._renewing = None
         if not in_doubt:
             with contextlib.suppress(OSError, RuntimeError, ValueError):  # it expires
-                self._table.files.remove(self._path)
+                self._table.files.remove(self._path, synced=False)
 
-    def _renew(self) -> None:
-        while not self._ended.wait(RENEWAL):
-            with contextlib.suppress(OSError, RuntimeError, ValueError, Failure):
-                before = self._renewed
-                self._write()
-                self._lapsed |= time.time() - before >= TERM
+    def _renew(self) -> float:
+        with contextlib.suppress(OSError, RuntimeError, ValueError, Failure):
+            before = self._renewed
+            self._write()
+            self._lapsed |= time.time() - before >= TERM
+        return RENEWAL
 
     def _write(self) -> None:
         """A cleanup goes on without the file where it cannot create any, as on a full disk."""

@@ -43,7 +43,9 @@ class Disk:
         monkeypatch.setattr(os, "fsync", lambda fd: self.order.append(os.fstat(fd).st_ino))
 
     def unsynced(self) -> list[Path]:
-        return [path for path in (self.root, *self.root.rglob("*")) if path.stat().st_ino not in self.order]
+        """Leave out the locks of commits, which stand for a running process."""
+        paths = [path for path in (self.root, *self.root.rglob("*")) if durability.TRANSIENT not in str(path)]
+        return [path for path in paths if path.stat().st_ino not in self.order]
 
 
 @pytest.fixture
@@ -135,7 +137,7 @@ def test_manifests_are_synced_last_and_nothing_twice(uri, disk):
 
 def age(monkeypatch) -> None:
     """Let the files be older than a tick of the file system's clock."""
-    monkeypatch.setattr(durability, "CLOCK_TICK", 0)
+    monkeypatch.setattr(durability, "tick_of", lambda _: 0)
 
 
 def synced_files(uri: str, disk: Disk) -> set[Path]:
@@ -149,18 +151,19 @@ def test_a_later_job_syncs_only_the_files_that_were_written_since(uri, disk, mon
     age(monkeypatch)
     assert synced_files(uri, disk)
     assert not synced_files(uri, disk)
-    assert Path(uri, "data").stat().st_ino in disk.order
+    assert Path(uri, "data").stat().st_ino not in disk.order
     rewritten, replaced = sorted(Path(uri, "data").iterdir())[:2]
     before = rewritten.stat().st_ctime_ns
     while rewritten.stat().st_ctime_ns == before:
         rewritten.write_bytes(rewritten.read_bytes())
     Path(shutil.copy2(replaced, Path(uri, "copy"))).replace(replaced)
     assert synced_files(uri, disk) == {rewritten, replaced}
+    assert Path(uri, "data").stat().st_ino in disk.order
 
 
 @pytest.mark.parametrize("write", [LocalStore.write, LocalStore.create])
 def test_a_file_that_a_job_has_written_is_synced_once_unless_another_replaces_it(uri, disk, monkeypatch, write):
-    monkeypatch.setattr(durability, "CLOCK_TICK", 3600)
+    monkeypatch.setattr(durability, "tick_of", lambda _: 3600)
     own, other = Path(uri, "new/folder/own.json"), Path(uri, "other")
     write(Table(uri, None).files, "new/folder/own.json", b"1")
     assert {own, own.parents[1], Path(uri)}.isdisjoint(disk.unsynced())
@@ -171,7 +174,7 @@ def test_a_file_that_a_job_has_written_is_synced_once_unless_another_replaces_it
 
 
 def test_a_file_that_could_change_unnoticed_is_synced_again(uri, disk, monkeypatch):
-    monkeypatch.setattr(durability, "CLOCK_TICK", 3600)
+    monkeypatch.setattr(durability, "tick_of", lambda _: 3600)
     assert synced_files(uri, disk) == synced_files(uri, disk) != set()
 
 
