@@ -18,12 +18,15 @@ measure() {
 
 measure StaleTables test/real
 measure CPUOfManyTables test/real
-measure CPUOfManyAppends test/real
-measure CPUOfManyVersions test/real
+measure CPUOnABusyMachine test/real
+measure CPUWithAnOlderReader test/real
+measure CPUOfOneTinyTable test/real
+measure CPUOfLargeTables test/real
 measure CPUOfStaleTables test/real
 measure Syncing test/real
 measure Verify test/real
 measure StaleTablesOnS3 test/real
+measure RequestsToS3 test/real
 measure IdleTables test/real
 measure JobsPerSecond test/testcluster
 measure Event leader/upkeep

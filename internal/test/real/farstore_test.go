@@ -59,6 +59,16 @@ func newFarStore(t testing.TB, to string, delay time.Duration) *farStore {
 	return s
 }
 
+// total counts the requests since the last call of requests.
+func (s *farStore) total() (sum int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, count := range s.counts {
+		sum += count
+	}
+	return sum
+}
+
 // requests describes the requests since the last call, for each of so many tables.
 func (s *farStore) requests(tables int) string {
 	s.mu.Lock()

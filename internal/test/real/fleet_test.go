@@ -23,7 +23,7 @@ const fleetPatience = 20 * time.Minute
 // BenchmarkStaleTables compares `keep` with loops over LanceDB's optimize and over pylance's optimize_indices, on twins in a folder.
 func BenchmarkStaleTables(b *testing.B) {
 	count, tb, twins := scaled(b, 1000), &table{t: b, folder: b.TempDir()}, b.TempDir()
-	model := makeModel(b, "stale")
+	model := newModel(b, "make", "stale")
 	copyTable(b, model, twins, count)
 	copyTable(b, model, tb.folder, count)
 	timeBare := func(syncs bool) float64 {
@@ -63,11 +63,35 @@ func BenchmarkStaleTablesOnS3(b *testing.B) {
 	figure("requests for each of these tables", far.requests(count), theirs, "-")
 }
 
+// BenchmarkRequestsToS3 counts the requests of run and reclaim for each table, beside those of the loop.
+func BenchmarkRequestsToS3(b *testing.B) {
+	count, s3 := scaled(b, 20), programs.LaunchS3(b)
+	fleet(b, s3.Env(), python, "history", s3.Bucket+"/model.lance", "12")
+	model, tables := filepath.Join(s3.Folder, "model.lance"), strconv.Itoa(count)
+	counter := newFarStore(b, s3.Endpoint, 0)
+	s3.Endpoint = counter.URL
+	for _, command := range [][]string{{"run", "--keep-versions", "7d"}, {"reclaim", "--yes"}} {
+		ours, twins := command[0], command[0]+"-twins"
+		copyTable(b, model, filepath.Join(s3.Folder, ours), count)
+		copyTable(b, model, filepath.Join(s3.Folder, twins), count)
+		fleet(b, s3.Env(), lancedbPython(b), "loop", s3.Bucket+"/"+twins, tables, command[0])
+		loop, theirs := counter.total(), counter.requests(count)
+		args := append(command, s3.Bucket+"/"+ours, "--data", b.TempDir(), "--python", python)
+		p := programs.Launch(b, command[0], s3.Env(), programs.Path(b, "lancemaster"), args...)
+		if p.Wait(fleetPatience); p.ExitCode() != 0 {
+			b.Fatalf("%v ended with exit code %d", args, p.ExitCode())
+		}
+		ratio := float64(counter.total()) / float64(loop)
+		figure("requests to S3 for each table: "+command[0], fmt.Sprintf("%.2fx: %s", ratio, counter.requests(count)), theirs, "at most 1.25x")
+		fleet(b, nil, python, "check", filepath.Join(s3.Folder, ours), tables, command[0], model)
+	}
+}
+
 // BenchmarkIdleTables measures `up` and all its processes beside tables that need nothing, and another `up` without tables.
 func BenchmarkIdleTables(b *testing.B) {
 	const settle, window = 30 * time.Second, 120 // seconds: two polls of each table
 	count, beside, alone := scaled(b, 300), &table{t: b, folder: b.TempDir()}, &table{t: b, folder: b.TempDir()}
-	copyTable(b, makeModel(b, "healthy"), beside.folder, count)
+	copyTable(b, newModel(b, "make", "healthy"), beside.folder, count)
 	pids := []int{beside.up().Pid(), alone.up().Pid()}
 	beside.keep("local")
 	alone.keep("local")
@@ -156,13 +180,6 @@ func script(t testing.TB, name string) string {
 		t.Fatal(err)
 	}
 	return path
-}
-
-func makeModel(b *testing.B, state string) string {
-	b.Helper()
-	model := filepath.Join(b.TempDir(), "model.lance")
-	fleet(b, nil, python, "make", model, state)
-	return model
 }
 
 // copyTable makes the tables t0, t1 and so on. cp keeps the attributes in which the S3 server has its ETags.

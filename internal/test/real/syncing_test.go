@@ -12,7 +12,7 @@ import (
 // BenchmarkSyncing times the work of BenchmarkStaleTables with and without fsync, in alternating turns. The tables have
 // just been written, so a job also syncs each of their files.
 func BenchmarkSyncing(b *testing.B) {
-	count, model := scaled(b, 1000), makeModel(b, "stale")
+	count, model := scaled(b, 1000), newModel(b, "make", "stale")
 	seconds := map[bool][]float64{}
 	for _, synced := range []bool{false, true, true, false} {
 		tb := &table{t: b, folder: b.TempDir()}

@@ -284,7 +284,9 @@ class Race:
         """
         owner.check_creates(self._table.uri)
         try:
-            with self._table.synced(), writers.clearance(self._job) as clearance:  # the slow sync comes first
+            if not harmless:
+                self._table.sync()  # the slow one, which must not use up the clearance
+            with writers.clearance(self._job) as clearance:
                 self._clearance = None if harmless else clearance
                 try:
                     self._race(make)
@@ -305,7 +307,7 @@ class Race:
         for _ in range(RACES):
             if not self._guarded:
                 ds = table.open()
-                path, head = manifest.stored(table, ds.version)
+                path, head = manifest.stored_for(table, ds)
                 formats.check_manifest(path, head)
                 self._guard(ds)
                 derived.check_copy(table, ds, head)

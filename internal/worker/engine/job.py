@@ -6,12 +6,8 @@ import copy
 import time
 from typing import TYPE_CHECKING, Generic, Protocol, TypeVar
 
-from lance import LanceDataset
-
-from engine.lancelib import manifest
 from engine.lancelib.manifest import Flags
 from engine.lancelib.partitions import Partitions
-from engine.lancelib.private import serialized_manifest
 from engine.lancelib.table import Table
 from engine.message import Message
 from engine.protocol import Measurement, Supervisor
@@ -66,20 +62,12 @@ class Job(Generic[R_co]):
         self.interrupted = list(request.interrupted)  # when this worker has left files in the table
         self.partitions = Partitions()
         self.writers: Writers | None = None  # see writers.of
-        self._segments: tuple[bytes, dict[str, str]] = (b"", {})
 
     def count(self, **more: int) -> None:
         """Add to the figures. The supervisor hears of it at once, since the process may be killed before its result."""
         for name, value in more.items():
             self.figures[name] = self.figures.get(name, 0) + value
         self.supervisor.figures(self.figures)
-
-    def stored_segments(self, ds: LanceDataset) -> dict[str, str]:
-        """Return the index of each segment that a manifest has. It is cached if Lance's own view of them is."""
-        message = serialized_manifest(ds)  # with its time and its transaction
-        if self._segments[0] != message or not self.table.cached:
-            self._segments = message, manifest.segments(self.table, ds)
-        return self._segments[1]
 
     def on(self, branch: Table) -> Job[R_co]:
         """Return this job as one on a branch of its table."""

@@ -3,6 +3,7 @@
 The fields are those of the dispatch in idl/backend.thrift, which explains them, and a few of the worker's own.
 """
 
+import functools
 import json
 import uuid
 from collections.abc import Mapping, Sequence
@@ -325,6 +326,11 @@ def typed(hint: Any, value: Any) -> Any:
     if get_origin(hint) is Mapping:
         return {key: typed(get_args(hint)[1], item) for key, item in value.items()}
     if isinstance(hint, type) and is_dataclass(hint):
-        hints = get_type_hints(hint)
+        hints = hints_of(hint)
         return hint(**{name: typed(hints[name], value[name]) for name in hints if value.get(name) is not None})
     return value
+
+
+@functools.cache
+def hints_of(request: type) -> dict[str, Any]:
+    return get_type_hints(request)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 
 import pyarrow as pa
@@ -91,7 +91,18 @@ def inspect(store: Store, file: File) -> Damage | None:
     return Damage("missing", "it is missing")  # since its size was read
 
 
+def _ends_as_listed(store: Store, file: File) -> bool:
+    """Prove the size and the footer of a whole file with one request: a read of one more byte returns just that."""
+    if not file.size or file.size < FOOTER or file.kind == "blob" or not file.path.endswith(WITH_FOOTER):
+        return False
+    with suppress(OSError, RuntimeError, ValueError):
+        return _footer(file, store.read(file.path, file.size - FOOTER, FOOTER + 1)) is None
+    return False
+
+
 def _inspect(store: Store, file: File) -> Damage | None:
+    if _ends_as_listed(store, file):
+        return None
     size = store.size(file.path)
     if not size:
         return Damage("missing", "it is missing") if size is None else Damage("empty", "it is empty")

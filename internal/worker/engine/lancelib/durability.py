@@ -108,9 +108,9 @@ class Syncer:
         changes = Changes(self._known, self._delay)
         for root in self._roots:
             changes.collect(root)
-        changes.sync()
+        found = changes.sync()
         self._known = changes.folders
-        return bool(changes.files)
+        return found
 
     @contextlib.contextmanager
     def following(self) -> Iterator[None]:
@@ -199,12 +199,15 @@ class Changes:
                     self.files[f"{path}/{name}"] = self._content(name, file)
         return after
 
-    def sync(self) -> None:
-        """Write all contents before the first fsync stores the names, and sync manifests after what they refer to."""
+    def sync(self) -> bool:
+        """Write all contents before the first fsync stores the names, and sync manifests after what they refer to.
+
+        Say whether any file needed that.
+        """
         files = [path for path, content in self.files.items() if content not in _synced]
         folders = [path for path, content in self._changed.items() if content not in _synced]
         if not files and not folders:
-            return
+            return False
         if sys.platform == "linux" and len(files) > 1:
             each(files, lambda fd: write_back(fd, WRITE))
             each(files, lambda fd: write_back(fd, WRITE_AND_WAIT))
@@ -215,6 +218,7 @@ class Changes:
         if sys.platform == "darwin":  # its fsync leaves the data in the drive's cache
             each((folders or files)[:1], lambda fd: fcntl.fcntl(fd, fcntl.F_FULLFSYNC))
         remember(filter(None, map((self.files | self._changed).get, done[:REMEMBERED])))
+        return bool(files)
 
 
 def remember(contents: Iterable[Content]) -> None:

@@ -449,7 +449,19 @@ class LocalStore(Store):
         os.rename(self._prefix + path, self._prefix + to)
 
     def remove_all(self, paths: list[str]) -> set[str]:
-        return set(durability.in_threads(paths, lambda part: list(filter(self._resists_removal, part))))
+        denied = set(durability.in_threads(paths, lambda part: list(filter(self._resists_removal, part))))
+        for segment in {path.split("/")[1] for path in paths if path.startswith("_indices/") and path.count("/") > 1}:
+            self._remove_if_empty(f"_indices/{segment}")
+        return denied
+
+    def _remove_if_empty(self, folder: str) -> None:
+        """Remove a folder that has only empty ones left. Lance leaves such a one in a full-text index."""
+        with contextlib.suppress(OSError):
+            if not any(files for _, _, files in os.walk(self._prefix + folder)):
+                for _, folders, _, fd in os.fwalk(self._prefix + folder, topdown=False):
+                    for name in folders:
+                        os.rmdir(name, dir_fd=fd)
+                os.rmdir(self._prefix + folder)
 
     def _unlink(self, path: str) -> None:
         """Follow no link below a folder of the table: this may be root, at work in the folder of another user."""

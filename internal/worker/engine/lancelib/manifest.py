@@ -11,6 +11,7 @@ import uuid
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from lance import LanceDataset
 
@@ -91,6 +92,10 @@ DETACHED = 2**63  # the bit of such a version's number
 LAST_VERSION = 2**64 - 1
 LATEST = "_latest.manifest"  # a copy of the newest one, which is all that Lance before 0.10 reads
 HINT = "_versions/latest_version_hint.json"
+# A version number alone is no identity, since a table can be created again.
+IDENTITY = (VERSION, TIMESTAMP, TRANSACTION_FILE, READER_FLAGS, WRITER_FLAGS)
+
+_last_read: WeakKeyDictionary[Table, tuple[str, ManifestFile]] = WeakKeyDictionary()
 
 
 @dataclass(frozen=True)
@@ -133,19 +138,23 @@ def entries(table: Table, ds: LanceDataset) -> dict[str, dict[int, Any]]:
     offset = top(ds).get(INDEX_SECTION)
     if offset is None:
         return {}
-    path = f"_versions/{LAST_VERSION - ds.version:020}.manifest"
+    section = stored_for(table, ds)[1].index_section() if table.cached else read_section(table, ds.version, offset)
+    found = [dict(fields(entry)) for number, entry in fields(section) if number == 1]
+    return {str(uuid.UUID(bytes=dict(fields(e[SEGMENT_ID]))[1])): e for e in found}
+
+
+def read_section(table: Table, version: int, offset: int) -> bytes:
+    path = f"_versions/{LAST_VERSION - version:020}.manifest"
     try:
         length = table.files.read(path, offset, LENGTH)
     except OSError as error:
-        older = f"_versions/{ds.version}.manifest"  # the first naming scheme
+        older = f"_versions/{version}.manifest"  # the first naming scheme
         if not table.files.contains(older):
             raise error from None
         path = older
         length = table.files.read(path, offset, LENGTH)
     size = int.from_bytes(length, "little")
-    section = table.files.read(path, offset + LENGTH, size) if size else b""
-    found = [dict(fields(entry)) for number, entry in fields(section) if number == 1]
-    return {str(uuid.UUID(bytes=dict(fields(e[SEGMENT_ID]))[1])): e for e in found}
+    return table.files.read(path, offset + LENGTH, size) if size else b""
 
 
 def top(ds: LanceDataset) -> Mapping[int, Any]:
@@ -439,6 +448,15 @@ def stored(table: Table, version: int) -> tuple[str, ManifestFile]:
         if content := table.files.content(path):
             return path, ManifestFile(content)
     raise FileNotFoundError(f"the manifest of version {version} is gone")
+
+
+def stored_for(table: Table, ds: LanceDataset) -> tuple[str, ManifestFile]:
+    """Read the manifest of an open version. A job that caches reads it only once, if it is that very commit."""
+    known = _last_read.get(table) if table.cached else None
+    if known and all(known[1].fields.get(field) == top(ds).get(field) for field in IDENTITY):
+        return known
+    _last_read[table] = stored(table, ds.version)
+    return _last_read[table]
 
 
 def transaction(files: Store, of: ManifestFile) -> bytes:

@@ -68,7 +68,7 @@ class Sources:
     def __init__(self, table: Table, ds: LanceDataset, rows_of: int) -> None:
         self.rows_of = rows_of
         self.read = fragments_of(ds)
-        self.planned = manifest.stored(table, ds.version)[1]  # for its columns and indexes
+        self.planned = manifest.stored_for(table, ds)[1]  # for its columns and indexes
         self._table = table
         self._deletions = Deletions(table, ds)
         self._dropped: dict[int, AbstractSet[int]] = {}  # the offsets of the rows that are not copied

@@ -66,6 +66,7 @@ class Table:
         self._upload = upload
         self._session: lance.Session | None = None
         self._syncer: durability.Syncer | None = None
+        self._opened: LanceDataset | None = None
 
     @contextlib.contextmanager
     def durable(self) -> Iterator[None]:
@@ -83,17 +84,18 @@ class Table:
     @contextlib.contextmanager
     def synced(self) -> Iterator[None]:
         """Sync around a commit or a deletion: first what it relies on, then the commits that Lance rebased it on."""
-        if not self._syncer:
-            yield
-            return
-        self._syncer.sync()
+        self.sync()
         try:
             yield
         except BaseException:
             with contextlib.suppress(OSError):  # the first error tells whether a commit may have landed
-                self._syncer.sync()
+                self.sync()
             raise
-        self._syncer.sync()
+        self.sync()
+
+    def sync(self) -> None:
+        if self._syncer:
+            self._syncer.sync()
 
     def cache(self) -> None:
         """Let the opens of this job share what they read. A job that proves something from the history must not."""
@@ -122,10 +124,14 @@ class Table:
                 raise Refusal(Reason.LANCE_TOO_NEW, brief(error)) from error
             raise
         if session is self._session:
-            SESSIONS.last = ds
+            SESSIONS.last = self._opened = ds
         if self._syncer:
             self._syncer.include(durability.bases(ds))
         return ds
+
+    def opened(self) -> LanceDataset:
+        """Return the version that a job which caches has last opened, for a step that needs no newer one."""
+        return self.open() if self._opened is None else self._opened
 
     def branch(self, name: str) -> Table:
         """Return a branch as a table of its own. Lance finds it by its unescaped name."""

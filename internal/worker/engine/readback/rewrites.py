@@ -63,7 +63,7 @@ def check_rows(job: Job, ds: LanceDataset, result: RewriteResult, width: int) ->
     with previewed(job.table, ds, swap) as preview, blaming_rows(job, "the copy cannot be read"):
         new = {fragment.data_files()[0].path: fragment for fragment in preview.get_fragments()[-len(paths) :]}
         sources, copies = Rows.of(ds, old, width), Rows(preview, [new[path] for path in paths], width)
-        sampled = sources.count > rows.SAMPLE and rows.has_copied_pages(job.table, sources, copies)
+        sampled = rows.pays_to_sample(sources) and rows.has_copied_pages(job.table, sources, copies)
         if difference := rows.difference(sources, copies, ds.lance_schema.fields(), sampled=sampled):
             raise WrongRowsError(f"in the copy, {difference}")
 

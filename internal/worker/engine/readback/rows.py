@@ -24,6 +24,7 @@ from engine.quality import predicates
 from engine.readback import arrays
 
 SAMPLE = 1024  # rows of copied pages
+TINY_FILE = 4 << 10  # bytes
 SINGLE_ROWS = 12  # of nested columns, that are fetched one by one
 WINDOWS, WINDOW_BYTES = 4, 2 << 20  # of the rows whose blobs are compared byte by byte
 LARGEST_BLOB = 64 << 20  # bytes; of larger ones, only the sizes are compared
@@ -201,6 +202,11 @@ def differing_blobs(sources: Rows, copies: Rows, columns: Columns) -> str:
             if column := first_differing(these, those, columns, set()):
                 return column
     return ""
+
+
+def pays_to_sample(sources: Rows) -> bool:
+    """To tell whether pages were copied, each file is opened. That costs as much as reading a tiny one."""
+    return sources.count > SAMPLE and sources.count * sources.width > TINY_FILE * len(sources.fragments)
 
 
 def has_copied_pages(table: Table, sources: Rows, copies: Rows) -> bool:

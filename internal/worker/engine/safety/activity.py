@@ -93,7 +93,7 @@ class Activity:
 
     @functools.cached_property
     def ds(self) -> LanceDataset:
-        return self.table.open()
+        return self.table.opened()
 
     def update(self) -> None:
         ds, began = self.ds, time.monotonic()

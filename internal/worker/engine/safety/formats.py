@@ -120,5 +120,5 @@ def readable_segments(ds: LanceDataset) -> set[str]:
 def check_segments(job: Job, ds: LanceDataset) -> None:
     """Refuse a table with index segments that this pylance ignores. A commit beside one can make searches fail."""
     seen = readable_segments(ds) | job.damaged
-    if hidden := sorted({name for uid, name in job.stored_segments(ds).items() if uid not in seen}):
+    if hidden := sorted({name for uid, name in manifest.segments(job.table, ds).items() if uid not in seen}):
         raise too_new(f"pylance {lance.__version__} cannot read all of {', '.join(hidden)}")
