@@ -94,7 +94,7 @@ func (c bytecodeCache) save(compiled bytecode) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
+	defer func() { _ = os.Remove(f.Name()) }() // unless it was renamed
 	if err := errors.Join(compiled.writeArchive(f), f.Close()); err != nil {
 		return err
 	}

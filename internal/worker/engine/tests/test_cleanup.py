@@ -31,6 +31,17 @@ def test_the_versions_that_the_master_names_stay(uri):
     assert lance.dataset(f"{uri}-clone").to_table().num_rows == ROWS
 
 
+def test_no_folder_of_an_index_outlives_it(uri):
+    ds = lance.dataset(uri)
+    ds.create_scalar_index("text", "INVERTED")
+    (segment,) = Path(uri, "_indices").iterdir()
+    (segment / "staging").mkdir(exist_ok=True)
+    ds.drop_index("text_idx")
+    ds.update_config({"later": "commit"})
+    assert keep(uri, "CLEANUP")["outcome"] == Outcome.DONE
+    assert not segment.exists()
+
+
 def test_branches_survive_however_the_address_is_spelled(uri):
     branch = lance.write_dataset(rows(10), lance.dataset(uri).create_branch("dev"), mode="append")
     branch.create_branch("nested")

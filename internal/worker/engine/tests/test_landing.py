@@ -12,7 +12,7 @@ import pyarrow as pa
 import pytest
 
 from engine import commit, operations
-from engine.lancelib import files, manifest, recommit
+from engine.lancelib import files, manifest, recommit, rehearsal
 from engine.lancelib.files import LocalStore, Store
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
@@ -23,6 +23,7 @@ from engine.tests.test_engine import request
 from engine.tests.test_layouts import add_blobs
 
 STAGES = ("compacting", "updating indexes", "committing")
+UNINDEXED = {"merge_floor_bytes": 0}
 
 
 class Others(Supervisor):
@@ -39,6 +40,11 @@ class Others(Supervisor):
             self.writes[stage].pop(0)(lance.dataset(self.uri))
             self.files |= written(self.uri) - before
             self.rows = rows(self.uri)
+
+    def permit(self) -> None:
+        """The first one is that of the reservation."""
+        if self.writes.get("permit"):
+            self.progress("permit")
 
     def compact(self, **more) -> dict:
         return operations.run(request(self.uri, "COMPACT", index_name="", **more), self)
@@ -126,6 +132,41 @@ def test_no_kind_of_commit_is_undone(worn, kind, stage):
     if kind in CARRIED | GIVEN_UP:
         assert ended.get("figures", {}).get("fragments_rewritten") == (3 if kind in CARRIED else None), ended
     check_indexes(worn)
+
+
+@pytest.fixture(params=[False, True], ids=["addresses", "stable"])
+def appended(request, tmp_path, monkeypatch) -> str:
+    """Add fragments that no index covers, and that a compaction merges without the others."""
+    monkeypatch.setattr(commit, "LULL", 0)
+    ds = commits.create(str(tmp_path / "t"), enable_stable_row_ids=request.param)
+    commits.index(ds)
+    ds.insert(commits.rows(300, 30), max_rows_per_file=1)
+    return ds.uri
+
+
+def test_a_compaction_that_remaps_nothing_is_rehearsed_in_memory_unless_fragments_are_added(appended, monkeypatch):
+    twin, on_disk, rehearse = shutil.copytree(appended, f"{appended}-twin"), [], rehearsal.rehearse
+    monkeypatch.setattr(rehearsal, "rehearse", lambda *arguments: on_disk.append(1) or rehearse(*arguments))
+    assert (Others(appended, {}).compact(**UNINDEXED)["message"], on_disk) == ("rewrote 30 fragments into 1", [])
+    assert rows(appended) == rows(twin)
+    others = Others(twin, {"permit": [commits.COMMITS["append"]]})
+    assert (others.compact(**UNINDEXED)["message"], on_disk) == ("rewrote 30 fragments into 1", [1])
+    assert rows(twin) == others.rows
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("stage", ["permit", "updating indexes", "committing"])
+@pytest.mark.parametrize("kind", [kind for kind in commits.COMMITS if kind != "deferred compaction"])
+def test_a_rehearsal_in_memory_undoes_no_kind_of_commit(appended, kind, stage):
+    theirs = []
+    others = Others(appended, {stage: [lambda ds: (commits.COMMITS[kind](ds), theirs.append(lance.dataset(appended)))]})
+    ended = others.compact(**UNINDEXED)
+    assert ended["outcome"] in (Outcome.DONE, Outcome.CONFLICT, Outcome.NOTHING_TO_DO), ended
+    assert (rows(appended), others.leftovers()) == (others.rows, set())
+    ds = lance.dataset(appended)
+    assert ds.schema.equals(theirs[0].schema, check_metadata=True)
+    assert (ds.config(), ds.metadata) == (theirs[0].config(), theirs[0].metadata)
+    check_indexes(appended)
 
 
 @pytest.mark.sampled

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import json
+from pathlib import Path
 
 import lance
 import pyarrow as pa
@@ -11,11 +12,12 @@ import pytest
 
 from engine import operations, pin, selftest
 from engine.lancelib import pages
+from engine.lancelib.manifest import Flags
 from engine.maintenance import tiers
 from engine.message import Reason
 from engine.outcome import Outcome
 from engine.request import SelfTest
-from engine.safety import applications, compatibility
+from engine.safety import applications, compatibility, flags
 from engine.safety.features import Features
 from engine.tests.conftest import ROWS, rows, warnings_of
 from engine.tests.test_engine import request, run
@@ -299,9 +301,14 @@ def recommit(uri: str, **changes) -> None:
     lance.LanceDataset.commit(uri, operation, read_version=ds.version)
 
 
-def test_no_optimize_adds_a_flag_that_the_reader_lacks(stable, findings):
+@pytest.mark.parametrize("forecast", ["tried", "wrong"])
+def test_no_optimize_adds_a_flag_that_the_reader_lacks(stable, findings, monkeypatch, forecast):
+    if forecast == "wrong":
+        monkeypatch.setattr(flags, "forecast", lambda *_: Flags())
     recommit(stable, index_version=0)  # as Lance 14 writes it; in the first fragment, ids and addresses are equal
+    before = set(Path(stable).glob("_indices/*"))
     assert ROW_ADDRESSES in refusal(stable, "OPTIMIZE", "12.0.0")
+    assert set(Path(stable).glob("_indices/*")) == before
     done(stable, "COMPACT", "12.0.0", index_name="")
     done(stable, "DROP", "12.0.0")
 
