@@ -3,6 +3,7 @@ package raftnode
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -68,15 +69,20 @@ func (r *barrierRound) end(err error) {
 }
 
 // ReadBarrier returns nil when this node led and its state machine has applied all that any member acknowledged before
-// the call. It appends and applies an entry that does nothing. All callers that wait at the same moment share one.
+// the call. It appends and applies an entry that does nothing, unless the node is the only voter and has nothing to apply.
+// All callers that wait at the same moment share one entry.
 //
 // Its errors are ErrNotLeader, ErrLeadershipLost, ErrBusy, ErrTimeout, ErrDisk, ErrStopped, or ctx's.
 func (n *Node) ReadBarrier(ctx context.Context) error {
-	if _, leads := n.Term(); !leads {
+	term, leads := n.Term()
+	if !leads {
 		if n.running() == nil {
 			return fmt.Errorf("read barrier: %w", ErrStopped)
 		}
 		return fmt.Errorf("read barrier: %w", ErrNotLeader)
+	}
+	if ctx.Err() == nil && n.settledAlone(term) {
+		return nil
 	}
 	round := n.barriers.join()
 	if round == nil {
@@ -91,6 +97,20 @@ func (n *Node) ReadBarrier(ctx context.Context) error {
 	case <-ctx.Done():
 		return waitError(ctx, "a read barrier")
 	}
+}
+
+// settledAlone reports whether a barrier in a term would prove nothing new. An earlier one has applied what other terms left,
+// every command since has been answered, and no other member can have been elected, since none has a vote.
+func (n *Node) settledAlone(term uint64) bool {
+	if n.barrierTerm.Load() != term || !n.proposals.idle() || n.disk.Err() != nil {
+		return false
+	}
+	voters := slices.DeleteFunc(n.Servers(), func(s Server) bool { return !s.Voter })
+	if len(voters) != 1 || voters[0].ID != n.config.ID {
+		return false
+	}
+	now, leads := n.Term() // the member list is that of the term only if the term has lasted
+	return leads && now == term
 }
 
 // runBarriers does one barrier after the other while somebody waits for one.
@@ -110,6 +130,7 @@ func (n *Node) runBarriers(do func() error) {
 // barrier does one barrier. It comes after every command that was proposed before it, even one that its caller has
 // given up. After the barrier, a command that is not in this leader's log never will be.
 func (n *Node) barrier(r *raft.Raft) error {
+	term, leads := n.Term()
 	limit := time.NewTimer(n.config.barrierTimeout)
 	defer limit.Stop()
 	if err := n.handedOver(limit.C); err != nil {
@@ -121,6 +142,9 @@ func (n *Node) barrier(r *raft.Raft) error {
 	})
 	select {
 	case err := <-done:
+		if err == nil && leads {
+			n.barrierTerm.Store(term)
+		}
 		return translate(err)
 	case <-n.disk.troubled:
 		return n.disk.Err()

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -141,4 +142,32 @@ func TestBarrierPassesBehindACommandGivenUp(t *testing.T) {
 	if err := n.ReadBarrier(limit); err != nil {
 		t.Errorf("a barrier behind a command that was dropped: %v", err)
 	}
+}
+
+func TestOnlyTheSoleVoterPassesABarrierWithoutAnEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, nil)
+		lead := c.leader(t)
+		n := c.nodes[lead]
+		entries := func() uint64 {
+			propose(t, n, "x")
+			before := n.Stats().LastLogIndex
+			ok(t, n.ReadBarrier(within(t)))
+			return n.Stats().LastLogIndex - before
+		}
+		others := slices.DeleteFunc(n.Servers(), func(s Server) bool { return s.ID == n.config.ID })
+		for _, other := range others {
+			if got := entries(); got != 1 {
+				t.Errorf("beside %s a barrier took %d entries, want 1", other.ID, got)
+			}
+			ok(t, n.RemoveServer(within(t), other.ID))
+		}
+		if got := entries(); got != 0 {
+			t.Errorf("the only voter's barrier took %d entries", got)
+		}
+		ok(t, n.AddVoter(within(t), others[0].ID, others[0].Address))
+		if got := entries(); got != 1 {
+			t.Errorf("with a new voter a barrier took %d entries, want 1", got)
+		}
+	})
 }

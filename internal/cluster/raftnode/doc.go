@@ -41,7 +41,8 @@
 // answered by nobody. await gives every future an end.
 //
 // VerifyLeader. It counts answers to older requests and those of members without a vote, so it
-// proves nothing about now. ReadBarrier commits and applies an entry instead.
+// proves nothing about now. ReadBarrier commits and applies an entry instead. The only voter needs that once in a term,
+// and afterwards only behind commands that are still under way.
 //
 // Notices of leadership. Raft's channel keeps only the newest value, and the term may have changed by the time it is
 // read. Here Raft's own goroutine notes the term at the moment it is won or lost. A node wins a term at most once, so a

@@ -34,6 +34,13 @@ func (g *gate) leave() {
 	}
 }
 
+// idle reports whether the gate is open, and nobody is inside.
+func (g *gate) idle() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return !g.closed && g.inside == 0
+}
+
 // close lets nobody in any more. The channel it returns is closed when nobody is inside. It may be
 // called more than once.
 func (g *gate) close() <-chan struct{} {

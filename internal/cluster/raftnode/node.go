@@ -32,6 +32,8 @@ type Node struct {
 	proposals  *gate
 	queue      chan *proposal
 	barriers   *barriers
+	// barrierTerm is the term in which the newest barrier that has passed began.
+	barrierTerm atomic.Uint64
 	// unusable holds a token while the newest snapshot is missing or damaged.
 	unusable chan struct{}
 

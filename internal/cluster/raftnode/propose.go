@@ -108,8 +108,9 @@ func (n *Node) propose(r *raft.Raft, p *proposal) {
 	}
 	future := r.ApplyLog(raft.Log{Data: p.data}, wait)
 	n.background.Go(func() {
-		defer n.proposals.leave()
-		if err := n.await(future); err != nil {
+		err := n.await(future)
+		n.proposals.leave() // before the answer, or the caller's next barrier would still find the command under way
+		if err != nil {
 			p.done <- outcome{err: proposalError(err)}
 			return
 		}
