@@ -132,6 +132,9 @@ func (c *Client) PeerChains() [][]*x509.Certificate {
 	return nil
 }
 
+// Broken reports whether a failed call has spent the connection.
+func (c *Client) Broken() bool { return c.broken.Load() }
+
 // Close closes the connection; a call under way fails.
 func (c *Client) Close() error { return c.transport.conn.Close() }
 

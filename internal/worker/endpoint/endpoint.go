@@ -74,6 +74,8 @@ type Endpoint struct {
 	running   sync.WaitGroup
 	activity  activity
 
+	connections connections
+
 	mu     sync.Mutex
 	state  process
 	denied bool // see Deny
@@ -153,6 +155,7 @@ func (e *Endpoint) Stop(ctx context.Context) error {
 	e.state.end()
 	e.end()
 	e.mu.Unlock()
+	e.connections.close()
 	err := errors.Join(e.service.Stop(ctx), e.heartbeat.Stop(ctx))
 	done := make(chan struct{})
 	go func() { e.running.Wait(); close(done) }()

@@ -85,14 +85,24 @@ func (e *Endpoint) once(ctx context.Context, call func(context.Context, *report.
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
+	if c := e.connections.take(address); c != nil {
+		// The master may have closed it meanwhile. It takes each of these calls twice without harm.
+		if err := e.callOn(ctx, c, call); err == nil || !c.Broken() || ctx.Err() != nil {
+			return err
+		}
+	}
 	cfg := thriftnet.ClientConfig{Dial: e.cfg.Masters.Dialer(new(net.Dialer))}
 	if e.cfg.ReportTLS != nil {
 		cfg.TLS = e.cfg.ReportTLS()
 	}
-	c, err := thriftnet.Dial(ctx, address, cfg)
+	client, err := thriftnet.Dial(ctx, address, cfg)
 	if err != nil {
 		return err
 	}
-	defer c.Close()
+	return e.callOn(ctx, &connection{Client: client, address: address, dialed: time.Now()}, call)
+}
+
+func (e *Endpoint) callOn(ctx context.Context, c *connection, call func(context.Context, *report.ReportServiceClient) error) error {
+	defer e.connections.put(c)
 	return call(ctx, report.NewReportServiceClient(c))
 }
