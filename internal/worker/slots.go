@@ -67,13 +67,14 @@ func (s semaphore) release() { <-s }
 type slots struct {
 	builds, short semaphore
 	cpus          *cpus     // for short jobs
+	backlog       *backlog  // of short jobs
 	large         semaphore // for the one short job that uses more than its share of memory
 }
 
 func newSlots(s sizes) slots {
 	return slots{
 		builds: make(semaphore, s.builds), short: make(semaphore, s.short), large: make(semaphore, 1),
-		cpus: &cpus{turns: make(semaphore, s.cpus), read: readIdleTime},
+		cpus: &cpus{turns: make(semaphore, s.cpus), read: readIdleTime}, backlog: new(backlog),
 	}
 }
 
@@ -82,6 +83,8 @@ func (s slots) acquire(t *task) (release func()) {
 	own := s.builds
 	if t.short() {
 		own = s.short
+		s.backlog.count(1)
+		defer s.backlog.count(-1)
 	}
 	if !own.acquire(t.life) {
 		return nil

@@ -86,6 +86,9 @@ func (w *Worker) run(ctx context.Context, d *backend.TLanceIndexJobDispatch, to 
 	w.log.Info("a job ended", "job", d.JobID, "outcome", result.GetOutcome(), "code", result.ResultCode.String(), "message", result.GetSanitizedMessage(),
 		"took", time.Since(began).Round(time.Millisecond).String())
 	t.show(0, event{Stage: "reporting"})
+	if t.short() && t.kind().Idempotent { // a lost report of another kind would leave more in doubt
+		<-w.slots.backlog.join()
+	}
 	w.deliver(ctx, to, result)
 
 	w.mu.Lock()
@@ -194,7 +197,9 @@ func (t *task) follow(c *child) event {
 	}{*t.dispatch, t.removes, t.probed, t.access.hidden, t.interrupted}
 	request.DatasetURI, request.StorageOptions = t.access.uri, t.access.forProcess()
 	request.InvocationSecret = nil // it is for the report alone
-	t.checkMemory(c)
+	if c.jobs == 0 {               // a warm process was measured at the end of its last job
+		t.checkMemory(c)
+	}
 	c.jobs++
 	c.send(&request)
 	for e := range t.watch(c) {
