@@ -85,13 +85,21 @@ type need struct {
 }
 
 func worst(applies func(Finding) bool) (n need) {
-	for _, f := range measured.Findings {
-		if applies(f) && f.Since() > n.since {
-			n = need{f.Since(), f}
+	for _, each := range needs {
+		if each.since > n.since && applies(each.Finding) {
+			n = each
 		}
 	}
 	return n
 }
+
+// needs has one for each finding. Each plan of a table goes through them, so their versions are parsed only once.
+var needs = func() (all []need) {
+	for _, f := range measured.Findings {
+		all = append(all, need{f.Since(), f})
+	}
+	return all
+}()
 
 // need returns what a job needs of a reader on a table with these features and indexes of these types.
 func (have Features) need(reader LanceVersion, m mutation.Kind, types ...indextype.Type) need {
