@@ -2,6 +2,7 @@ package lance
 
 import (
 	"bytes"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -196,7 +197,8 @@ func uuid(v value, before string) (string, error) {
 		if len(u) != 16 {
 			return fmt.Errorf("%d bytes where 16 are expected", len(u))
 		}
-		before = fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
+		digits := hex.EncodeToString(u)
+		before = digits[:8] + "-" + digits[8:12] + "-" + digits[12:16] + "-" + digits[16:20] + "-" + digits[20:]
 		return nil
 	})
 	return before, err

@@ -144,7 +144,7 @@ func unlessNewer(ctx context.Context, object Object, err error) error {
 
 // writerOf reads the message WriterVersion. Of another library than Lance, nothing is known.
 func writerOf(v value) (writer readers.LanceVersion) {
-	f := new(outliner).fields(v)
+	f := new(outliner).flat(v)
 	if writer.UnmarshalText([]byte(f.text(1)+"-"+f.text(2))) != nil {
 		return 0
 	}

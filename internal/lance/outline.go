@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -96,6 +98,17 @@ func (f fields) number(field int32) uint64 {
 	return n
 }
 
+// flat holds the last value of each of a message's first fields. Unlike fields it allocates nothing, so it is for messages of
+// which a manifest has thousands, or that each version has.
+type flat [16]value
+
+func (f *flat) text(field int32) string { return string(f[field].bytes) }
+
+func (f *flat) number(field int32) uint64 {
+	n, _ := f[field].uint64() // 0 if it is left out
+	return n
+}
+
 // outliner decodes an outline, and keeps the first error.
 type outliner struct {
 	Outline
@@ -105,6 +118,15 @@ type outliner struct {
 func (o *outliner) fields(v value) fields {
 	f := fields{}
 	o.visit(v, func(field int32, v value) { f[field] = append(f[field], v) })
+	return f
+}
+
+func (o *outliner) flat(v value) (f flat) {
+	o.visit(v, func(field int32, v value) {
+		if int(field) < len(f) {
+			f[field] = v
+		}
+	})
 	return f
 }
 
@@ -196,16 +218,19 @@ func (o *Outline) Millis() times.Millis { return times.Millis(max(o.At.UnixMilli
 func (o *outliner) field(field int32, v value) bool {
 	switch field {
 	case 1:
-		f := o.fields(v)
-		o.Columns = fmt.Appendf(o.Columns, "%q %d %d %q %d\n", f.text(2), f.number(3), f.number(4), f.text(5), f.number(6))
+		f := o.flat(v)
+		o.Columns = appendColumn(o.Columns, &f)
+		for _, field := range []int32{3, 4, 6} {
+			o.Columns = protowire.AppendVarint(o.Columns, f.number(field))
+		}
 		o.Keyed = o.Keyed || f.number(12) != 0
 	case 2:
 		o.fragment(v)
 	case 5:
-		f := o.fields(v)
+		f := o.flat(v)
 		o.Metadata[f.text(1)] = f.text(2)
 	case 7:
-		f := o.fields(v)
+		f := o.flat(v)
 		o.At = time.Unix(signed(f.number(1)), signed(f.number(2)))
 	case 12:
 		o.Transaction = TransactionsDir + string(v.bytes)
@@ -215,12 +240,17 @@ func (o *outliner) field(field int32, v value) bool {
 		key := o.fields(v).text(1)
 		o.AutoCleanup = o.AutoCleanup || strings.HasPrefix(key, "lance.auto_cleanup.") && strings.HasSuffix(key, "interval")
 	case 18:
-		f := o.fields(v)
+		f := o.flat(v)
 		o.Bases[f.number(1)] = Base{Path: f.text(4), Dataset: f.number(3) != 0}
 	default:
 		return false
 	}
 	return true
+}
+
+// appendColumn adds the name and the type of a column to bytes that are only compared.
+func appendColumn(to []byte, column *flat) []byte {
+	return protowire.AppendBytes(protowire.AppendBytes(to, column[2].bytes), column[5].bytes)
 }
 
 func (o *outliner) add(path, index string, of fields, baseField int32) {
@@ -291,11 +321,11 @@ func (o *outliner) index(field int32, v value, withRefs bool) error {
 	if field != 1 {
 		return nil
 	}
-	f := o.fields(v)
-	o.Segments = append(o.Segments, o.segment(f))
+	o.Segments = append(o.Segments, o.segment(v))
 	if !withRefs {
 		return o.err
 	}
+	f := o.fields(v)
 	id, err := uuid(f.last(1), "")
 	for _, file := range f[10] {
 		o.add(IndicesDir+id+"/"+o.fields(file).text(1), f.text(3), f, 9)

@@ -86,6 +86,10 @@ func (s *section) peek(n int64) ([]byte, error) {
 	if int64(len(s.buf)) >= n {
 		return s.buf[:n], nil
 	}
+	if t, ok := s.file.(*tail); ok && s.at >= t.from && s.end <= t.from+int64(len(t.data)) {
+		s.buf = t.data[s.at-t.from : s.end-t.from]
+		return s.buf[:n], nil
+	}
 	want := min(max(n, WindowSize), s.end-s.at)
 	if int64(cap(s.mem)) < want {
 		s.mem = make([]byte, want)

@@ -25,22 +25,25 @@ type Segment struct {
 // fullPartition is less than the files of a full-text partition that Lance has closed at its limit, 2 GiB of memory.
 const fullPartition = 128 << 20
 
-func (o *outliner) segment(f fields) Segment {
-	details := Index{TypeURL: o.fields(f.last(6)).text(1)}
-	id, _ := uuid(f.last(1), "") // the index section is checked where it is read
+func (o *outliner) segment(v value) Segment {
+	f := o.flat(v)
+	kind := o.flat(f[6])
+	details := Index{TypeURL: kind.text(1)}
+	id, _ := uuid(f[1], "") // the index section is checked where it is read
 	s := Segment{
-		UUID: id, Name: f.text(3), BuiltFrom: signed(f.number(4)), empty: len(f.last(5).bytes) == emptyBitmap,
+		UUID: id, Name: f.text(3), BuiltFrom: signed(f.number(4)), empty: len(f[5].bytes) == emptyBitmap,
 		FullText: indextype.OfDetails(details.details()) == indextype.Inverted,
 	}
 	return s
 }
 
 // changedSegment is segment with what tells a build of a full-text index from its optimize.
-func (o *outliner) changedSegment(f fields) Segment {
-	s := o.segment(f)
+func (o *outliner) changedSegment(segment value) Segment {
+	s := o.segment(segment)
 	if !s.FullText {
 		return s
 	}
+	f := o.fields(segment)
 	sizes := map[string]uint64{}
 	for _, v := range f[10] {
 		file := o.fields(v)
@@ -90,10 +93,10 @@ func (s Segment) joinsBlankRows(old Segment) bool {
 // createIndex takes in the operation of that name.
 func (o *outliner) createIndex(f fields) {
 	for _, v := range f[1] {
-		o.Added = append(o.Added, o.changedSegment(o.fields(v)))
+		o.Added = append(o.Added, o.changedSegment(v))
 	}
 	for _, v := range f[2] {
-		o.Removed = append(o.Removed, o.changedSegment(o.fields(v)))
+		o.Removed = append(o.Removed, o.changedSegment(v))
 	}
 }
 

@@ -1,15 +1,12 @@
 package lance
 
-import (
-	"context"
-	"fmt"
-)
+import "context"
 
 // Write is what the transaction of one version says of the call that made it.
 type Write struct {
 	Operation int32  // 0: its transaction cannot be read
 	Ours      bool   // a repair, an undo or the barrier of a cleanup
-	Columns   string // their names and types
+	Columns   string // their names and types, to be compared
 	Predicate string // of a delete; it holds the application's values
 	Upsert    bool   // an Update that is not known to come from update()
 
@@ -21,6 +18,7 @@ type Write struct {
 type WriteDecoder struct {
 	outliner
 	write    Write
+	columns  []byte
 	topLevel int // columns
 }
 
@@ -28,6 +26,7 @@ type WriteDecoder struct {
 func (r *WriteDecoder) Result() Write {
 	w := r.write
 	w.Ours = w.Ours || r.Guarded()
+	w.Columns = string(r.columns)
 	w.Transaction = r.Transaction
 	return w
 }
@@ -51,7 +50,7 @@ func (r *WriteDecoder) manifest(ctx context.Context, object Object) error {
 	err = message.walk(wanted, func(field int32, v value) error {
 		switch field {
 		case column:
-			r.addColumn(r.fields(v))
+			r.addColumn(r.flat(v))
 		case transactionFile:
 			r.field(field, v)
 		case inline, inlineSince15:
@@ -69,9 +68,9 @@ func (r *WriteDecoder) manifest(ctx context.Context, object Object) error {
 	return r.decode(transaction)
 }
 
-func (r *WriteDecoder) addColumn(f fields) {
-	r.write.Columns += fmt.Sprintf("%q %q\n", f.text(2), f.text(5))
-	if parent, _ := f.last(4).int32(); parent == TopLevel {
+func (r *WriteDecoder) addColumn(f flat) {
+	r.columns = appendColumn(r.columns, &f)
+	if parent, _ := f[4].int32(); parent == TopLevel {
 		r.topLevel++
 	}
 }
