@@ -55,15 +55,16 @@ const historyDepth, historySamples = 5000, 256
 // History adds the versions that are new to a table's history. It skips damaged manifests.
 func (r *Reader) History(ctx context.Context, locator string, options map[string]string, h History) (History, error) {
 	return tablefs.InDataset(ctx, &r.FS, locator, options, func(ctx context.Context, in tablefs.Folder) (History, error) {
-		all, err := ListManifests(ctx, in, historyDepth)
+		all, err := listManifestsUpTo(ctx, in, historyDepth, h.hasConsidered)
+		if n := len(all); err == nil && n > 0 && all[n-1].Modified.Before(h.through) { // another table was moved here
+			h = History{}
+			all, err = ListManifests(ctx, in, historyDepth)
+		}
 		if err != nil || len(all) == 0 {
 			return h, err
 		}
 		newest := all[len(all)-1]
-		if newest.Modified.Before(h.through) { // another table was moved here
-			h = History{}
-		}
-		list := slices.DeleteFunc(slices.Clone(all), func(m Manifest) bool { return m.Version <= h.Version && m.Modified.Before(h.through) })
+		list := slices.DeleteFunc(slices.Clone(all), h.hasConsidered)
 		finder := newBuildFinder()
 		for _, m := range list {
 			finder.known[m.Version] = m.Version <= h.Version && m.Modified.Equal(h.through)
@@ -81,7 +82,7 @@ func (r *Reader) History(ctx context.Context, locator string, options map[string
 			}
 		})
 		if err == nil && !opens {
-			err = addNewestWhole(ctx, in, all, &h)
+			err = addNewestWhole(ctx, in, &h)
 		}
 		if err == nil {
 			err = EachOutline(ctx, in, finder.skipped(list), false, finder.add)
@@ -99,6 +100,10 @@ func (r *Reader) History(ctx context.Context, locator string, options map[string
 		h.DoubtfulBuilds = h.recentBuilds(h.DoubtfulBuilds, doubtful)
 		return h, err
 	})
+}
+
+func (h History) hasConsidered(m Manifest) bool {
+	return m.Version <= h.Version && m.Modified.Before(h.through)
 }
 
 // engineOfNamespace is for a table that cleans itself. Engines make such tables through a namespace, which leaves a marker.
@@ -172,7 +177,11 @@ func addCommit(o *lance.Outline, h *History) {
 }
 
 // addNewestWhole takes in the last version before the damaged manifests, from which a repair goes on.
-func addNewestWhole(ctx context.Context, in tablefs.Folder, list []Manifest, h *History) error {
+func addNewestWhole(ctx context.Context, in tablefs.Folder, h *History) error {
+	list, err := ListManifests(ctx, in, historyDepth)
+	if err != nil {
+		return err
+	}
 	for _, m := range slices.Backward(list) {
 		o, err := ReadOutline(ctx, in, m.Entry, false)
 		if err != nil && lance.CodeOf(err) != lance.ManifestDamaged {

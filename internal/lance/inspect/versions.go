@@ -37,13 +37,19 @@ func AsManifest(f tablefs.Entry) (Manifest, bool) {
 }
 
 // ListManifests lists up to so many of the newest versions, ascending.
-func ListManifests(ctx context.Context, in tablefs.Folder, most int) (list []Manifest, err error) {
+func ListManifests(ctx context.Context, in tablefs.Folder, most int) ([]Manifest, error) {
+	return listManifestsUpTo(ctx, in, most, func(Manifest) bool { return false })
+}
+
+// listManifestsUpTo is ListManifests, but may end with the newest one that is known. That saves most of a long history.
+func listManifestsUpTo(ctx context.Context, in tablefs.Folder, most int, known func(Manifest) bool) (list []Manifest, err error) {
 	err = in.Walk(ctx, lance.VersionsDir+"/", func(f tablefs.Entry) bool {
 		m, ok := AsManifest(f)
 		if ok {
 			list = append(list, m)
 		}
-		return len(list) < most || !in.Sorted() || m.Scheme != lance.V2
+		newestFirst := in.Sorted() && m.Scheme == lance.V2
+		return !newestFirst || len(list) < most && (!ok || !known(m))
 	})
 	slices.SortFunc(list, func(a, b Manifest) int { return cmp.Compare(a.Version, b.Version) })
 	return list[max(len(list)-most, 0):], err
