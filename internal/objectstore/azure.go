@@ -134,7 +134,11 @@ func (a *azureStore) List(ctx context.Context, q Query) (l Listing, err error) {
 		if b.Name == nil || b.Properties == nil || b.Properties.ContentLength == nil {
 			return l, odd()
 		}
-		l.Objects = append(l.Objects, Object{*b.Name, *b.Properties.ContentLength, aws.ToTime(b.Properties.LastModified)})
+		o := Object{Key: *b.Name, Size: *b.Properties.ContentLength, Modified: aws.ToTime(b.Properties.LastModified)}
+		if b.Properties.ETag != nil {
+			o.Tag = string(*b.Properties.ETag)
+		}
+		l.Objects = append(l.Objects, o)
 	}
 	l.Next = aws.ToString(next)
 	return l, nil

@@ -44,6 +44,7 @@ type Object struct {
 	Key      string
 	Size     int64
 	Modified time.Time
+	Tag      string // its ETag, if the store lists one
 }
 
 // GetExactly is [Bucket.Get], but fails if the store answers with more or fewer bytes.

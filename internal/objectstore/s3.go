@@ -53,7 +53,7 @@ func (b *s3Store) List(ctx context.Context, q Query) (Listing, error) {
 	}
 	var l Listing
 	for _, o := range page.Contents {
-		l.Objects = append(l.Objects, Object{aws.ToString(o.Key), aws.ToInt64(o.Size), aws.ToTime(o.LastModified)})
+		l.Objects = append(l.Objects, Object{aws.ToString(o.Key), aws.ToInt64(o.Size), aws.ToTime(o.LastModified), aws.ToString(o.ETag)})
 	}
 	for _, f := range page.CommonPrefixes {
 		l.Folders = append(l.Folders, aws.ToString(f.Prefix))

@@ -81,6 +81,9 @@ func (r *Reader) MissingIn(ctx context.Context, in tablefs.Folder, scheme string
 	if len(absent) == 0 {
 		return l, nil
 	}
+	if tablefs.ListAfresh(ctx) { // a commit during one listing of all folders can show its manifest without its files
+		return r.MissingIn(ctx, in, scheme, options, most)
+	}
 	// Others may have replaced and cleaned up a file during the listing.
 	if o, err = LatestOutline(ctx, in, true); err != nil {
 		return l, err

@@ -79,6 +79,7 @@ type Keep struct {
 
 // Measure lists all files of a table, and says what holds them. health.CompactionSaves fills in that field.
 func Measure(ctx context.Context, r *inspect.Reader, locator string, options map[string]string, h Keep) (Space, error) {
+	ctx = tablefs.WithOneListing(ctx, locator)
 	return tablefs.InDataset(ctx, &r.FS, locator, options, func(ctx context.Context, in tablefs.Folder) (Space, error) {
 		a, err := count(ctx, in, locator, h)
 		if err != nil {

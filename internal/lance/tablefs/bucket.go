@@ -20,6 +20,8 @@ const FirstPage = 16
 // bucket is a folder in a store, mostly that of a dataset.
 type bucket struct {
 	store   objectstore.Bucket
+	cache   *Cache
+	access  access
 	locator string // of the bucket itself
 	root    string // the folder, with a slash at the end; empty for the bucket itself
 	newest  lance.ManifestName
@@ -28,7 +30,10 @@ type bucket struct {
 
 // list has no answer that there is nothing: a listing is empty then. So a bare 404 comes from something else.
 func (b *bucket) list(ctx context.Context, q objectstore.Query) (objectstore.Listing, error) {
-	l, err := b.store.List(ctx, q)
+	l, answered, err := listingOf(ctx).answer(ctx, b, q)
+	if !answered {
+		l, err = b.store.List(ctx, q)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		err = &lance.Error{Code: lance.Unreadable, Reason: "the store answered a listing with 404; check the endpoint"}
 	}
@@ -48,7 +53,10 @@ func (b *bucket) Versions(ctx context.Context, visit func(string) error) error {
 			return err
 		}
 		settled := false
-		for _, o := range page.Objects {
+		for i, o := range page.Objects {
+			if settled && q.Most > 0 && i >= FirstPage { // a shared listing has more, and must lead to the same verdict
+				break
+			}
 			name := strings.TrimPrefix(o.Key, q.Prefix)
 			m, isManifest, _ := lance.ParseManifestName(name)
 			if settled && isManifest {
@@ -74,9 +82,8 @@ func (b *bucket) Open(ctx context.Context, name string) (lance.Object, error) {
 	if name != b.newest.Name {
 		return nil, fs.ErrNotExist
 	}
-	o := &storedObject{store: b.store, key: b.versions() + name, size: max(b.listed.Size, 0)}
-	from := max(o.size-lance.WindowSize, 0)
-	data, err := o.get(ctx, from, o.size)
+	o := &storedObject{in: b, listed: b.entry(b.listed)}
+	data, err := o.get(ctx, max(o.Size()-lance.WindowSize, 0), o.Size())
 	return dated{lance.WithTail(o, data), b.listed.Modified}, err
 }
 
@@ -108,7 +115,7 @@ func (b *bucket) Written(ctx context.Context, name string) (time.Time, error) {
 }
 
 func (b *bucket) In(name string) Folder {
-	return &bucket{store: b.store, locator: b.locator, root: b.root + name + "/"}
+	return &bucket{store: b.store, cache: b.cache, access: b.access, locator: b.locator, root: b.root + name + "/"}
 }
 
 func (b *bucket) Folders(ctx context.Context, from string) (Page, error) {
@@ -141,29 +148,29 @@ func (b *bucket) Siblings(ctx context.Context) []string {
 
 // storedObject is one object, read in blocks.
 type storedObject struct {
-	store objectstore.Bucket
-	key   string
-	tag   string
-	size  int64
-	at    int64 // where the block begins
-	block []byte
+	in     *bucket
+	listed Entry
+	tag    string // of the first answer
+	whole  []byte // its content, if it is one for the cache and has been read
+	at     int64  // where the block begins
+	block  []byte
 }
 
 // Size is the object's length in bytes.
-func (o *storedObject) Size() int64 { return o.size }
+func (o *storedObject) Size() int64 { return o.listed.Size }
 
 // Close has nothing to do.
 func (o *storedObject) Close() error { return nil }
 
 // ReadRange fills p from an offset.
 func (o *storedObject) ReadRange(ctx context.Context, p []byte, off int64) error {
-	if off < 0 || off+int64(len(p)) > o.size {
+	if off < 0 || off+int64(len(p)) > o.Size() {
 		return io.ErrUnexpectedEOF
 	}
 	for len(p) > 0 {
 		if off < o.at || off >= o.at+int64(len(o.block)) {
 			at := off - off%objectstore.BlockSize
-			block, err := o.get(ctx, at, min(at+objectstore.BlockSize, o.size))
+			block, err := o.get(ctx, at, min(at+objectstore.BlockSize, o.Size()))
 			if err != nil {
 				return err
 			}
@@ -176,8 +183,33 @@ func (o *storedObject) ReadRange(ctx context.Context, p []byte, off int64) error
 }
 
 // get reads the bytes from one offset up to another, always of the same object.
-func (o *storedObject) get(ctx context.Context, from, to int64) (data []byte, err error) {
-	data, o.tag, err = objectstore.GetExactly(ctx, o.store, o.key, from, to, o.tag)
+func (o *storedObject) get(ctx context.Context, from, to int64) ([]byte, error) {
+	cache := o.in.cache
+	if !cache.takes(o.listed) {
+		return o.request(ctx, from, to)
+	}
+	id := identity{o.in.access, o.in.root + o.listed.Path, o.listed.Tag, o.listed.Size, o.listed.Modified.UnixNano()}
+	if o.whole == nil {
+		o.whole = cache.get(id)
+	}
+	if o.whole == nil {
+		content, err := o.request(ctx, 0, o.Size())
+		if err != nil {
+			return nil, err
+		}
+		o.whole = content
+		if tagOf(o.tag) == id.tag { // else it was replaced since its listing
+			cache.put(id, content)
+		}
+	}
+	return o.whole[from:to], nil
+}
+
+func (o *storedObject) request(ctx context.Context, from, to int64) (data []byte, err error) {
+	data, o.tag, err = objectstore.GetExactly(ctx, o.in.store, o.in.root+o.listed.Path, from, to, o.tag)
+	if err != nil { // the listing may be outdated, and a reader that tries again needs a new one
+		ListAfresh(ctx)
+	}
 	return data, fromStore(err)
 }
 

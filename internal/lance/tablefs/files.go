@@ -17,6 +17,11 @@ type Entry struct {
 	Size     int64
 	Modified time.Time
 	Arrived  time.Time // here, at the latest; a copy can backdate only the other time
+	Tag      Tag       // in an object store
+}
+
+func (b *bucket) entry(o objectstore.Object) Entry {
+	return Entry{Path: strings.TrimPrefix(o.Key, b.root), Size: max(o.Size, 0), Modified: o.Modified, Arrived: o.Modified, Tag: tagOf(o.Tag)}
 }
 
 func (b *bucket) Walk(ctx context.Context, sub string, visit func(Entry) bool) error {
@@ -26,7 +31,7 @@ func (b *bucket) Walk(ctx context.Context, sub string, visit func(Entry) bool) e
 			return err
 		}
 		for _, o := range list.Objects {
-			if !visit(Entry{strings.TrimPrefix(o.Key, b.root), max(o.Size, 0), o.Modified, o.Modified}) {
+			if !visit(b.entry(o)) {
 				return nil
 			}
 		}
@@ -42,7 +47,7 @@ func (b *bucket) Sorted() bool { return b.store.Sorted() }
 func (Dir) Sorted() bool { return true }
 
 func (b *bucket) OpenFile(_ context.Context, f Entry) (lance.Object, error) {
-	return &storedObject{store: b.store, key: b.root + f.Path, size: f.Size}, nil
+	return &storedObject{in: b, listed: f}, nil
 }
 
 // OpenPath opens a file that was not listed.
@@ -69,8 +74,8 @@ func WithSize(ctx context.Context, in Folder, f Entry) (Entry, error) {
 		if err != nil {
 			return f, err
 		}
-		for _, o := range list.Objects {
-			f.Size = o.Size
+		if len(list.Objects) > 0 && list.Objects[0].Key == b.root+f.Path {
+			return b.entry(list.Objects[0]), nil
 		}
 	}
 	return f, nil

@@ -17,7 +17,12 @@ import (
 )
 
 // FS opens the folders of tables on local disks and in object stores. The zero value is ready for use, also by several at once.
-type FS struct{ stores objectstore.Client }
+type FS struct {
+	// Cache saves requests for the same metadata; it may be nil.
+	Cache *Cache
+
+	stores objectstore.Client
+}
 
 // Open returns the folder at a normalized locator, which need not exist. The options are Lance's storage options.
 func (f *FS) Open(ctx context.Context, locator string, options map[string]string) (Folder, error) {
@@ -30,8 +35,13 @@ func (f *FS) Open(ctx context.Context, locator string, options map[string]string
 	if err != nil {
 		return nil, fromStore(err)
 	}
-	root := strings.TrimPrefix(uri.UnescapePath(at.Path)+"/", "/")
-	return &bucket{store: objectstore.Metered(store), locator: strings.TrimSuffix(locator, at.Path), root: root}, nil
+	top, root := splitLocator(locator, at)
+	return &bucket{store: objectstore.Metered(store), cache: f.Cache, access: accessOf(top, options), locator: top, root: root}, nil
+}
+
+// splitLocator returns the locator of the bucket, and the prefix of the keys in the folder.
+func splitLocator(locator string, at storage.Location) (bucket, root string) {
+	return strings.TrimSuffix(locator, at.Path), strings.TrimPrefix(uri.UnescapePath(at.Path)+"/", "/")
 }
 
 // Stores returns the client by which the object stores are reached.

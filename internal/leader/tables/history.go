@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
+	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 )
 
 // maxHistories bounds the cache of histories.
@@ -107,6 +108,7 @@ func (r *Reader) MemWAL(ctx context.Context, table job.Target, d *lance.Dataset)
 
 // Clones finds the clones in a catalog; see [discover.Finder.ClonesAgain].
 func (r *Reader) Clones(ctx context.Context, c *catalog.Catalog, earlier discover.Survey) discover.Survey {
+	tablefs.ListAfresh(ctx) // cleanups rely on what a search has found since its start
 	return r.sourceOf(c).Clones(ctx, earlier)
 }
 

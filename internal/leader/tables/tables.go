@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/lance/source"
+	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 )
 
 // State is what is read of the replicated state.
@@ -39,6 +40,8 @@ type Reader struct {
 // New returns a Reader.
 func New(state State, secrets source.Resolver) *Reader {
 	r := &Reader{state: state, whole: inspect.Reader{Whole: true}}
+	r.whole.FS.Cache = new(tablefs.Cache)
+	r.datasets.FS.Cache = r.whole.FS.Cache
 	r.lookup = discover.NewFinder(&r.datasets)
 	r.finder = discover.NewFinder(&r.whole)
 	r.sources.env = source.Env{Catalogs: r.catalogs, Secrets: secrets, Reader: &r.whole, Finder: r.finder}

@@ -228,7 +228,7 @@ func (r *run) reassign(t *table, was places, now time.Time) {
 // list looks for tables in a folder. Those of another catalog below it are listed with that one's options.
 func (r *run) list(folder job.Target, l *listing) {
 	var requests meter
-	found, err := r.cfg.Tables.List(r.metered(&requests), folder, r.effort(folder))
+	found, err := r.cfg.Tables.List(r.metered(r.ctx, &requests), folder, r.effort(folder))
 	found = slices.DeleteFunc(found, func(f tables.Found) bool { return f.Catalog != folder.Catalog })
 	r.mu.Lock()
 	p := r.places

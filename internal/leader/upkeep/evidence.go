@@ -65,6 +65,7 @@ func (v *visit) indexReplaced() bool {
 // inspect lists the table's files, or reads its history, or both.
 func (v *visit) inspect(files, history bool) (err error) {
 	if files {
+		v.shareListing()
 		v.Loss, err = paid(v, func(ctx context.Context) (inspect.Loss, error) { return v.cfg.Tables.Missing(ctx, v.target) })
 		v.Audited = v.began
 		v.unused = v.Loss.Unused

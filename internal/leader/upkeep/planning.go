@@ -75,6 +75,9 @@ func (v *visit) reconcile() (*planner.Plan, error) {
 	if v.events.ended == rewindingJob {
 		v.forget()
 	}
+	if v.forJob || !v.catchUp.IsZero() {
+		v.shareListing()
+	}
 	err := v.open()
 	if lance.CodeOf(err) == lance.ManifestDamaged {
 		return v.reconcileUnopened(err)

@@ -293,6 +293,7 @@ func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 // due: some refusals depend on other tables and on the cluster.
 func (v *visit) preview(thorough bool) (planner.Plan, error) {
 	v.cfg.State.Read(func(l *job.Live) { v.fleet = v.countFleet(l, v.began) })
+	v.shareListing()
 	err := v.open()
 	if lance.CodeOf(err) == lance.ManifestDamaged {
 		return planner.Plan{}, withCure(err, v.planUnopened(err))

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
@@ -16,8 +17,8 @@ import (
 type meter struct{ atomic.Int64 }
 
 // metered returns a context whose requests to object stores are counted.
-func (r *run) metered(m *meter) context.Context {
-	return objectstore.WithMeter(r.ctx, func(kind objectstore.Request) {
+func (r *run) metered(ctx context.Context, m *meter) context.Context {
+	return objectstore.WithMeter(ctx, func(kind objectstore.Request) {
 		m.Add(1)
 		r.metrics.requests.Inc()
 		r.metrics.storeRequests.WithLabelValues(string(kind)).Inc()
@@ -40,6 +41,9 @@ func (r *run) turn(locator string) error {
 	return r.budget.Wait(r.ctx)
 }
 
+// shareListing lets the visit's further readings share one listing. That pays where several are certain to follow.
+func (v *visit) shareListing() { v.ctx = tablefs.WithOneListing(v.ctx, v.target.Locator) }
+
 // paid reads something of a table within the budget of requests. It waits for the first one only, since a reading has a time
 // limit. Later readings make up for the others.
 func paid[T any](v *visit, read func(context.Context) (T, error)) (none T, _ error) {
@@ -48,12 +52,12 @@ func paid[T any](v *visit, read func(context.Context) (T, error)) (none T, _ err
 	}
 	var requests meter
 	if v.forJob {
-		return read(v.run.metered(&requests))
+		return read(v.run.metered(v.ctx, &requests))
 	}
 	if err := v.run.turn(v.target.Locator); err != nil {
 		return none, err
 	}
-	answer, err := read(v.run.metered(&requests))
+	answer, err := read(v.run.metered(v.ctx, &requests))
 	for range requests.Load() - 1 {
 		v.run.budget.Reserve()
 	}

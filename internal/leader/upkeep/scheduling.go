@@ -199,6 +199,7 @@ func (v *visit) submit(s intake.Submission) verdict {
 	if status.Rev() != v.before.Revision { // a job has ended since the plan, and may have done this
 		return outdated
 	}
+	v.shareListing()
 	ctx, cancel := context.WithTimeout(v.ctx, submitTime)
 	defer cancel()
 	outcome, err := v.cfg.Submit(ctx, s)
