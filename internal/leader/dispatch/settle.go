@@ -58,10 +58,8 @@ func (r *run) settleDue() time.Time {
 // forgetSend drops a settled send once its slot is released. Until then the possible-live sweep counts from the end of
 // the send. A send of an earlier term is swept as an inherited one.
 func (r *run) forgetSend(e *send) {
-	rec, err := r.d.cfg.Reader.Job(e.identity.Job)
-	if err != nil {
-		return
-	}
+	var rec *job.Record // a job that holds a slot is in memory
+	r.d.cfg.Reader.Read(func(live *job.Live) { rec = live.Job(e.identity.Job) })
 	if e.term != r.term || rec == nil || !sameDispatch(rec, e) || !rec.HoldsSlot() {
 		r.d.cfg.Sends.remove(e)
 	}
