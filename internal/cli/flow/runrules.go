@@ -97,16 +97,21 @@ func (r *runner) checkTables(ctx context.Context, pattern string) error {
 }
 
 // checkEdits finds the flags for which the run would fail, before a rule is saved.
-func (r *runner) checkEdits(ctx context.Context, dryRun bool) error {
-	namesPython := r.Own != nil && r.Options.Python != "" && !dryRun
-	if len(r.edits) == 0 || !namesPython && !slices.ContainsFunc(r.edits, changesIndexes) {
+func (r *runner) checkEdits(ctx context.Context, stored []rule.Rule, dryRun bool) error {
+	if slices.ContainsFunc(r.edits, changesIndexes) {
+		plan, err := tryEdits(ctx, r.Master, r.edits)
+		if err == nil {
+			err = checkIndexes(ctx, r.Master, plan)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if len(r.edits) == 0 || r.Own == nil || r.Options.Python == "" || dryRun {
 		return nil
 	}
-	plan, err := tryEdits(ctx, r.Master, r.edits)
-	if err == nil && slices.ContainsFunc(r.edits, changesIndexes) {
-		err = checkIndexes(ctx, r.Master, plan)
-	}
-	if err == nil && namesPython && len(plan.Rules) > 0 {
+	edited, err := r.Master.EditRules(ctx, api.EditRulesBody{Rules: r.edits, Plan: api.PlanNone}, true) // it reads no table
+	if err == nil && slices.ContainsFunc(edited.Rules, func(one rule.Rule) bool { return one.Changes(rule.Find(stored, one.Tables)) }) {
 		err = r.CheckPython(ctx)
 	}
 	return err
@@ -116,7 +121,7 @@ func (r *runner) checkEdits(ctx context.Context, dryRun bool) error {
 func (r *runner) sendEdits(ctx context.Context, body api.EditRulesBody, dryRun bool) (edited api.EditedRules, _ error) {
 	standing, err := r.chooseEdits(ctx)
 	if err == nil {
-		err = r.checkEdits(ctx, dryRun)
+		err = r.checkEdits(ctx, standing, dryRun)
 	}
 	if err == nil && len(r.edits) > 0 {
 		body.Rules = r.edits

@@ -81,6 +81,7 @@ type Session struct {
 	bare           bool            // the folder is a table that lacks the suffix in a store, or is empty or set aside
 	outside        *outsideJournal // nil, unless the folder's journal is kept outside of it
 	hasWorker      bool
+	checkedPython  string // one that has passed the quick check
 	defaultAddress string // in place of DefaultAddress, for tests
 	stop           context.CancelCauseFunc
 }

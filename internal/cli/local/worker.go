@@ -63,10 +63,22 @@ func (h *Host) findPython(ctx context.Context, named, folder string, check worke
 
 // CheckPython refuses a Python that the user has named, if no worker could use it.
 func (s *Session) CheckPython(ctx context.Context) error {
-	if unusable, found := errors.AsType[*worker.PythonError](worker.QuickCheck(ctx, s.Options.Python)); found && ctx.Err() == nil {
+	if unusable, found := errors.AsType[*worker.PythonError](s.quickCheck(ctx, s.Options.Python)); found && ctx.Err() == nil {
 		return s.refusePython(unusable)
 	}
 	return ctx.Err()
+}
+
+// quickCheck is [worker.QuickCheck], but starts no Python again that has passed in this session.
+func (s *Session) quickCheck(ctx context.Context, python string) error {
+	if python != "" && python == s.checkedPython {
+		return nil
+	}
+	err := worker.QuickCheck(ctx, python)
+	if err == nil {
+		s.checkedPython = python
+	}
+	return err
 }
 
 // refusePython is the failure for a Python that the user has named.
@@ -110,7 +122,7 @@ func (s *Session) StartWorker(ctx context.Context) (started bool, _ error) {
 	options := s.Options
 	options.Data = s.Data
 	limited := worker.Config{ReadOnly: s.Need == AnyJournal, OnlyCleanup: s.Copied, Brief: true} // it then starts faster
-	w, err := s.newWorker(ctx, options, limited, worker.QuickCheck)
+	w, err := s.newWorker(ctx, options, limited, s.quickCheck)
 	if err != nil {
 		return false, err
 	}
