@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// askEvery is the least time between two questions for how far a run is.
-	askEvery = 200 * time.Millisecond
+	// The time between two questions for how far a run is grows with its age, between these two.
+	askSoon, askEvery = 10 * time.Millisecond, 200 * time.Millisecond
 	// workerPatience is how long a session waits for a worker to come online.
 	workerPatience = time.Minute
 	// reportTime bounds the last question, which is asked after the time limit.
@@ -125,7 +125,8 @@ func Run(ctx context.Context, s *Session, o RunOptions, observer RunObserver) (r
 func (r *runner) catchUp(ctx context.Context) error {
 	r.ask = report.CatchUp{Folder: string(r.Folder), Asked: r.asked}
 	defer r.Open()
-	moving := r.Now()
+	began := r.Now()
+	moving := began
 	for {
 		r.TakeInbox(ctx) // it may contradict a build
 		b, err := r.Master.CatchUp(ctx, r.ask)
@@ -150,16 +151,17 @@ func (r *runner) catchUp(ctx context.Context) error {
 			moving = r.Now()
 		}
 		r.Open(b.OpenJobs...)
-		if err := sleep(ctx, pauseAfter(b)); err != nil {
+		if err := sleep(ctx, pauseAfter(b, r.Now().Sub(began))); err != nil {
 			return err
 		}
 	}
 }
 
 // pauseAfter keeps the cost of the questions small: each goes through all tables, and its answer has all open jobs.
-func pauseAfter(b api.Backlog) time.Duration {
+// A short run must not spend most of its time in that pause.
+func pauseAfter(b api.Backlog, age time.Duration) time.Duration {
 	const perTable, perJob, mostJobs = 20 * time.Microsecond, 25 * time.Millisecond, 32
-	return askEvery + time.Duration(b.Tables)*perTable + time.Duration(min(len(b.OpenJobs), mostJobs))*perJob
+	return min(askSoon+age/10, askEvery) + time.Duration(b.Tables)*perTable + time.Duration(min(len(b.OpenJobs), mostJobs))*perJob
 }
 
 // record notes an answer, and reports the jobs that have ended.

@@ -360,6 +360,7 @@ func (s *Session) makeTemporaryJournal() (err error) {
 // startMaster starts the session's own. Its worker starts only once there is work.
 func (s *Session) startMaster(ctx context.Context, root Folder, data string) error {
 	s.Data = data
+	app.CollectRarely()
 	own, err := app.StartSingle(ctx, app.SingleOptions{
 		Tables: root.String(), Options: s.Options.Catalog, DataDir: data, Listen: app.AnyPort, Logger: s.Options.Log, LogLevel: s.Options.LogLevel, OnDemand: true, Private: true,
 		OfTables: s.Options.Data == "" && root.OnDisk() || filepath.Dir(s.Options.Data) == root.String(), Muted: s.Copied,
