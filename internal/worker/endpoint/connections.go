@@ -13,7 +13,7 @@ const (
 	// host name counts soon, and so that no firewall forgets an idle connection.
 	connectionAge = 5 * time.Second
 	// maxIdle bounds the connections that wait for another call.
-	maxIdle = 4
+	maxIdle = 16
 )
 
 // connection is one to a master's report service.
