@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 )
 
 // takeSnapshot fills in version, contract, index and stored spellings. They come from the dataset if this master can
@@ -37,6 +38,7 @@ func (s *Service) takeSnapshot(ctx context.Context, p *plan) (noop string, err e
 		s.takeUse(p, nil)
 		return "", s.guardReaders(ctx, p, nil)
 	}
+	ctx = tablefs.WithOneListing(ctx, p.target.Locator)
 	d, err := s.tables.Open(ctx, p.target)
 	if refusal := p.checkNovelty(d); refusal != nil {
 		return "", refusal
