@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
+	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
 
@@ -81,7 +82,7 @@ func (g *Guard) Forecaster() Forecast {
 // Space says what would hold the files of a table after a cleanup that is sent now. The error says why that would not run.
 func (g *Guard) Space(ctx context.Context, cleanup *job.Record) (liveness.Space, error) {
 	now, table := g.now(), cleanup.Target
-	spared, err := g.neededByJobs(ctx, table, 0, now)
+	spared, err := g.neededByJobs(tablefs.WithOneListing(ctx, table.Locator), table, 0, now)
 	if err != nil {
 		return liveness.Space{}, err
 	}
