@@ -147,7 +147,7 @@ func (r *runner) findDeadSpace(ctx context.Context) *DeadSpace {
 	worst := suspects[:min(len(suspects), mostExamined)]
 	full := r.Folder.OnDisk() && local.IsTight(r.Folder.String())
 	var tables []DeadTable
-	if full { // even a question makes a master write
+	if full { // even a question may make a master write
 		tables = readDeadTables(ctx, scannedFolder{r.Folder, discover.NewFinder(new(inspect.Reader))}, r.Now(), worst)
 	} else {
 		tables = r.askDeadTables(ctx, worst)

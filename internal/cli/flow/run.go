@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// The time between two questions for how far a run is grows with its age, between these two.
-	askSoon, askEvery = 10 * time.Millisecond, 200 * time.Millisecond
+	// askEvery is the usual time between two questions for how far some work is.
+	askEvery = 200 * time.Millisecond
 	// workerPatience is how long a session waits for a worker to come online.
 	workerPatience = time.Minute
 	// reportTime bounds the last question, which is asked after the time limit.
@@ -158,10 +158,13 @@ func (r *runner) catchUp(ctx context.Context) error {
 }
 
 // pauseAfter keeps the cost of the questions small: each goes through all tables, and its answer has all open jobs.
-// A short run must not spend most of its time in that pause.
+// It grows with the run's age, so a short run does not spend its time waiting, and a long one asks about as often as workers
+// tell their progress.
 func pauseAfter(b api.Backlog, age time.Duration) time.Duration {
 	const perTable, perJob, mostJobs = 20 * time.Microsecond, 25 * time.Millisecond, 32
-	return min(askSoon+age/10, askEvery) + time.Duration(b.Tables)*perTable + time.Duration(min(len(b.OpenJobs), mostJobs))*perJob
+	const soonest, latest = 10 * time.Millisecond, 800 * time.Millisecond
+	byAge := max(min(soonest+age/10, askEvery), min(age/30, latest))
+	return byAge + time.Duration(b.Tables)*perTable + time.Duration(min(len(b.OpenJobs), mostJobs))*perJob
 }
 
 // record notes an answer, and reports the jobs that have ended.
