@@ -5,4 +5,6 @@
 // To masters it behaves like the existing backends. It refuses work before the first heartbeat, for another process and
 // after the deadline. It keeps the first cluster id and the first token it hears, and refuses others. It wants a higher
 // epoch when the master's address changes. It runs a repeated invocation once. It persists nothing.
+//
+// Its calls to a master share connections for a few seconds; see connections.go.
 package endpoint
