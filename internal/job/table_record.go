@@ -264,9 +264,11 @@ func (c *TableRecord) RecordedTimeline() Timeline {
 
 // EditTable adds an edit of a table's record to a change that is about this table alone.
 func (c *Change) EditTable(v View, table TableKey, edit func(*TableRecord)) {
-	old := v.TableRecord(table)
+	var old *TableRecord
 	if len(c.Tables) > 0 {
 		old = c.Tables[0].New
+	} else {
+		old = v.TableRecord(table)
 	}
 	next := cmp.Or(clone(old), &TableRecord{Store: table.Store, Locator: table.Locator})
 	edit(next)
