@@ -47,33 +47,19 @@ func cgroupMemory(root fs.FS) int64 {
 // memoryOf returns the anonymous resident bytes of a process and its descendants, since --python may be a wrapper; 0 is not known.
 // Mapped files, such as libraries, do not count: the kernel takes their pages back, and how many it maps depends on the machine.
 func memoryOf(pid int) int64 {
-	const resident, ofFiles = 1, 2
-	pages := numbersIn(fmt.Sprintf("/proc/%d/statm", pid))
-	if len(pages) <= ofFiles {
+	var mapped, resident, ofFiles int64
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
+	if _, err := fmt.Sscan(string(text), &mapped, &resident, &ofFiles); err != nil {
 		return 0
 	}
-	used := int64(pages[resident]-pages[ofFiles]) * int64(os.Getpagesize())
-	for _, child := range numbersIn(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid)) {
-		used += memoryOf(child)
-	}
-	return used
-}
-
-// numbersIn returns those in the first page of a file of /proc. os.ReadFile would make three times as many system calls.
-func numbersIn(path string) (numbers []int) {
-	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return nil
-	}
-	defer unix.Close(fd) //nolint:errcheck // it was only read
-	var page [4096]byte
-	n, _ := unix.Read(fd, page[:]) // the process may have ended
-	for field := range strings.FieldsSeq(string(page[:max(n, 0)])) {
-		if number, err := strconv.Atoi(field); err == nil {
-			numbers = append(numbers, number)
+	used := (resident - ofFiles) * int64(os.Getpagesize())
+	text, _ = os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid))
+	for field := range strings.FieldsSeq(string(text)) {
+		if id, err := strconv.Atoi(field); err == nil {
+			used += memoryOf(id)
 		}
 	}
-	return numbers
+	return used
 }
 
 // preferAsVictim asks the kernel to kill this process, and not the application, when memory runs out all the same.
