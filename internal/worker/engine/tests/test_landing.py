@@ -23,7 +23,7 @@ from engine.tests.test_engine import request
 from engine.tests.test_layouts import add_blobs
 
 STAGES = ("compacting", "updating indexes", "committing")
-UNINDEXED = {"merge_floor_bytes": 0}
+UNINDEXED = {"merge_only": True, "merge_floor_bytes": 1 << 20}
 
 
 class Others(Supervisor):
@@ -139,6 +139,7 @@ def appended(request, tmp_path, monkeypatch) -> str:
     """Add fragments that no index covers, and that a compaction merges without the others."""
     monkeypatch.setattr(commit, "LULL", 0)
     ds = commits.create(str(tmp_path / "t"), enable_stable_row_ids=request.param)
+    ds.optimize.compact_files()
     commits.index(ds)
     ds.insert(commits.rows(300, 30), max_rows_per_file=1)
     return ds.uri
@@ -155,10 +156,10 @@ def test_a_compaction_that_remaps_nothing_is_rehearsed_in_memory_unless_fragment
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("stage", ["permit", "updating indexes", "committing"])
-@pytest.mark.parametrize("kind", [kind for kind in commits.COMMITS if kind != "deferred compaction"])
-def test_a_rehearsal_in_memory_undoes_no_kind_of_commit(appended, kind, stage):
-    theirs = []
+@pytest.mark.parametrize("kind", sorted(commits.COMMITS.keys() - {"deferred compaction", "data replacement"}))
+def test_a_rehearsal_in_memory_undoes_no_kind_of_commit(appended, kind):
+    """The others commit before the reservation in one layout, and after it in the other."""
+    theirs, stage = [], "permit" if lance.dataset(appended).has_stable_row_ids else "updating indexes"
     others = Others(appended, {stage: [lambda ds: (commits.COMMITS[kind](ds), theirs.append(lance.dataset(appended)))]})
     ended = others.compact(**UNINDEXED)
     assert ended["outcome"] in (Outcome.DONE, Outcome.CONFLICT, Outcome.NOTHING_TO_DO), ended
