@@ -34,6 +34,7 @@ const ()
 
 var (
 	lookAtJob    = remedy.Run("look at the job before asking again", remedy.Lancemaster("job", "show"))
+	repeatBatch  = remedy.Do("send the same call again: each request_id is admitted once")
 	repeatSubmit = remedy.Run("send it again with the same request_id: it is admitted once; without one, look for the job first", remedy.Lancemaster("job", "list"))
 )
 
@@ -44,6 +45,8 @@ type jobID struct {
 func (s *Server) registerJobs() {
 	register(s, operation{id: "submit-job", method: http.MethodPost, path: "/jobs", role: authz.RoleMaintain, access: writes, scoped: true,
 		summary: "Create, replace, drop or check an index, maintain, verify or repair a table, or undo a job", lost: repeatSubmit}, s.submit)
+	register(s, operation{id: "submit-batch", method: http.MethodPost, path: "/jobs/batch", role: authz.RoleMaintain, access: writes, scoped: true,
+		summary: "Submit many jobs as locks and quotas allow, and say how far each is", lost: repeatBatch}, s.submitBatch)
 	register(s, operation{id: "list-jobs", method: http.MethodGet, path: "/jobs", role: authz.RoleRead, access: reads, scoped: true,
 		summary: "List jobs, the newest first"}, s.listJobs)
 	register(s, operation{id: "get-job", method: http.MethodGet, path: "/jobs/{id}", role: authz.RoleRead, access: reads, scoped: true,
@@ -141,13 +144,18 @@ func (s *Server) targets(rec *job.Record) map[string]float64 {
 }
 
 func (s *Server) submit(ctx context.Context, in *struct{ Body intake.Submission }) (Submitted, error) {
-	in.Body.Actor = actor(ctx)
-	in.Body.Access = accessOf(ctx)
-	outcome, err := s.cfg.Submit(ctx, in.Body)
+	outcome, err := s.cfg.Submit(ctx, fromCaller(ctx, in.Body))
 	if err != nil {
 		return Submitted{}, err
 	}
 	return s.submitted(ctx, outcome), nil
+}
+
+// fromCaller adds who submits, and what they may do.
+func fromCaller(ctx context.Context, sub intake.Submission) intake.Submission {
+	sub.Actor = actor(ctx)
+	sub.Access = accessOf(ctx)
+	return sub
 }
 
 type retryJob struct {
@@ -172,6 +180,7 @@ func (s *Server) retry(ctx context.Context, in *retryJob) (Submitted, error) {
 
 func (s *Server) submitted(ctx context.Context, outcome intake.SubmissionOutcome) Submitted {
 	out := Submitted{Outcome: outcome.Kind, Detail: outcome.Detail, Notices: outcome.Notices, Advice: outcome.Advice, Estimate: outcome.Estimate}
+	out.Reclaim = outcome.Reclaim
 	out.Warnings = outcome.Notices.AllLines()
 	if outcome.Job != nil {
 		j := s.view(outcome.Job)

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/hold"
+	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -78,7 +79,10 @@ func quarantined(t *testing.T, m *apitest.Master) {
 func operations(t *testing.T) []operation {
 	t.Helper()
 	note := api.Verb{Note: "why"}
+	batched := submission(t, "batched")
+	batched.RequestID = "batched"
 	return []operation{
+		{"submit-batch", authz.RoleMaintain, "POST", "/jobs/batch", api.Batch{Jobs: []intake.Submission{batched}}, `"state":"open"`, nil},
 		{"submit-job", authz.RoleMaintain, "POST", "/jobs", submission(t, "new"), `"outcome":"admitted"`, nil},
 		{"list-jobs", authz.RoleRead, "GET", "/jobs?state=UNKNOWN&limit=1", nil, `"index_name":"unknown"`, nil},
 		{"get-job", authz.RoleRead, "GET", "/jobs/1", nil, `"state":"PENDING"`, nil},

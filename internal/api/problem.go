@@ -33,6 +33,11 @@ func (p *Problem) Then(step remedy.Step) *Problem {
 	return p
 }
 
+// IsSharedQuota reports whether a quota is full that other tables have, too.
+func (p *Problem) IsSharedQuota() bool {
+	return p.Code == refuse.CodeQuotaCatalog || p.Code == refuse.CodeQuotaGlobal
+}
+
 // GetStatus returns the HTTP status.
 func (p *Problem) GetStatus() int { return p.Status }
 

@@ -53,7 +53,7 @@ type Jobs struct {
 
 // Submitted is the answer to a submission.
 type Submitted struct {
-	Outcome  intake.SubmissionKind `json:"outcome" doc:"admitted, existing (the request id is known), noop (nothing to do) or dry_run"`
+	Outcome  intake.SubmissionKind `json:"outcome" doc:"admitted, existing (the request id is known), noop (nothing to do), skipped (see fit_table) or dry_run"`
 	Detail   string                `json:"detail,omitzero" doc:"why there is nothing to do, or what else will follow"`
 	Warnings []string              `json:"warnings,omitzero" doc:"what applications will notice of the job, such as another metric in queries that name none"`
 	Notices  reason.Notices        `json:"notices,omitzero" doc:"the warnings with their codes, and notes"`
@@ -61,6 +61,7 @@ type Submitted struct {
 	Advice   []intake.Advice       `json:"advice,omitempty" doc:"what would refuse the submission now, if it were no dry run"`
 	Removes  *liveness.Expiry      `json:"removes,omitempty" doc:"of a dry run of CLEANUP: what it would remove; if that is not known, detail says why"`
 	Space    *liveness.Space       `json:"space,omitempty" doc:"in place of removes, with reclaim: also what would stay, and why"`
+	Reclaim  *intake.ReclaimPlan   `json:"reclaim,omitempty" doc:"of a dry run of CLEANUP with reclaim and fit_table: what protects the table"`
 	Estimate *estimate.Estimate    `json:"estimate,omitempty" doc:"of a dry run of a build: what it will roughly take; missing if the master cannot read the table"`
 }
 

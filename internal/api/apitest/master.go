@@ -97,7 +97,7 @@ func NewAt(t testing.TB, level int32) *Master {
 	m := &Master{now: Start, Beats: Beats{}}
 	datasets := tables.New(state, dispatch.NewReferences())
 	guard := spare.New(state, datasets, m.Now)
-	submissions := admission.New(state, m, datasets, guard, m.Now, func() int { return 1 }, m.ReadBarrier)
+	submissions := admission.New(state, m, fixtures{datasets}, guard, m.Now, func() int { return 1 }, m.ReadBarrier)
 	stored, err := upkeep.New(upkeep.Config{
 		State: state, Tables: fixtures{datasets}, Submit: submissions.Submit, Heartbeats: m.Beats.Status, Now: m.Now,
 		Propose: m.Propose, Forecaster: guard.Forecaster, Space: guard.Space,

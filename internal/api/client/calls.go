@@ -20,6 +20,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -43,6 +45,23 @@ func NewRequestID() string {
 func (c *Client) Submit(ctx context.Context, s intake.Submission) (api.Submitted, error) {
 	return call[api.Submitted](ctx, c, request{method: http.MethodPost, path: api.Prefix + "/jobs", body: s,
 		what: "the submission", repeatable: s.RequestID != "" || s.DryRun})
+}
+
+// SubmitBatch has the leader go on with many submissions, for up to wait. The answer has an item for each.
+func (c *Client) SubmitBatch(ctx context.Context, b api.Batch, wait time.Duration) (api.BatchAnswer, error) {
+	r := request{method: http.MethodPost, path: api.Prefix + "/jobs/batch", body: b, what: "the submission", repeatable: true, waits: wait}
+	if wait > 0 {
+		r.query = url.Values{"wait": {times.Duration(wait).String()}}
+	}
+	answer, err := call[api.BatchAnswer](ctx, c, r)
+	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeNotFound {
+		return answer, problem(refuse.CodeUnsupportedLevel, "the master is of an earlier release, which takes no batch of jobs", remedy.Do("upgrade the masters first"))
+	}
+	if err == nil && len(answer.Jobs) != len(b.Jobs) {
+		return answer, problem(refuse.CodeInternal, fmt.Sprintf("the master has answered for %d of %d submissions", len(answer.Jobs), len(b.Jobs)),
+			remedy.Run("see which were started with", remedy.Lancemaster("job", "list")))
+	}
+	return answer, err
 }
 
 // Jobs lists jobs; the names of the query are those of the API.

@@ -3,9 +3,7 @@ package flow
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
@@ -18,15 +16,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
-	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // What became of a table, beside the outcomes of a submission.
 const (
-	outcomeSkipped    intake.SubmissionKind = "skipped"     // on purpose
-	outcomeRefused    intake.SubmissionKind = "refused"     // by the master
-	outcomeNotStarted intake.SubmissionKind = "not_started" // a quota was full, or the command ended first
+	outcomeSkipped                          = intake.SubmissionSkipped // on purpose
+	outcomeRefused    intake.SubmissionKind = "refused"                // by the master
+	outcomeNotStarted intake.SubmissionKind = "not_started"            // a quota was full, or the command ended first
 )
 
 // TableOutcome is what became of one table of a pattern. After a wait, its job is as it ended.
@@ -62,13 +59,10 @@ type Batch struct {
 	Request intake.Submission
 	Wait    bool
 	Timeout time.Duration
-
-	rules  ruleSet
-	readAt time.Time
 }
 
-// rulesTTL is for how long the rules are cached. A batch may take hours.
-const rulesTTL = 5 * time.Second
+// answerGrace is how long a command that is ended still waits to learn which jobs it has started.
+const answerGrace = 3 * time.Second
 
 // Run starts the jobs, and waits for them if it is asked to.
 func (b *Batch) Run(ctx context.Context, arg string) (_ *BatchResult, err error) {
@@ -83,8 +77,10 @@ func (b *Batch) Run(ctx context.Context, arg string) (_ *BatchResult, err error)
 	for _, t := range result.Tables {
 		tasks = append(tasks, &task{request: b.requestFor(t.Table), Submitted: t.Submitted})
 	}
-	q := &queue{Waiter: b.Waiter, master: b.Master, limit: len(tasks), detach: !b.Wait, submit: b.submit, retries: b.retries}
-	err = q.runFor(ctx, b.Timeout, only(tasks, func(t *task) bool { return t.Outcome == outcomeNotStarted }))
+	send := &sender{watch: b.watch(b.Master), options: api.Batch{WholeQuota: true, RefuseLocked: true}, detach: !b.Wait, grace: answerGrace, answered: b.checkQuota}
+	err = within(ctx, b.Timeout, func(ctx context.Context) error {
+		return send.run(ctx, only(tasks, func(t *task) bool { return t.Outcome == outcomeNotStarted }))
+	})
 	for i, t := range tasks {
 		result.Tables[i].Submitted = t.Submitted
 		if t.refusal != nil {
@@ -108,73 +104,23 @@ func (b *Batch) Run(ctx context.Context, arg string) (_ *BatchResult, err error)
 func (b *Batch) requestFor(table string) intake.Submission {
 	request := b.Request
 	request.Table = table
-	request.RequestID = derivedID(request.RequestID, table)
-	return request
-}
-
-// derivedID returns the request id for a part of a request, or none if that has none.
-func derivedID(id, part string) string {
-	if id == "" {
-		return ""
-	}
-	sum := sha256.Sum256([]byte(id + "\x00" + part))
-	return job.UUID([16]byte(sum[:]))
-}
-
-// retries waits for a full quota, whoever has filled it.
-func (b *Batch) retries(_ context.Context, _ *task, p *api.Problem) (bool, error) {
-	if isSharedQuota(p) && !b.Wait {
-		p.Step = remedy.Do("run it again with --wait, which starts the others as jobs end, and with --request-id " + b.Request.RequestID)
-		return false, p
-	}
-	return isSharedQuota(p), nil
-}
-
-// submit asks for a table's job, unless its rule stands against that.
-func (b *Batch) submit(ctx context.Context, t *task) error {
-	health, err := b.Master.TableHealth(ctx, t.request.Table)
-	if err != nil {
-		return err
-	}
-	if b.readAt.IsZero() || b.Now().Sub(b.readAt) > rulesTTL {
-		if b.rules, err = readRuleSet(ctx, b.Master); err != nil {
-			return err
-		}
-		b.readAt = b.Now()
-	}
-	protecting := b.rules.protecting(health)
-	request := t.request
 	request.HeedRules = true
+	request.FitTable = true
+	if request.RequestID != "" {
+		request.RequestID = api.DerivedID(request.RequestID, table)
+	}
 	if request.Mutation == mutation.Cleanup && b.Wait {
 		request.Step = cmp.Or(request.Step, job.StepVersions)
 	}
-	skip := forbids(protecting, request.Mutation, b.Now())
-	if request.Mutation != mutation.Check && health.BlockedWhy.Code != reason.LanceTooNew { // of that, admission knows what it allows
-		skip = cmp.Or(health.BlockedWhy.Line(), skip)
-	}
-	if skip != "" {
-		t.Submitted = api.Submitted{Outcome: outcomeSkipped, Detail: skip}
+	return request
+}
+
+// checkQuota ends a command that does not wait once a quota is full.
+func (b *Batch) checkQuota(_ context.Context, _ int, quota *api.Problem) error {
+	if quota == nil || b.Wait {
 		return nil
 	}
-	var retention string
-	asked := (&rule.Rule{KeepVersions: request.OlderThan}).Keeps()
-	if request.Mutation == mutation.Cleanup && protecting != nil && protecting.Keeps() > asked {
-		request.OlderThan = protecting.Keeps()
-		retention = fmt.Sprintf("the rule for %s keeps versions for %s", protecting.Tables, protecting.Keeps().InDays())
-		if !protecting.HasRetention() {
-			retention = fmt.Sprintf("the rule for %s has no retention, so a pattern keeps versions for %s", protecting.Tables, protecting.Keeps().InDays())
-		}
-	}
-	answer, err := b.Master.Submit(ctx, request)
-	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeIndexMissing {
-		t.Submitted = api.Submitted{Outcome: outcomeSkipped, Detail: p.Detail}
-		return nil
-	}
-	if err == nil {
-		t.Submitted = answer
-		t.Detail = Joined(answer.Detail, retention)
-	}
-	return err
+	return quota.Then(remedy.Do("run it again with --wait, which starts the others as jobs end, and with --request-id " + b.Request.RequestID))
 }
 
 // verdict is the exit status of the worst outcome. A table that was skipped is no failure.

@@ -10,10 +10,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
-	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 // Erasure is what reclaim --erase has achieved in a table.
@@ -31,13 +29,11 @@ type Erasure struct {
 func (e *Erasure) Rewrites() bool { return e != nil && !e.forbidden }
 
 // planErasure has the table's cleanups erase, and notes what its rule stands against.
-func (r *reclaimer) planErasure(t *ReclaimedTable, protecting *rule.Rule) {
+func (t *ReclaimedTable) planErasure(forbidden reason.Reason) {
 	t.cleanup.Erase = true
-	for _, kind := range []mutation.Kind{mutation.Compact, mutation.Optimize, mutation.Replace} {
-		if forbidden := forbids(protecting, kind, r.Now()); forbidden != "" && !t.Erasure.forbidden {
-			t.Erasure.forbid(forbidden)
-			t.Protected = true
-		}
+	if forbidden.Code != "" {
+		t.Erasure.forbid(forbidden.Detail)
+		t.Protected = true
 	}
 	if t.Erasure.Rewrites() && t.Code == reason.RuleForbids { // a retention stops only the compaction that frees space
 		t.Remark = Remark{}

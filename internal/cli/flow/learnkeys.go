@@ -44,7 +44,7 @@ func (l *Learner) findKeys(ctx context.Context) {
 		case failure != nil:
 			failure.Why.Detail = unknown + failure.Why.Text()
 			l.warn(t.seen.Name, failure.Why)
-		case j == nil || !settled(*j):
+		case j == nil || !j.Settled():
 			l.warn(t.seen.Name, reason.NoWorker.With(fmt.Sprintf("%sno worker has read it: %v", unknown, err)))
 		case j.Report() != nil && j.Report().Key != nil:
 			l.addKey(t, *j.Report().Key)

@@ -28,6 +28,8 @@ const (
 	smallTable, smallAtOnce = 16 << 20, 256
 	// mostGroups bounds the groups in which many tables are taken, since each costs a search for clones.
 	mostGroups = 4
+	// leastGroup is how many larger tables are rewritten before their old files are deleted.
+	leastGroup = 16
 )
 
 // ReclaimOptions are the flags of reclaim.
@@ -202,8 +204,12 @@ func (r *reclaimer) runJobs(ctx context.Context, tables []*ReclaimedTable, reque
 		_ = r.CancelLeftovers(context.WithoutCancel(ctx)) // else the next reclaim does
 	}
 	for i, t := range tasks {
-		if t.Job != nil && !r.Temporary {
-			tables[i].Jobs = slices.Concat(tables[i].Jobs, t.earlier, []job.ID{t.Job.ID})
+		if r.Temporary {
+			break
+		}
+		tables[i].Jobs = append(tables[i].Jobs, t.earlier...)
+		if t.Job != nil {
+			tables[i].Jobs = append(tables[i].Jobs, t.Job.ID)
 		}
 	}
 	return tasks, err
@@ -266,7 +272,7 @@ func (r *reclaimer) roomFor(tables []*ReclaimedTable) int {
 	if !r.hasRoomToCompact(tables) {
 		return 1
 	}
-	return max(maxOpenJobs, len(tables)/mostGroups)
+	return max(leastGroup, len(tables)/mostGroups)
 }
 
 // compactOnce returns the tables that have shrunk, and may again.

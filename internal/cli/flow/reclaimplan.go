@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/api"
@@ -16,7 +15,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
-	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 )
@@ -112,10 +110,15 @@ func clearlyLess(freed, planned, stored int64) bool {
 func (s *Session) space(ctx context.Context, cleanup intake.Submission) (liveness.Space, error) {
 	cleanup.DryRun = true
 	answer, err := s.Master.Submit(ctx, cleanup)
-	tooNew := slices.IndexFunc(answer.Notices, func(n reason.Notice) bool { return n.Code == reason.LanceTooNew })
-	switch {
-	case err != nil:
+	if err != nil {
 		return liveness.Space{}, err
+	}
+	return spaceOf(answer)
+}
+
+// spaceOf returns what the dry run of a cleanup has counted.
+func spaceOf(answer api.Submitted) (liveness.Space, error) {
+	switch tooNew := slices.IndexFunc(answer.Notices, func(n reason.Notice) bool { return n.Code == reason.LanceTooNew }); {
 	case tooNew >= 0:
 		why := answer.Notices[tooNew]
 		return liveness.Space{}, &api.Problem{Code: refuse.CodeLanceTooNew, Detail: why.Detail, Step: why.Step}
@@ -131,10 +134,6 @@ func (r *reclaimer) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rules, err := readRuleSet(ctx, r.Master)
-	if err != nil {
-		return err
-	}
 	tables := make([]*ReclaimedTable, len(found))
 	inParallel(len(found), readsAtOnce, func(i int) {
 		t := &ReclaimedTable{Table: local.Folder(found[i].Table).String(), State: ReclaimSkipped, Remark: Remark{Message: found[i].Detail}}
@@ -147,7 +146,7 @@ func (r *reclaimer) plan(ctx context.Context) error {
 		case outcomeRefused:
 			t.fail(exit.With(exit.Failed, "%s", t.Message))
 		default:
-			err := r.planTable(ctx, t, found[i].Table, rules)
+			err := r.planTable(ctx, t, found[i].Table)
 			if p, refused := errors.AsType[*api.Problem](err); refused {
 				t.fail(refusalError(p))
 			} else if err != nil {
@@ -166,27 +165,32 @@ func (r *reclaimer) plan(ctx context.Context) error {
 	return nil
 }
 
-func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name string, rules ruleSet) error {
-	health, err := r.Master.TableHealth(ctx, name)
-	if err != nil {
-		return err
+// planTable takes a table's plan from the leader's dry run. The cleanup that follows names the retention of that plan, and so
+// deletes no more than the user has confirmed, whatever becomes of the rule.
+func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name string) error {
+	t.cleanup = intake.Submission{Mutation: mutation.Cleanup, Table: name, Options: job.Options{
+		Reclaim: true, OlderThan: r.OlderThan, OrphanAge: r.OrphanAge, FreshHandles: !r.KeepHandles, HeedRules: !r.IgnoreRules, Step: job.StepVersions,
+	}}
+	request := t.cleanup
+	request.DryRun = true
+	request.FitTable = true
+	answer, err := r.Master.Submit(ctx, request)
+	plan := answer.Reclaim
+	if err != nil || plan == nil {
+		return r.unplanned(ctx, t, name, err)
 	}
 	if r.FindsByFolder() {
-		t.Table = local.Folder(health.Locator).String()
+		t.Table = local.Folder(plan.Locator).String()
 	}
-	if health.BlockedWhy.Code != "" && health.BlockedWhy.Code != reason.LanceTooNew { // of that, admission knows what it allows
-		t.fail(&exit.Error{Status: exit.NotCommitted, Why: r.Locate(health.BlockedWhy, health.Name, health.Locator)})
+	if why := plan.NoCleanup; why.Code != "" && why.Code != reason.RuleForbids {
+		t.fail(&exit.Error{Status: exit.NotCommitted, Why: r.Locate(why, plan.Name, plan.Locator)})
 		return nil
 	}
-	t.ByEngine = health.Engine != ""
-	protecting := rules.protecting(health)
-	if protecting == nil || r.IgnoreRules {
-		protecting = &rule.Rule{}
-	}
+	t.ByEngine = plan.Engine != ""
 	if r.Erase {
 		t.Erasure = &Erasure{}
 	}
-	if forbidden := forbids(protecting, mutation.Cleanup, r.Now()); forbidden != "" {
+	if forbidden := plan.NoCleanup.Detail; forbidden != "" {
 		if r.Erase {
 			t.Erasure.forbid(forbidden)
 		}
@@ -194,21 +198,17 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 		t.Protected = true
 		return nil
 	}
-	t.Keeps = max(r.OlderThan, protecting.KeepVersions)
-	t.cleanup = intake.Submission{
-		Mutation: mutation.Cleanup, Table: name, Options: job.Options{Reclaim: true, OlderThan: t.Keeps, OrphanAge: r.OrphanAge, FreshHandles: !r.KeepHandles},
-	}
-	t.cleanup.HeedRules = !r.IgnoreRules
-	t.cleanup.Step = job.StepVersions
-	space, err := r.space(ctx, t.cleanup)
+	space, err := spaceOf(answer)
 	if err != nil {
 		return err
 	}
 	t.Before = &space
+	t.Keeps = answer.Job.Spec.OlderThan
+	t.cleanup.OlderThan = t.Keeps
 	t.Protected = t.Keeps > r.OlderThan && space.Retention > 0
-	r.planCompaction(ctx, t, protecting)
+	r.planCompaction(t, plan.NoCompaction)
 	if r.Erase {
-		r.planErasure(t, protecting)
+		t.planErasure(plan.NoErasure)
 	}
 	t.State = ReclaimNothing
 	if space.Removable() > 0 || t.Compacts || r.Erase {
@@ -217,30 +217,27 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 	return nil
 }
 
-// planCompaction leaves out one whose old files would stay, as the table would only grow, and one that would be refused.
-func (r *reclaimer) planCompaction(ctx context.Context, t *ReclaimedTable, protecting *rule.Rule) {
-	forbidden := forbids(protecting, mutation.Compact, r.Now())
-	if forbidden == "" && t.Keeps > 0 {
-		forbidden = fmt.Sprintf("the rule for %s would keep the old files for %s", protecting.Tables, t.Keeps.InDays())
+// unplanned returns why a table has no plan. A refusal does not say where the table is, so it asks for that.
+func (r *reclaimer) unplanned(ctx context.Context, t *ReclaimedTable, name string, err error) error {
+	if health, unknown := r.Master.TableHealth(ctx, name); unknown == nil && r.FindsByFolder() {
+		t.Table = local.Folder(health.Locator).String()
 	}
+	return cmp.Or(err, errors.New("the master has sent no plan; upgrade it"))
+}
+
+// planCompaction leaves out one that would free nothing, and one that the leader objects to.
+func (r *reclaimer) planCompaction(t *ReclaimedTable, objection reason.Reason) {
 	switch space := t.Before; {
 	case r.KeepHandles, r.OlderThan > 0:
 	case space.ForeignIndex != "" && space.Rewritable() > 0:
 		t.notCompacted(reason.ForeignFiles.With(space.ForeignIndex + " is not an index of Lance, and would point to wrong rows afterwards").
 			Then(remedy.Do("if it is one of Tantivy, create it with use_tantivy=False and remove that folder")))
 	case !space.CompactionSaves:
-	case forbidden != "":
-		t.notCompacted(reason.Reason{Code: reason.RuleForbids, Detail: forbidden})
-		t.Protected = true
+	case objection.Code != "":
+		t.notCompacted(objection)
+		t.Protected = t.Protected || objection.Code == reason.RuleForbids
 	default:
-		request := t.compaction()
-		request.DryRun = true
-		_, err := r.Master.Submit(ctx, request)
-		if p, refused := tableRefusal(err); refused && !isBusy(p) { // what may pass is left to the real submission
-			t.notCompacted(p.Reason())
-		} else {
-			t.Compacts = true
-		}
+		t.Compacts = true
 	}
 }
 

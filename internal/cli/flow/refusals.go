@@ -27,15 +27,6 @@ func tableRefusal(err error) (*api.Problem, bool) {
 	return p, refused && !general && !isTransient(err)
 }
 
-func isSharedQuota(p *api.Problem) bool {
-	return hasCode(p, refuse.CodeQuotaCatalog, refuse.CodeQuotaGlobal)
-}
-
-// isBusy reports whether other jobs stand in the way.
-func isBusy(p *api.Problem) bool {
-	return isSharedQuota(p) || hasCode(p, refuse.CodeQuotaTable, refuse.CodeFenceHeld)
-}
-
 // refusalError has another status if the request names the wrong thing.
 func refusalError(p *api.Problem) *exit.Error {
 	if hasCode(p, refuse.CodeInvalid, refuse.CodeNotFound, refuse.CodeDatasetMissing) {

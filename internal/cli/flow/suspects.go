@@ -22,7 +22,7 @@ import (
 const recentJobs = "200"
 
 // readHistory gives a table's VERIFY its suspects. It returns a REPAIR or an UNDO of the table that has not ended, or nil.
-func (v *verifier) readHistory(ctx context.Context, t *CheckedTable) (unfinished *task, _ error) {
+func (v *verifier) readHistory(ctx context.Context, t *CheckedTable) (unfinished *api.Job, _ error) {
 	var noted []string
 	if text, err := os.ReadFile(v.suspectsFile(t)); err == nil {
 		_ = json.Unmarshal(text, &noted) // one that was cut by a crash is as good as none
@@ -39,8 +39,8 @@ func (v *verifier) readHistory(ctx context.Context, t *CheckedTable) (unfinished
 	undone := map[job.ID]bool{}
 	for _, j := range list.Jobs { // the newest first
 		switch kind := j.Spec.Mutation; {
-		case (kind == mutation.Repair || kind == mutation.Undo) && !settled(j):
-			unfinished = &task{Submitted: api.Submitted{Job: &j}}
+		case (kind == mutation.Repair || kind == mutation.Undo) && !j.Settled():
+			unfinished = &j
 		case kind == mutation.Undo && !reported:
 			undone[j.Spec.Undoes.Job] = true
 		case j.Report() != nil && !j.Spec.Integrity.KeyOnly && (!reported || undone[j.ID]):

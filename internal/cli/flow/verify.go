@@ -123,19 +123,25 @@ func (v *verifier) verify(ctx context.Context) error {
 		return err
 	}
 	checked := only(v.result.Tables, func(t *CheckedTable) bool { return t.verify != nil })
-	var earlier, checks []*task
+	var earlier []*api.Job
+	var checks []*task
 	for _, t := range checked {
 		unfinished, err := v.readHistory(ctx, t)
 		if err != nil {
 			return err
 		}
 		if unfinished != nil && v.confirm != nil { // it would make the plan stale
-			v.Behind(*unfinished.Job)
+			v.Behind(*unfinished)
 			earlier = append(earlier, unfinished)
 		}
 		checks = append(checks, t.verify)
 	}
-	err := v.carryOut(ctx, earlier...)
+	var err error
+	for _, j := range earlier {
+		if err == nil {
+			err = v.await(ctx, j)
+		}
+	}
 	if err == nil {
 		err = v.carryOut(ctx, checks...)
 	}
@@ -235,7 +241,7 @@ func (v *verifier) record(t *CheckedTable, done *task) {
 	case failure != nil:
 		t.State = StateFailed
 		t.Remark = remarkOf(failure)
-	case j == nil || !settled(*j):
+	case j == nil || !j.Settled():
 		t.State = StateUnfinished
 	case report == nil && done == t.verify:
 		t.State = StateFailed

@@ -57,7 +57,7 @@ func TestRequestHash(t *testing.T) {
 			t.Fatalf("no way to change %s", name)
 		}
 		got := intake.RequestHash(changed)
-		if slices.Contains([]string{"Actor", "Access", "Origin", "Mandate", "Asked", "Routine", "MetricSource", "RequestID", "DryRun"}, name) {
+		if slices.Contains([]string{"Actor", "Access", "Origin", "Mandate", "Asked", "Routine", "MetricSource", "RequestID", "DryRun", "FitTable"}, name) {
 			if got != hash {
 				t.Errorf("%s counts", name)
 			}

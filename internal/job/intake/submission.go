@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/estimate"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -46,6 +47,7 @@ type Submission struct {
 	Engine          string                 `json:"engine,omitempty" enum:"ray" doc:"CREATE and REPLACE: ray: only a worker that spreads builds over a Ray cluster; default: any worker"`
 	ExecuteDeadline times.Duration         `json:"execute_deadline,omitzero" doc:"how long the job may run, such as 90m; default: the setting dispatch.execute_deadline"`
 	DryRun          bool                   `json:"dry_run,omitempty" doc:"check the request and show the job, but start nothing"`
+	FitTable        bool                   `json:"fit_table,omitempty" doc:"OPTIMIZE, COMPACT, CLEANUP and CHECK, asked of many tables: skip one that is damaged or lacks the index. With heed_rules, also skip one whose rule stands against the job, and keep versions for as long as the rule does"`
 
 	job.Options
 
@@ -62,12 +64,23 @@ type Submission struct {
 
 // SubmissionOutcome says what became of a submission.
 type SubmissionOutcome struct {
-	Kind     SubmissionKind     `json:"outcome" doc:"admitted, existing, noop or dry_run"`
+	Kind     SubmissionKind     `json:"outcome" doc:"admitted, existing, noop, skipped or dry_run"`
 	Job      *job.Record        `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
 	Detail   string             `json:"detail,omitempty" doc:"why there is nothing to do"`
 	Notices  reason.Notices     `json:"notices,omitempty" doc:"what applications will notice of the job"`
 	Advice   []Advice           `json:"advice,omitempty" doc:"what would refuse the job now, found by a dry run"`
 	Estimate *estimate.Estimate `json:"estimate,omitempty" doc:"of a dry run of a build"`
+	Reclaim  *ReclaimPlan       `json:"reclaim,omitempty"`
+}
+
+// ReclaimPlan says what stands against each kind of work that frees a table's space.
+type ReclaimPlan struct {
+	Name         string         `json:"name"`
+	Locator      string         `json:"locator"`
+	Engine       readers.Engine `json:"engine,omitzero" doc:"the query engine that writes the table, if one is known to"`
+	NoCleanup    reason.Reason  `json:"no_cleanup,omitzero" doc:"why the table is skipped: RULE_FORBIDS, or its damage"`
+	NoCompaction reason.Reason  `json:"no_compaction,omitzero" doc:"why no compaction would free space: RULE_FORBIDS, or its refusal"`
+	NoErasure    reason.Reason  `json:"no_erasure,omitzero" doc:"why the rule forbids to rewrite the table for an erasure"`
 }
 
 // SubmissionKind is the kind of a SubmissionOutcome.
@@ -78,6 +91,7 @@ const (
 	SubmissionAdmitted SubmissionKind = "admitted"
 	SubmissionExisting SubmissionKind = "existing" // the request id was used before
 	SubmissionNoop     SubmissionKind = "noop"     // there is nothing to do
+	SubmissionSkipped  SubmissionKind = "skipped"  // see Submission.FitTable
 	SubmissionDryRun   SubmissionKind = "dry_run"
 )
 
@@ -113,6 +127,7 @@ func (s *Submission) Respell() error {
 // hashes are compared with new ones. So a new field must be left out of the JSON when it is not given.
 func RequestHash(s Submission) job.Hash {
 	s.RequestID, s.DryRun = "", false
+	s.FitTable = false // the commands of earlier releases did that themselves
 	s.Routine = job.Routine{}
 	if s.Step == job.StepVersions { // a command may be repeated with --wait
 		s.Step = ""

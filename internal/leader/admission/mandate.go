@@ -13,11 +13,7 @@ func (p *plan) takeMandate() *refuse.Refusal {
 	if !p.keepsToRule() {
 		return nil
 	}
-	names := p.found.OtherNames(p.rules.Catalogs)
-	m := &job.Mandate{
-		AnyHour:    p.sub.Mandate.AnyHour || !p.spec.OfRule() && !p.spec.HeedRules,
-		OtherNames: names[:min(len(names), job.MaxOtherNames)], UncertainName: p.found.Doubt != "" || len(names) > job.MaxOtherNames,
-	}
+	m := p.newMandate()
 	rec := &job.Record{State: job.StatePending, Target: p.target, Spec: p.spec}
 	rec.Spec.Mandate = m
 	inForce := rec.Excerpt(p.rules.RuleFor(rec))
@@ -31,6 +27,14 @@ func (p *plan) takeMandate() *refuse.Refusal {
 	m.Rule, m.AutoCleanup = inForce, p.autoCleanup
 	p.spec.Mandate = m
 	return nil
+}
+
+func (p *plan) newMandate() *job.Mandate {
+	names := p.found.OtherNames(p.rules.Catalogs)
+	return &job.Mandate{
+		AnyHour:    p.sub.Mandate.AnyHour || !p.spec.OfRule() && !p.spec.HeedRules,
+		OtherNames: names[:min(len(names), job.MaxOtherNames)], UncertainName: p.found.Doubt != "" || len(names) > job.MaxOtherNames,
+	}
 }
 
 // keepsToRule reports whether the job gets a mandate. The planner's dry runs may be for rules that are not in force.

@@ -52,7 +52,7 @@ func newMetrics() *metrics {
 		}),
 	}
 	for _, result := range []intake.SubmissionKind{
-		intake.SubmissionAdmitted, intake.SubmissionExisting, intake.SubmissionNoop, intake.SubmissionDryRun, resultRefused, resultError,
+		intake.SubmissionAdmitted, intake.SubmissionExisting, intake.SubmissionNoop, intake.SubmissionSkipped, intake.SubmissionDryRun, resultRefused, resultError,
 	} {
 		m.submissions.WithLabelValues(string(result))
 	}

@@ -67,6 +67,7 @@ lancemaster_submissions_total{result="error"} 1
 lancemaster_submissions_total{result="existing"} 1
 lancemaster_submissions_total{result="noop"} 1
 lancemaster_submissions_total{result="refused"} 5
+lancemaster_submissions_total{result="skipped"} 0
 `
 	if err := testutil.GatherAndCompare(registry, strings.NewReader(want), "lancemaster_submissions_total", "lancemaster_submission_refusals_total"); err != nil {
 		t.Error(err)

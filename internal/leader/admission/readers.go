@@ -33,7 +33,6 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 	}
 	rule := s.ruleOf(p)
 	var writers []job.Writer
-	var engine readers.Engine
 	known := false // the Lance of an application that has written
 	if p.snapshot.Source == job.SnapshotManifest {
 		history, err := s.tables.History(ctx, p.target)
@@ -50,17 +49,17 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 			return err
 		}
 		known = history.LastWrite() != 0
-		engine = history.Engine
+		p.engine = history.Engine
+	}
+	if d != nil {
+		p.engine = cmp.Or(p.engine, d.Engine)
 	}
 	reader := p.oldestReader(job.OldestReader(writers, rule))
 	if err := s.guardKeys(p, reader.Before(job.SafeUpserts) || reader == 0 && !known); err != nil {
 		return err
 	}
 	if refusal := checkFindings(p, d, reader); refusal != nil {
-		if d != nil {
-			engine = cmp.Or(engine, d.Engine)
-		}
-		refusal.Message, refusal.Step = engine.Words(refusal.Message), refusal.Reworded(engine.Words)
+		refusal.Message, refusal.Step = p.engine.Words(refusal.Message), refusal.Reworded(p.engine.Words)
 		return refusal
 	}
 	if reader.Before(readers.CurrentLance) {

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -41,6 +43,8 @@ type State interface {
 type Tables interface {
 	Find(ctx context.Context, table, in string) (tables.Found, error)
 	Open(context.Context, job.Target) (*lance.Dataset, error)
+	Examine(context.Context, job.Target) (*lance.Dataset, error)
+	Missing(context.Context, job.Target) (inspect.Loss, error)
 	History(context.Context, job.Target) (inspect.History, error)
 	Marks(context.Context, job.Target) ([]job.AuthorMark, error)
 	FindCopy(ctx context.Context, table job.Target, backup string) (string, error)
@@ -80,8 +84,11 @@ func New(
 func (s *Service) answer(ctx context.Context, r request) (intake.SubmissionOutcome, error) {
 	sub := r.sub
 	hash := intake.RequestHash(sub)
-	if rec, err := s.known(sub, hash); rec != nil || err != nil {
-		return intake.SubmissionOutcome{Kind: intake.SubmissionExisting, Job: rec}, err
+	if out, err := Known(s.state, sub); out.Job != nil || err != nil {
+		return out, err
+	}
+	if plansReclaim(sub) {
+		s = s.readingOnce()
 	}
 	out, err := s.submit(ctx, r, hash)
 	refusal, refused := refuse.As(err)
@@ -89,7 +96,7 @@ func (s *Service) answer(ctx context.Context, r request) (intake.SubmissionOutco
 		out, err = s.submit(ctx, r, hash)
 		_, refused = refuse.As(err)
 	}
-	if !refused && (err != nil || out.Kind != intake.SubmissionNoop) {
+	if !refused && (err != nil || out.Kind != intake.SubmissionNoop && (out.Kind != intake.SubmissionSkipped || sub.DryRun)) {
 		return out, err
 	}
 	// A leader that was replaced may refuse by what was true before. So a refusal counts only in the current state.
@@ -98,8 +105,8 @@ func (s *Service) answer(ctx context.Context, r request) (intake.SubmissionOutco
 	}
 	// The request's own first attempt may be the cause of this answer. It was still running above, and may have taken the
 	// fence or made the index since.
-	if rec, err := s.known(sub, hash); rec != nil || err != nil {
-		return intake.SubmissionOutcome{Kind: intake.SubmissionExisting, Job: rec}, err
+	if out, err := Known(s.state, sub); out.Job != nil || err != nil {
+		return out, err
 	}
 	if refused {
 		return s.submit(ctx, r, hash)
@@ -126,7 +133,7 @@ func (s *Service) makeWay(ctx context.Context, sub intake.Submission, holder job
 			return false
 		case rec == nil || !rec.HoldsFence():
 			return true
-		case rec.Creator != job.ActorSystem || !rec.Spec.Mutation.Upkeep():
+		case !makesWay(rec):
 			return false
 		}
 		if !asked && !rec.State.Terminal() {
@@ -147,6 +154,24 @@ func (s *Service) makeWay(ctx context.Context, sub intake.Submission, holder job
 	}
 }
 
+func makesWay(holder *job.Record) bool {
+	return holder.Creator == job.ActorSystem && holder.Spec.Mutation.Upkeep()
+}
+
+// Locked returns the lock that a submission would meet, if the state alone tells it. It reads no table, and so it can miss one.
+func Locked(l *job.Live, sub intake.Submission) (lock *refuse.Refusal) {
+	target, unknown := job.FindTable(l, sub.Table, sub.Catalog)
+	target.IndexName = sub.IndexName
+	target.IndexKey = job.FenceName(sub.Mutation, sub.IndexName)
+	if unknown == nil && !sub.DryRun && sub.Mutation.Upkeep() {
+		lock = transition.CheckFence(l, target)
+	}
+	if lock == nil || makesWay(l.Job(job.ID(lock.Holder))) {
+		return nil
+	}
+	return lock
+}
+
 // submit is answer for a request that was not known a moment ago.
 func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (intake.SubmissionOutcome, error) {
 	sub, p := r.sub, &plan{request: r}
@@ -164,11 +189,17 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (intake.
 		return intake.SubmissionOutcome{}, gate
 	}
 	noop, err := s.prepare(ctx, p)
+	if refusal, refused := refuse.As(err); refused && sub.FitTable && refusal.Code == refuse.CodeIndexMissing {
+		return intake.SubmissionOutcome{Kind: intake.SubmissionSkipped, Detail: refusal.Message}, nil
+	}
 	if refusal, refused := refuse.As(err); refused {
 		refusal.Step = refusal.For(hint.TableArgs(sub.Table, sub.Catalog)...)
 	}
 	if err != nil {
 		return intake.SubmissionOutcome{}, err
+	}
+	if p.skip.Code != "" {
+		return intake.SubmissionOutcome{Kind: intake.SubmissionSkipped, Detail: p.skip.Line(), Reclaim: s.planReclaim(ctx, p)}, nil
 	}
 	if noop != "" {
 		return intake.SubmissionOutcome{Kind: intake.SubmissionNoop, Detail: noop}, nil
@@ -177,10 +208,12 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (intake.
 		return intake.SubmissionOutcome{}, refusal
 	}
 	p.spec.Asked = p.spec.Destructive() && p.isAsked()
+	p.detail = cmp.Or(p.detail, keptLonger(sub, p.spec))
 	limits := s.limits(p)
 	if sub.DryRun {
 		out := p.dryRun(append(limits, gate), s.now())
 		out.Estimate = s.estimate(ctx, p)
+		out.Reclaim = s.planReclaim(ctx, p)
 		return out, nil
 	}
 	for _, refusal := range limits {
@@ -203,24 +236,24 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (intake.
 	return intake.SubmissionOutcome{Kind: kind, Job: answer.Job, Detail: p.detail, Notices: p.notices}, nil
 }
 
-// known answers a repeated request id without looking at anything else. So a retry is answered even if the gate has
-// closed or the dataset has changed.
-func (s *Service) known(sub intake.Submission, hash job.Hash) (*job.Record, error) {
+// Known answers a repeated request id without looking at anything else. So a retry is answered even if the gate has
+// closed or the dataset has changed. The outcome has no job if the id is new.
+func Known(state State, sub intake.Submission) (out intake.SubmissionOutcome, _ error) {
 	if sub.RequestID == "" {
-		return nil, nil
+		return out, nil
 	}
-	id, ok, err := s.state.Request(sub.Actor, sub.RequestID)
+	id, ok, err := state.Request(sub.Actor, sub.RequestID)
 	var rec *job.Record // stays nil if it is removed between the two reads
 	if ok {
-		rec, err = s.state.Job(id)
+		rec, err = state.Job(id)
 	}
-	if err != nil || rec != nil && rec.RequestHash == hash {
-		return rec, err
+	switch {
+	case err != nil || rec == nil:
+		return out, err
+	case rec.RequestHash != intake.RequestHash(sub):
+		return out, transition.RequestConflict(rec)
 	}
-	if rec != nil {
-		return nil, transition.RequestConflict(rec)
-	}
-	return nil, nil
+	return intake.SubmissionOutcome{Kind: intake.SubmissionExisting, Job: rec, Detail: keptLonger(sub, rec.Spec)}, nil
 }
 
 // request is a submission, with the job that it repeats if it is a retry.
@@ -247,6 +280,9 @@ type plan struct {
 	detail        string           // what the caller may not expect
 	notices       reason.Notices   // what applications will notice
 
+	skip   reason.Reason  // why a request with FitTable leaves the table out
+	engine readers.Engine // that writes the table, if one is known to
+
 	// For its mandate.
 	rules       job.Rulebook // before any check
 	found       tables.Found
@@ -257,8 +293,9 @@ type plan struct {
 // says why there is nothing to do.
 func (s *Service) prepare(ctx context.Context, p *plan) (noop string, err error) {
 	find := func(p *plan) error { return s.findTable(ctx, p) }
-	for _, step := range []func(*plan) error{checkAccess, checkRequest, s.takeUndone, checkGoal, checkQueries, find, s.keepProtections, s.checkLocal} {
-		if err := step(p); err != nil {
+	fit := func(p *plan) error { return s.fitTable(ctx, p) }
+	for _, step := range []func(*plan) error{checkAccess, checkRequest, s.takeUndone, checkGoal, checkQueries, find, fit, s.keepProtections, s.checkLocal} {
+		if err := step(p); err != nil || p.skip.Code != "" {
 			return "", err
 		}
 	}
