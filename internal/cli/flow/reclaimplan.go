@@ -217,12 +217,13 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 	return nil
 }
 
-// unplanned returns why a table has no plan. A refusal does not say where the table is, so it asks for that.
+// unplanned returns why a table has no plan. Its health adds what a refusal lacks: where it is, or what is known of its damage.
 func (r *reclaimer) unplanned(ctx context.Context, t *ReclaimedTable, name string, err error) error {
-	if health, unknown := r.Master.TableHealth(ctx, name); unknown == nil && r.FindsByFolder() {
+	health, unreadable := r.Master.TableHealth(ctx, name)
+	if unreadable == nil && r.FindsByFolder() {
 		t.Table = local.Folder(health.Locator).String()
 	}
-	return cmp.Or(err, errors.New("the master has sent no plan; upgrade it"))
+	return cmp.Or(unreadable, err, errors.New("the master has sent no plan; upgrade it"))
 }
 
 // planCompaction leaves out one that would free nothing, and one that the leader objects to.
