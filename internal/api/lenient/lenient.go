@@ -13,6 +13,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
@@ -79,10 +80,18 @@ func read(given any, t reflect.Type, path string) (canonical any, err error) {
 	return canonical, at(path, err)
 }
 
-func object(given any, t reflect.Type, path string) (map[string]any, error) {
-	members, ok := given.(map[string]any)
-	if !ok {
-		return nil, errNoObject
+// knownFields caches fieldsOf, since a list can have a thousand objects of one type.
+var knownFields sync.Map
+
+// fieldsOf returns the sorted JSON names of a struct's fields, and their types. The caller must not change them.
+func fieldsOf(t reflect.Type) ([]string, map[string]reflect.Type) {
+	type fields struct {
+		names []string
+		types map[string]reflect.Type
+	}
+	cached, _ := knownFields.Load(t)
+	if known, ok := cached.(fields); ok {
+		return known.names, known.types
 	}
 	types := map[string]reflect.Type{}
 	for _, f := range reflect.VisibleFields(t) {
@@ -92,6 +101,16 @@ func object(given any, t reflect.Type, path string) (map[string]any, error) {
 		}
 	}
 	names := slices.Sorted(maps.Keys(types))
+	knownFields.Store(t, fields{names, types})
+	return names, types
+}
+
+func object(given any, t reflect.Type, path string) (map[string]any, error) {
+	members, ok := given.(map[string]any)
+	if !ok {
+		return nil, errNoObject
+	}
+	names, types := fieldsOf(t)
 	canonical := map[string]any{}
 	for _, key := range slices.Sorted(maps.Keys(members)) {
 		place := path + "." + key

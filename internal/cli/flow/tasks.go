@@ -23,6 +23,8 @@ const (
 	tasksAhead = 32
 	// mostLost is how many calls in a row may end with an unknown outcome. An outage causes only one.
 	mostLost = 3
+	// quietWait is how long a call waits if no progress is drawn.
+	quietWait = 5 * time.Second
 )
 
 // task is a job that a flow asks for. In the end it has an answer, whose job is settled, or a refusal.
@@ -140,6 +142,9 @@ func (s *sender) call(ctx context.Context, page []*task) ([]api.BatchItem, error
 	var wait time.Duration
 	if s.known && !s.detach {
 		wait = s.pause()
+		if !s.Live && s.grace == 0 { // nobody watches, and the end of the command does not wait for the answer
+			wait = min(s.Patience, quietWait)
+		}
 	}
 	calling, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
