@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -57,6 +58,7 @@ func (s *Service) damage(ctx context.Context, p *plan) (why reason.Reason, err e
 		return why, err
 	}
 	in.Status = in.Record.PlannerStatus()
+	ctx = tablefs.WithOneListing(ctx, p.target.Locator)
 	if in.Manifest, err = s.tables.Examine(ctx, p.target); err == nil {
 		in.Loss, err = s.tables.Missing(ctx, p.target)
 	}
