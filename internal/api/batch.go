@@ -207,6 +207,9 @@ func (b *batchCall) advance(ctx context.Context) (bool, error) {
 	if err := b.admit(ctx); err != nil {
 		return false, err
 	}
+	if !b.cfg.Auth.StillValid(principal(ctx)) { // its next call is refused, and told why
+		return true, nil
+	}
 	if b.More {
 		return b.count(BatchWaiting) == 0 && (b.admitted || b.count(BatchOpen) == 0), nil
 	}
@@ -222,7 +225,7 @@ func (b *batchCall) admit(ctx context.Context) error {
 			if len(e.Earlier) != step || e.State == BatchOpen || e.State == BatchDone {
 				continue
 			}
-			if room <= 0 || time.Now().After(b.admitUntil) || ctx.Err() != nil {
+			if room <= 0 || time.Now().After(b.admitUntil) || ctx.Err() != nil || !b.cfg.Auth.StillValid(principal(ctx)) {
 				return ctx.Err()
 			}
 			if err := b.start(ctx, e); err != nil {

@@ -79,6 +79,27 @@ func (s *shared) cleanUp(id job.ID, retired int64) {
 	})
 }
 
+func TestABatchEndsWithItsToken(t *testing.T) {
+	s := newShared(t)
+	s.set("admission.max_unresolved_per_catalog", "2")
+	token := s.token(api.NewToken{Name: "nightly", Role: authz.RoleSubmit})
+	answered := make(chan string)
+	go func() {
+		got, err := s.batch(token, cleanups("lake/ours/items", "lake/ours/copy"), api.MaxWait)
+		answered <- fmt.Sprint(got, ", ", err)
+	}()
+	await.Until(t, api.MaxWait, "the first job", func() bool { rec, _ := s.Config.State.Job(1); return rec != nil })
+
+	if status, text := s.call("", http.MethodDelete, "/tokens/nightly", nil); status != http.StatusOK {
+		t.Fatal(status, text)
+	}
+	s.cleanUp(1, 0)
+
+	if got := <-answered; !strings.HasSuffix(got, " job 1, waiting, <nil>") {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestABatchKeepsToItsShareAndFinishesCleanups(t *testing.T) {
 	s := newShared(t)
 	s.set("admission.max_unresolved_per_catalog", "4")

@@ -171,6 +171,12 @@ func (a *Authenticator) Tokens() []*job.Token {
 	return slices.Concat(a.cfg.Registry(), a.cfg.File.Tokens())
 }
 
+// StillValid reports whether the credentials of a caller have neither expired nor been revoked since they were checked.
+func (a *Authenticator) StillValid(who Principal) bool {
+	isExpired := who.ExpiresAt != 0 && who.ExpiresAt <= times.MillisOf(a.cfg.Now())
+	return !isExpired && (who.TokenHash == job.Hash{} || find(who.TokenHash, a.Tokens()) != nil)
+}
+
 func (a *Authenticator) byToken(header string) (Principal, error) {
 	text, ok := strings.CutPrefix(header, "Bearer ")
 	if !ok {
