@@ -92,7 +92,10 @@ func TestALimitedTokenLearnsNothingOfOtherTables(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Config.Upkeep.Stop)
-	await.Until(t, time.Minute, "the leader knows both tables", func() bool { return s.Config.Upkeep.Summary().Tables == 2 })
+	await.Until(t, time.Minute, "the leader has listed the folders of all rules", func() bool {
+		summary := s.Config.Upkeep.Summary()
+		return summary.Tables == 2 && !summary.Incomplete
+	})
 	limited := s.token(api.NewToken{Name: "team", Role: authz.RoleSubmit, Tables: "lake/ours/**"})
 
 	lists := map[string]string{ // and what they still show
