@@ -20,7 +20,7 @@ from engine.lancelib.errors import brief
 from engine.message import Message, Reason
 from engine.outcome import share
 from engine.protocol import FilteredRecall, Measurement
-from engine.quality import columns, limits, moves, sampling, scores, timing, truth
+from engine.quality import cold, columns, limits, moves, sampling, scores, timing, truth
 from engine.quality.query import K, Query
 from engine.quality.space import CURRENT, FIXED_PROBES, Space
 from engine.quality.truth import Graded, Recall
@@ -134,8 +134,9 @@ def measure(request: Request, space: Space, index: IndexDescription, workload: W
 
 def examine(request: Request, space: Space, index: IndexDescription, workload: Workload) -> Measurement:
     first = Query(workload.plain[0].vector)
-    centroids = 4 * space.dimension * space.partitions * len(index.segments)  # this handle has read them already
-    found: Measurement = {"queries": len(workload.plain), "cold_bytes": centroids + space.search(first).bytes_read}
+    answer = space.search(first)
+    unseen = cold.unseen_bytes(space, type_of(index), index.num_rows_indexed, len(index.segments), answer.partitions)
+    found: Measurement = {"queries": len(workload.plain), "cold_bytes": answer.bytes_read + unseen}
     plan = space.scanner(first, columns=["_distance"]).explain_plan()
     if not re.search(rf"name={re.escape(index.name)},|\bWarp:", plan):  # the search of multivectors names no index
         return found | {"wrong": "the plan of a vector search does not use the index"}
