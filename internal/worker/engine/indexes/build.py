@@ -8,12 +8,13 @@ from typing import Any
 from lance import Index, LanceDataset
 
 from engine import budget
-from engine.indexes import definition, parts, streamed
+from engine.indexes import definition, deltas, parts, streamed
 from engine.indexes.assembly import Assembly
 from engine.indexes.checkpoint import Checkpoint
 from engine.indexes.parameters import column_of, parameters
-from engine.indexes.recipe import Recipe
+from engine.indexes.recipe import ENDS, Recipe
 from engine.indexes.training import Trainer
+from engine.indexes.trials import unless_refused
 from engine.job import Job
 from engine.lancelib import descriptions, disk, errors, pages, widths
 from engine.lancelib.errors import brief
@@ -75,6 +76,8 @@ def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> list[Index]:
     job.resumed = 0
     need = of_index(ds, column, recipe.type, recipe.settings)
     disk.require_for_index(job.table.uri, recipe.type, need, checkpoint.shelf.size() if job.checkpointed else 0)
+    if recipe.type == deltas.TYPE:
+        recipe = Trainer(job, ds, recipe.metric).with_old_range(recipe)
     too_large = streamed.applies(job, ds, recipe, size)
     spread = job.cluster and ds.count_rows() >= parts.ROWS and recipe.type not in parts.NOT_SPREAD
     sizes = widths.of_fragments(ds, column) if spread or too_large or size > parts.PART // 2 else {}
@@ -122,6 +125,11 @@ def in_one_piece(job: Job[BuildRequest], ds: LanceDataset, recipe: Recipe, stage
     job.supervisor.progress(stage or "building")  # Lance reports its training only afterwards
     budget.release()
     fragments = exposure.fragments_to_index(job, ds, recipe.type, recipe.settings)
+    if ENDS in recipe.models:
+        # Only a seed can give Lance a range. If Lance refuses that, it takes its own, and the test of recall decides.
+        with unless_refused():
+            seed = deltas.seed(ds, job.request.column_name, recipe)
+            return deltas.build(job, ds, seed, fragments, str(uuid.uuid4()))
 
     def report(progress: Any) -> None:
         job.supervisor.progress(stage or progress.stage, progress.completed or 0, progress.total or 0, progress.unit)

@@ -15,14 +15,14 @@ from dataclasses import replace
 import pyarrow as pa
 
 from engine import budget
-from engine.indexes import definition, parts
+from engine.indexes import definition, parts, ranges
 from engine.indexes.candidates import CODES, NARROW, WHOLE, WIDE, Candidate, ladder, slow_builds
 from engine.indexes.forecast import forecast
 from engine.indexes.narrowing import Narrowing
 from engine.indexes.parameters import size_bound
 from engine.indexes.prices import Prices
-from engine.indexes.recipe import Recipe
-from engine.indexes.training import Trainer
+from engine.indexes.recipe import ENDS, Recipe
+from engine.indexes.training import Trainer, separable
 from engine.indexes.trials import HEADROOM, Bar, Sample, Trial, unless_refused
 from engine.job import Job
 from engine.lancelib import flat
@@ -71,7 +71,12 @@ class Chooser:
 
     @functools.cached_property
     def narrowing(self) -> Narrowing:
-        return Narrowing(self.space, self.rows, self.bar, NARROW, self.probes)
+        return Narrowing(self.space, self.rows, self.bar, self.partitions, self.probes)
+
+    @functools.cached_property
+    def trimmed(self) -> ranges.Range | None:
+        """Find the range of an IVF_SQ once, for the trials and the build."""
+        return None if self.bar.binds_filters else ranges.trimmed(self.space)
 
     @property
     def exact(self) -> Candidate:
@@ -162,8 +167,21 @@ class Chooser:
             yield self.exact
 
     def changes_type(self, candidate: Candidate) -> bool:
-        """The table's readers are known to cope with the code that they have."""
-        return self.compresses and self.old is not None and self.old.type != candidate.type
+        """The table's readers are known to cope with the code that they have.
+
+        IVF_SQ is older than IVF_RQ, and can read far less. So it may replace that, unless a reader could fare worse.
+        """
+        if not self.compresses or self.old is None or self.old.type == candidate.type:
+            return False
+        if self.bar.binds_filters or (self.old.type, candidate.type) != ("IVF_RQ", "IVF_SQ"):
+            return True
+        return bool(self.readers.for_unnamed(candidate.type, self.old.type, self.parameters(candidate)))
+
+    def is_built_alone(self, candidate: Candidate) -> bool:
+        """Say whether the job has a cluster that could build other types, but not this one."""
+        if not self.job.cluster or candidate.type not in parts.NOT_SPREAD:
+            return False
+        return not parts.obstacle(self.job, self.space.ds, "IVF_FLAT", {})
 
     def partitioned(self, allowed: list[Candidate]) -> Iterator[Candidate]:
         """Yield those that hold without filters, in the order of the ladder."""
@@ -175,25 +193,35 @@ class Chooser:
 
     def sparing(self, allowed: list[Candidate]) -> Iterator[Candidate]:
         """Yield the partitions that read so little that they are worth the loss of recall under filters."""
-        has_codes = any(c.bits for c in allowed)
         for candidate in self.narrowed(c for c in allowed if c.partition == NARROW):
-            saves = self.narrowing.saves(candidate, beside_codes=has_codes)
-            if saves and self.promising(candidate) and not self.exceeds_budget(candidate):
+            if self.narrowing.saves(candidate) and self.promising(candidate) and not self.exceeds_budget(candidate):
                 yield candidate
 
     def narrowed(self, ladder: Iterable[Candidate]) -> Iterator[Candidate]:
-        """Put narrower partitions before the ladder's narrowest."""
-        for (partition, _), alike in itertools.groupby(ladder, lambda c: (c.partition, bool(c.bits))):
+        """Add narrower partitions to the ladder's narrowest, and order those of one rank by the bytes of a search."""
+
+        def rank(c: Candidate) -> tuple[int, bool, bool]:
+            return c.partition, self.changes_type(c), self.is_built_alone(c)
+
+        for (partition, _, _), alike in itertools.groupby(ladder, rank):
             group = list(alike)
-            if partition == NARROW:
-                narrow = filter(self.fits, self.narrowing.candidates(group))
-                yield from itertools.takewhile(lambda _: len(self.offered) < NARROW_BUILDS, narrow)
-            yield from group
+            for candidate in self.narrowing.candidates(group, self.is_hopeless) if partition == NARROW else group:
+                if candidate in group or (self.fits(candidate) and self.may_narrow):
+                    yield candidate
+
+    @property
+    def may_narrow(self) -> bool:
+        return len(self.offered) < NARROW_BUILDS
 
     def search(self, candidates: Iterable[Candidate], filters: bool) -> Iterator[Candidate]:
-        """Yield those that clear the bar. One that barely does comes before a costly one, and before none."""
+        """Yield those that clear the bar. One that barely does comes before a costly one, and before none.
+
+        It also comes before one with which a cold search reads far more.
+        """
         barely: list[Candidate] = []
         for candidate in candidates:
+            if barely and not filters:
+                yield from itertools.takewhile(lambda _: self.may_narrow, self.narrowing.cheaper(barely, candidate))
             if candidate.costly:
                 yield from self.finest(barely)
             if self.too_coarse(candidate) or not (trial := self.trial(candidate, filters)):
@@ -214,7 +242,11 @@ class Chooser:
     def finest(self, candidates: list[Candidate]) -> list[Candidate]:
         return sorted(candidates, key=lambda candidate: (candidate.bits, self.recalls[candidate]))[-1:]
 
-    def too_coarse(self, candidate: Candidate) -> bool:
+    def is_hopeless(self, candidate: Candidate) -> bool:
+        """Say whether wider partitions cannot help a code, or would get no build."""
+        return not self.may_narrow or self.too_coarse(candidate, with_probes=False)
+
+    def too_coarse(self, candidate: Candidate, with_probes: bool = True) -> bool:
         """Say whether fewer bits have missed the target by too much. A further bit halves the misses at best."""
         loss = self.narrowing.loss
 
@@ -224,7 +256,7 @@ class Chooser:
             return compares and (c.type, c.density) == (candidate.type, candidate.density)
 
         misses = [(c.bits, 1 - recall - loss(c)) for c, recall in self.recalls.items() if is_alike(c)]
-        room = 1 - loss(candidate) - (self.bar.aim if self.has_finer(candidate) else self.bar.target)
+        room = 1 - with_probes * loss(candidate) - (self.bar.aim if self.has_finer(candidate) else self.bar.target)
         return any(missed > room * 2 ** (candidate.bits - bits) for bits, missed in misses)
 
     def has_finer(self, candidate: Candidate) -> bool:
@@ -310,12 +342,11 @@ class Chooser:
                 f"the smallest index of {self.rows:,} such vectors has about {size(min(map(self.size, usable)))}, "
                 f"and {size(self.most_bytes)} are allowed",
             ).then("raise --max-size")
-        spread = bool(self.job.cluster) and not parts.obstacle(self.job, self.space.ds, "IVF_FLAT", {})
 
         def rank(c: Candidate) -> tuple[bool, bool, bool]:
             """The last resorts are what the worker would have to build alone."""
             cheap = (c.type, c.bits) in CODES and (c.partition <= WIDE or c.cost(self.space, self.rows) <= GRAPH_PRICE)
-            return self.changes_type(c), spread and c.type in parts.NOT_SPREAD, not cheap
+            return self.changes_type(c), self.is_built_alone(c), not cheap
 
         return sorted(self.distinct(usable), key=rank)
 
@@ -402,7 +433,12 @@ class Chooser:
         if candidate.type == "IVF_PQ":
             settings["num_sub_vectors"] = int(self.space.dimension * candidate.bits / 8)
         centroids = self.centroids(partitions) if partitions > 1 else None
-        return Recipe(candidate.type, settings, {} if centroids is None else {"ivf_centroids": centroids})
+        if centroids is None:
+            return Recipe(candidate.type, settings)
+        models = {"ivf_centroids": centroids}
+        if ranges.applies(candidate.type, partitions) and separable(self.job, self.space.ds) and self.trimmed:
+            models[ENDS] = self.trimmed.ends
+        return Recipe(candidate.type, settings, models)
 
     def _centroids(self, partitions: int) -> pa.Array | None:
         """Train on the table, once for the trials and the build. Lance cannot do that for every column."""

@@ -14,10 +14,11 @@ from pathlib import Path
 from typing import Any
 
 import lance
+import pyarrow as pa
 from lance import Index, LanceDataset, LanceOperation, Transaction
 
 from engine.indexes.parameters import column_of
-from engine.indexes.recipe import Recipe
+from engine.indexes.recipe import ENDS, Recipe
 from engine.job import Job
 from engine.lancelib import fieldpaths, pages
 from engine.lancelib.clone import cloned
@@ -32,7 +33,9 @@ Seed = dict[str, Any]
 
 
 def seed(ds: LanceDataset, column: str, recipe: Recipe) -> Seed:
-    sample = columns.sample(ds, fieldpaths.quoted(column), SAMPLE)
+    """Train the quantizer on the ends of its range if the recipe has them, and else on a sample."""
+    ends = recipe.models.get(ENDS)
+    sample = columns.sample(ds, fieldpaths.quoted(column), SAMPLE) if ends is None else pa.table({"value": ends})
     with tempfile.TemporaryDirectory() as folder:
         copy = lance.write_dataset(sample, folder, data_storage_version=ds.data_storage_version)  # type: ignore[arg-type]
         segment = copy.create_index_uncommitted("value", fragment_ids=[0], **recipe.arguments())

@@ -1,54 +1,79 @@
-"""Finds the partitions with which a search reads the fewest bytes.
+"""Finds the code and the partitions with which a search reads the fewest bytes.
 
-With an empty cache, a search reads all centroids, and then each partition that it probes. So narrow partitions save
-bytes until their centroids outweigh them, or until the probes miss too many neighbours.
+With an empty cache, a search opens the index, which reads all centroids, and then reads each partition that it probes.
+So narrow partitions save bytes until their centroids outweigh them, or until the probes miss too many neighbours.
 """
 
 from __future__ import annotations
 
-import itertools
-import math
+import heapq
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
-from engine.indexes.candidates import Candidate
+from engine.indexes.candidates import NARROW, Candidate
 from engine.indexes.trials import Bar, Trial
-from engine.quality.space import ADAPTIVE_PROBES, FIXED_PROBES, Space
+from engine.quality import cold
+from engine.quality.space import Space
 
 LEAST_ROWS = 256  # in a partition; fewer cannot be trained apart from a build
-STEP = 1.5  # between two sizes of partitions
-SIZES = 3  # for which codes are tried; in a wider one, a coarser code may do
-USUAL_PROBES, USUAL_BITS = 8, 6
-UNCOMPRESSED = 4  # times the bytes of the finest code
+# The rows of a partition. The steps are fixed, so that the noise of a trial seldom changes the choice.
+WIDTHS = (*(int(LEAST_ROWS * 1.5**step) for step in range(7)), NARROW)
+SLACK = 1.1  # times the fewest bytes, for which wider partitions are better: they miss less, and are trained faster
 SEGMENTS = 1.5  # of an index on average, if its table is written to; each has all centroids
 PROBE_MISSES = 1 / 2  # of those that the target allows; see for_questions
-FLAWLESS = 0.0075  # misses of the probes, below which wider partitions gain nothing
 MOST_PROBED = 2 / 3  # of the partitions; with more, a single one is as cheap, and holds under any filter
+MARGIN_PRICE = 1.4  # times the bytes, up to which a safe margin of recall is preferred to a thin one
 
 
 class Narrowing:
-    def __init__(self, space: Space, rows: int, bar: Bar, widest: int, probes: Callable[[int], Trial | None]) -> None:
-        """`probes` tries uncompressed partitions of so many rows, which shows what the probes alone miss."""
+    def __init__(
+        self,
+        space: Space,
+        rows: int,
+        bar: Bar,
+        partitions: Callable[[Candidate], int],
+        probes: Callable[[int], Trial | None],
+    ) -> None:
+        """`probes` tries uncompressed partitions of so many rows, which shows what the probes alone read and miss."""
         self.space = space
         self.rows = rows
-        self.widest = widest
+        self.partitions = partitions
         self.probes = probes
         self.allowed_misses = PROBE_MISSES * (1 - max(bar.target, bar.floor))
 
-    def candidates(self, wide: Sequence[Candidate]) -> list[Candidate]:
-        """Return the given ones in narrower partitions, the cheapest first. All are codes, or all uncompressed."""
-        sizes = list(itertools.islice(self.sizes(compressed=bool(wide[0].bits)), SIZES))
-        return sorted((replace(one, partition=size) for size in sizes for one in wide), key=self.cold_bytes)
+    def candidates(self, wide: Sequence[Candidate], is_hopeless: Callable[[Candidate], bool]) -> Iterator[Candidate]:
+        """Yield the given ones, also in narrower partitions, by the bytes of a cold search.
 
-    def saves(self, candidate: Candidate, beside_codes: bool) -> bool:
-        """Say whether a search reads clearly less than a single partition has, which may be one of codes."""
+        Each size costs a training. So it is tried only once a code has been passed over in the size before it.
+        """
+        narrowest = self.narrowest(max(wide, key=lambda candidate: candidate.bits))
+
+        def widening(code: Candidate) -> Iterator[Candidate]:
+            for size in self.sizes(narrowest):
+                candidate = replace(code, partition=size)
+                yield candidate
+                if is_hopeless(candidate):
+                    break
+            yield code
+
+        return heapq.merge(*map(widening, wide), key=self.cold_bytes)
+
+    def saves(self, candidate: Candidate) -> bool:
+        """Say whether a search reads clearly less than a single partition has."""
         trial = self.probes(candidate.partition)
-        larger = UNCOMPRESSED if beside_codes and not candidate.bits else 1
-        return trial is not None and larger * trial.probed <= MOST_PROBED
+        return trial is not None and trial.probed <= MOST_PROBED
+
+    def cheaper(self, others: Sequence[Candidate], candidate: Candidate) -> list[Candidate]:
+        """Return those of the others with which a search reads far less, the cheapest first."""
+        if candidate.partition > NARROW:
+            return []
+        most = self.cold_bytes(candidate) / MARGIN_PRICE
+        found = [other for other in others if other.partition <= NARROW and self.cold_bytes(other) <= most]
+        return sorted(found, key=self.cold_bytes)
 
     def loss(self, candidate: Candidate) -> float:
         """Return the recall that narrow partitions cost by themselves, or 0 for others."""
-        trial = self.probes(candidate.partition) if candidate.partition < self.widest else None
+        trial = self.probes(candidate.partition) if candidate.partition < NARROW else None
         return 1 - trial.unfiltered if trial else 0
 
     def for_questions(self, candidate: Candidate, trial: Trial) -> Trial:
@@ -56,29 +81,46 @@ class Narrowing:
         loss = self.loss(candidate)
         return trial.lowered(loss) if loss else trial
 
-    def sizes(self, compressed: bool) -> Iterator[int]:
-        """Yield those below the widest whose probes find enough, the narrowest first."""
-        size = max(LEAST_ROWS, self.best_size(compressed))
-        if size * STEP > self.widest or not self.meets_target(self.probes(self.widest)):
-            return
-        while size * math.sqrt(STEP) <= self.widest:
+    def sizes(self, narrowest: int) -> Iterator[int]:
+        """Yield those below the widest whose probes find enough."""
+        for size in WIDTHS[WIDTHS.index(narrowest) : -1]:
             trial = self.probes(size)
             if trial and self.meets_target(trial):
                 yield size
-                if 1 - trial.unfiltered <= FLAWLESS:
-                    return
-            size = int(size * STEP)
 
-    def best_size(self, compressed: bool) -> int:
-        """Return the rows of a partition at which a search reads as much of centroids as of rows."""
-        probes = USUAL_PROBES if self.space.reader >= ADAPTIVE_PROBES else FIXED_PROBES
-        row_share = USUAL_BITS / 32 if compressed else 1  # of a centroid's bytes
-        return int(math.sqrt(SEGMENTS * self.rows / (probes * row_share)))
+    def narrowest(self, code: Candidate) -> int:
+        """Return the least size that is worth a trial.
 
-    def meets_target(self, trial: Trial | None) -> bool:
-        return trial is not None and 1 - trial.unfiltered <= self.allowed_misses
+        The number of probes depends on the metric, the data and the reader. So each trial predicts the best size from
+        its own probes, until none is narrower.
+        """
+        size = NARROW
+        while (trial := self.probes(size)) and self.meets_target(trial):
+            best = self.best_size(code, trial.probed * self.partitions(replace(code, partition=size)))
+            if best >= size:
+                break
+            size = best
+        return size
+
+    def best_size(self, code: Candidate, probes: float) -> int:
+        """Return the widest size with which so many probes read about the least."""
+
+        def read(size: int) -> float:
+            candidate = replace(code, partition=size)
+            return self.bytes_read(candidate, min(1, probes / self.partitions(candidate)))
+
+        least = min(map(read, WIDTHS))
+        return max(size for size in WIDTHS if read(size) <= SLACK * least)
+
+    def meets_target(self, trial: Trial) -> bool:
+        return 1 - trial.unfiltered <= self.allowed_misses
 
     def cold_bytes(self, candidate: Candidate) -> float:
         trial = self.probes(candidate.partition)
-        centroids = SEGMENTS * 4 * self.space.dimension * self.rows / candidate.partition
-        return centroids + (trial.probed if trial else 1) * candidate.size(self.space, self.rows, 1)
+        return self.bytes_read(candidate, trial.probed if trial else 1)
+
+    def bytes_read(self, candidate: Candidate, probed: float) -> float:
+        """Return the bytes of a cold search that probes this share of the partitions."""
+        centroids = SEGMENTS * cold.centroid_bytes(self.space, self.partitions(candidate))
+        resident = cold.resident_bytes(candidate.type, self.rows, self.space.reader)
+        return centroids + resident + probed * (candidate.size(self.space, self.rows, 0) - resident)

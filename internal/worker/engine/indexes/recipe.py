@@ -7,7 +7,9 @@ from dataclasses import dataclass, field
 from engine.indexes import definition
 from engine.lancelib.descriptions import Parameters
 
-SEED = "seed"  # the model of deltas.py, which is no argument
+# These models are no arguments of a build.
+SEED = "seed"  # see deltas.py
+ENDS = "ends"  # see ranges.py
 
 
 @dataclass(frozen=True)
@@ -21,5 +23,5 @@ class Recipe:
         return str(self.settings.get("metric", "l2"))
 
     def arguments(self) -> Parameters:
-        models = {name: model for name, model in self.models.items() if name != SEED}
+        models = {name: model for name, model in self.models.items() if name not in (SEED, ENDS)}
         return definition.arguments(self.type, self.settings) | models

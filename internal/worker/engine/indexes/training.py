@@ -9,9 +9,10 @@ from lance import LanceDataset
 from lance.indices import IndicesBuilder, IvfModel
 
 from engine import budget
-from engine.indexes import deltas
+from engine.indexes import definition, deltas, ranges
 from engine.indexes.parameters import column_of
-from engine.indexes.recipe import SEED, Recipe
+from engine.indexes.recipe import ENDS, SEED, Recipe
+from engine.indexes.trials import unless_refused
 from engine.job import Job
 from engine.lancelib import fieldpaths, private
 from engine.lancelib.kinds import STREAMING
@@ -65,6 +66,27 @@ class Trainer:
         settings = recipe.settings
         effort = settings.get("sample_rate", RATE), settings.get("max_iters", ITERATIONS)
         return replace(recipe, models={"ivf_centroids": self.centroids(settings["num_partitions"], *effort)})
+
+    def with_old_range(self, recipe: Recipe) -> Recipe:
+        """Leave the outliers out of an IVF_SQ's range if the old index does. Else a rebuild would lose recall."""
+        ds = self.space.ds
+        partitions = recipe.settings.get("num_partitions", 0)
+        if recipe.models or self.job.request.goal.binds_filters or not ranges.applies(recipe.type, partitions):
+            return recipe
+        old = definition.replaced(self.job, ds)
+        if not old or old.type != recipe.type or not separable(self.job, ds):
+            return recipe
+        span = None
+        with unless_refused(), definition.unless_damaged(self.job, old.name):
+            span = ranges.span_of(ds, old.name)
+        trimmed = ranges.trimmed(self.space) if span else None
+        if not span or not trimmed or not trimmed.resembles(span):
+            return recipe
+        rate = min(recipe.settings.get("sample_rate", RATE), self.vectors() // partitions)
+        with unless_refused():
+            centroids = self.centroids(partitions, rate, recipe.settings.get("max_iters", ITERATIONS))
+            return replace(recipe, models={"ivf_centroids": centroids, ENDS: trimmed.ends})
+        return recipe
 
     def for_parts(self, recipe: Recipe) -> Recipe:
         """Learn once what all parts share. Only so can they be merged."""

@@ -15,7 +15,8 @@ from dataclasses import dataclass, replace
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from engine.indexes.recipe import Recipe
+from engine.indexes import ranges
+from engine.indexes.recipe import ENDS, Recipe
 from engine.lancelib import errors, fieldpaths
 from engine.quality import columns, limits, sampling, truth, vectors
 from engine.quality.query import Query
@@ -109,7 +110,10 @@ class Sample:
         """Return how an index does here, or None if Lance does not build it on such vectors."""
         space = self.source.in_memory(self.rows)  # a shared copy would keep the files and the cache of each trial
         with unless_refused():
-            space.ds.create_index(space.column, **recipe.arguments())
+            if ENDS in recipe.models:
+                space = replace(space, ds=ranges.index_sample(space, recipe))
+            else:
+                space.ds.create_index(space.column, **recipe.arguments())
             partitions = recipe.settings["num_partitions"]
             space = replace(space, exhaustive=vectors.is_exhaustive(recipe.type, partitions))
 

@@ -88,7 +88,7 @@ def kmeans(vectors: np.ndarray, count: int) -> np.ndarray:
         members = nearest(vectors, centroids)
         sums = centroids.astype(np.float64)  # counted as a member, so that no cluster is empty
         np.add.at(sums, members, vectors)
-        centroids = (sums / (1 + np.bincount(members, minlength=count))[:, None]).astype(vectors.dtype)
+        centroids = (sums / (1 + np.bincount(members, minlength=len(centroids)))[:, None]).astype(vectors.dtype)
     return centroids
 
 
