@@ -26,6 +26,8 @@ COLD_BYTES, WARM_TIME = 1.5, 1.25  # of the best
 SAME_RECALL = 0.005
 GRADED, TIMED, COLD, DISTANT = 1000, 60, 100, 12  # queries
 S3_LATENCY = 0.03  # seconds
+# The first replaces an index with one partition, and gets the writes. The others are a table's first index.
+BUILDS = (OURS, *(f"{OURS}, build {number}" for number in range(2, 6)))
 SAFE = "learn, without --unfiltered"
 COMPRESSED = ("--index", "vector", "--max-size", "30%")
 PARTITION_ROWS = (250, 500, 1000, 2000, 4000)
@@ -62,41 +64,56 @@ def bytes_read(work: Callable[[], object]) -> int:
     return so_far() - before
 
 
+def cold_bytes(twin: Twin, workload: Workload) -> float:
+    """Return the mean of some searches. The table must not be open: a new session would share its loaded columns."""
+    return statistics.fmean(bytes_read(partial(cold_search, twin.database, query)) for query in workload.queries[:COLD])
+
+
 def costs(twins: list[Twin], workload: Workload) -> dict[str, Cost]:
     queries = workload.queries[:GRADED]
     truth = workload.truth("search", len(queries))
+    reads = [cold_bytes(twin, workload) for twin in twins]
     tables = [twin.open() for twin in twins]
     times = meter.milliseconds(tables, [partial(search, vector) for vector in queries[:TIMED]], "cpu", turns=3)
     found = {}
-    for twin, warm in zip(twins, times, strict=True):
+    for twin, read, warm in zip(twins, reads, times, strict=True):
         table = tables.pop(0)  # its cache goes with it
         recalls = [truth.recall(number, rows_of(search(vector, table))) for number, vector in enumerate(queries)]
-        reads = [bytes_read(partial(cold_search, twin.database, vector)) for vector in queries[:COLD]]
-        found[twin.database.name] = Cost(statistics.fmean(recalls), statistics.fmean(reads), warm)
+        found[twin.database.name] = Cost(statistics.fmean(recalls), read, warm)
     return found
 
 
+def ranking(found: dict[str, Cost], name: str) -> list[str]:
+    """Return the other twins that have the recall of this one, the cheapest first."""
+    alike = [other for other, cost in found.items() if cost.recall >= found[name].recall - SAME_RECALL]
+    return sorted(set(alike) - {name, SAFE}, key=lambda other: found[other].cold_bytes)
+
+
 def compare(title: str, twins: list[Twin], workload: Workload) -> tuple[list[str], list[str]]:
-    """Return the goals that were missed, and the twins of the grid with our recall, the cheapest first."""
+    """Return the goals that any of our builds has missed, and the twins of the grid with the recall of the first.
+
+    A build has to stand comparison with the grid, and with our other builds.
+    """
     found = costs(twins, workload)
-    ours = found[OURS]
-    rivals = sorted(found.keys() - {OURS, SAFE}, key=lambda name: found[name].cold_bytes)
-    ranked = [name for name in rivals if found[name].recall >= ours.recall - SAME_RECALL]
-    best = ranked[0] if ranked else OURS
-    ratios = {
-        name: (c.cold_bytes / found[best].cold_bytes, c.warm_ms / found[best].warm_ms) for name, c in found.items()
-    }
+    rows = {name: [f"{c.recall:.3f}", f"{c.cold_bytes / 1e6:.2f}", f"{c.warm_ms:.2f}"] for name, c in found.items()}
+    report.table(title, ["recall", "cold, MB", "warm, CPU ms"], rows)
+    bests = {name: next(iter(ranking(found, name)), name) for name in BUILDS if name in found}
+    cold = {name: found[name].cold_bytes / found[best].cold_bytes for name, best in bests.items()}
+    warm = {name: found[name].warm_ms / found[best].warm_ms for name, best in bests.items()}
+    recall = min(found[name].recall for name in bests)
     rows = {
-        name: [f"{c.recall:.3f}", f"{c.cold_bytes / 1e6:.2f}", f"{c.warm_ms:.2f}", *map("{:.2f}x".format, ratios[name])]
-        for name, c in found.items()
+        name: [f"{found[name].recall:.3f}", f"{cold[name]:.2f}x", f"{warm[name]:.2f}x", bests[name]] for name in bests
     }
-    report.table(title, ["recall", "cold, MB", "warm, CPU ms", "cold, of the best", "warm, of the best"], rows)
-    goals = {
-        f"the recall is {ours.recall:.3f}": ours.recall < calls.RECALL,
-        f"a cold search reads {ratios[OURS][0]:.2f}x the bytes of {best}": ratios[OURS][0] > COLD_BYTES,
-        f"a warm search takes {ratios[OURS][1]:.2f}x the time of {best}": ratios[OURS][1] > WARM_TIME,
-    }
-    return [f"{title}: {goal}" for goal, is_missed in goals.items() if is_missed], ranked or rivals[-1:]
+    rows["the worst"] = [f"{recall:.3f}", f"{max(cold.values()):.2f}x", f"{max(warm.values()):.2f}x", ""]
+    report.table(title, ["recall", "cold, of the best", "warm, of the best", "the best"], rows)
+    missed = [f"{title}: the recall is {recall:.3f}"] if recall < calls.RECALL else []
+    for name, best in bests.items():
+        if cold[name] > COLD_BYTES:
+            missed.append(f"{title}, {name}: a cold search reads {cold[name]:.2f}x the bytes of {best}")
+        if warm[name] > WARM_TIME:
+            missed.append(f"{title}, {name}: a warm search takes {warm[name]:.2f}x the time of {best}")
+    of_grid = sorted(found.keys() - {*BUILDS, SAFE}, key=lambda name: found[name].recall)
+    return missed, [name for name in ranking(found, OURS) if name in of_grid] or of_grid[-1:]
 
 
 @contextmanager
@@ -121,10 +138,12 @@ def from_s3(title: str, twins: list[Twin], workload: Workload) -> None:
 
 def grid_of(original: Twin, rows: int) -> Iterator[Twin]:
     for size in PARTITION_ROWS:
+        trained = None
         for kind, settings in CODES:
             name = ", ".join([kind, *(f"{bits} bits" for bits in settings.values()), f"{rows // size} partitions"])
             partitions = {"num_partitions": rows // size, "target_partition_size": size, "max_iters": 15}
-            yield grid.with_index(original, name, kind, settings | partitions)
+            trained = grid.with_index(original, name, kind, settings | partitions, trained)
+            yield trained
 
 
 def bench(ours: Twin, data: Path, name: str) -> list[str]:
@@ -132,14 +151,17 @@ def bench(ours: Twin, data: Path, name: str) -> list[str]:
     table = TABLES[name]
     workload = Workload(table.load(data), table.rows)
     workload.write(ours.database)
-    with ours.app(learn=True) as app:
-        for call in workload.calls("search", calls.WATCHED):
-            send(app, call)
+    builds = [ours, *map(ours.copy, BUILDS[1:])]
+    for build in builds:
+        with build.app(learn=True) as app:
+            for call in workload.calls("search", calls.WATCHED):
+                send(app, call)
     twins = {twin.database.name: twin for twin in grid_of(ours, table.rows)}
     calls.run(ours, *COMPRESSED)
     safe = ours.copy(SAFE)
-    calls.run(ours, *COMPRESSED, "--unfiltered")
-    missed, ranked = compare(name, [ours, safe, *twins.values()], workload)
+    for build in builds:
+        calls.run(build, *COMPRESSED, "--unfiltered")
+    missed, ranked = compare(name, [*builds, safe, *twins.values()], workload)
     from_s3(name, [ours, safe, twins[ranked[0]]], workload)
     rivals = [twins[entry] for entry in ranked[: choice.RIVALS]]
     choice.write(ours, rivals, workload, table.appended)

@@ -19,6 +19,8 @@ GRID: dict[str, dict[str, Any]] = {
 BUILD = """
 import json, sys, lance
 settings = {"metric": "cosine", "target_partition_size": 1 << 20} | json.loads(sys.argv[3])
+if len(sys.argv) > 4:
+    settings["ivf_centroids"] = lance.dataset(sys.argv[4]).centroids(index_name="vector_idx")
 lance.dataset(sys.argv[1]).create_index("vector", sys.argv[2], name="vector_idx", replace=True, **settings)
 """
 
@@ -39,9 +41,12 @@ def build(original: Twin, chosen: dict[str, Any], name: str) -> Twin:
     return with_index(original, name, kind, GRID[name])
 
 
-def with_index(original: Twin, name: str, kind: str, settings: dict[str, Any]) -> Twin:
+def with_index(original: Twin, name: str, kind: str, settings: dict[str, Any], trained: Twin | None = None) -> Twin:
+    """Return a copy with this index. It takes the centroids of the trained twin, if there is one."""
     twin = original.copy(name)
-    cost = twin.execute(run, PYTHON, "-c", BUILD, twin.table, kind, json.dumps(settings))
+    cost = twin.execute(
+        run, PYTHON, "-c", BUILD, twin.table, kind, json.dumps(settings), *([trained.table] if trained else [])
+    )
     print(f"{name}, in {cost.cpu:.0f} s of CPU")
     return twin
 
