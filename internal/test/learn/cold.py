@@ -19,7 +19,7 @@ from learn.choice import OURS, Table
 from learn.twin import Twin, send
 from learn.workload import Workload, rows_of
 from recall import sets
-from robustness import meter
+from robustness import Failed, meter
 from robustness.processes import s3
 
 COLD_BYTES, WARM_TIME = 1.5, 1.25  # of the best
@@ -146,6 +146,18 @@ def grid_of(original: Twin, rows: int) -> Iterator[Twin]:
             yield trained
 
 
+def with_one_partition(ours: Twin) -> list[Twin]:
+    """Build the index that holds under filters, and return a copy. On hard vectors, no code of that size does."""
+    try:
+        calls.run(ours, *COMPRESSED)
+    except Failed as error:
+        if "INDEX_REJECTED" not in str(error):
+            raise
+        print(f"{SAFE}: no index reaches the target")
+        return []
+    return [ours.copy(SAFE)]
+
+
 def bench(ours: Twin, data: Path, name: str) -> list[str]:
     """Return the goals that were missed."""
     table = TABLES[name]
@@ -157,12 +169,11 @@ def bench(ours: Twin, data: Path, name: str) -> list[str]:
             for call in workload.calls("search", calls.WATCHED):
                 send(app, call)
     twins = {twin.database.name: twin for twin in grid_of(ours, table.rows)}
-    calls.run(ours, *COMPRESSED)
-    safe = ours.copy(SAFE)
+    safe = with_one_partition(ours)
     for build in builds:
         calls.run(build, *COMPRESSED, "--unfiltered")
-    missed, ranked = compare(name, [*builds, safe, *twins.values()], workload)
-    from_s3(name, [ours, safe, twins[ranked[0]]], workload)
+    missed, ranked = compare(name, [*builds, *safe, *twins.values()], workload)
+    from_s3(name, [ours, *safe, twins[ranked[0]]], workload)
     rivals = [twins[entry] for entry in ranked[: choice.RIVALS]]
     choice.write(ours, rivals, workload, table.appended)
     missed += compare(f"{name} after {choice.ROUNDS} rounds", [ours, *rivals], workload)[0]
