@@ -71,7 +71,7 @@ class Chooser:
 
     @functools.cached_property
     def narrowing(self) -> Narrowing:
-        return Narrowing(self.space, self.rows, self.bar, self.partitions, self.probes)
+        return Narrowing(self.space, self.rows, self.bar, widest=NARROW, partitions=self.partitions, probes=self.probes)
 
     @functools.cached_property
     def trimmed(self) -> ranges.Range | None:

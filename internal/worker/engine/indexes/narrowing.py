@@ -8,16 +8,16 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
-from engine.indexes.candidates import NARROW, Candidate
+from engine.indexes.candidates import Candidate
 from engine.indexes.trials import Bar, Trial
 from engine.quality import cold
 from engine.quality.space import Space
 
 LEAST_ROWS = 256  # in a partition; fewer cannot be trained apart from a build
 # The rows of a partition. The steps are fixed, so that the noise of a trial seldom changes the choice.
-WIDTHS = (*(int(LEAST_ROWS * 1.5**step) for step in range(7)), NARROW)
+WIDTHS = tuple(int(LEAST_ROWS * 1.5**step) for step in range(7))
 SLACK = 1.1  # times the fewest bytes, for which wider partitions are better: they miss less, and are trained faster
 SEGMENTS = 1.5  # of an index on average, if its table is written to; each has all centroids
 PROBE_MISSES = 1 / 2  # of those that the target allows; see for_questions
@@ -25,21 +25,19 @@ MOST_PROBED = 2 / 3  # of the partitions; with more, a single one is as cheap, a
 MARGIN_PRICE = 1.4  # times the bytes, up to which a safe margin of recall is preferred to a thin one
 
 
+@dataclass(frozen=True)
 class Narrowing:
-    def __init__(
-        self,
-        space: Space,
-        rows: int,
-        bar: Bar,
-        partitions: Callable[[Candidate], int],
-        probes: Callable[[int], Trial | None],
-    ) -> None:
-        """`probes` tries uncompressed partitions of so many rows, which shows what the probes alone read and miss."""
-        self.space = space
-        self.rows = rows
-        self.partitions = partitions
-        self.probes = probes
-        self.allowed_misses = PROBE_MISSES * (1 - max(bar.target, bar.floor))
+    space: Space
+    rows: int
+    bar: Bar
+    widest: int  # rows of a partition
+    partitions: Callable[[Candidate], int]
+    # It tries uncompressed partitions of so many rows, which shows what the probes alone read and miss.
+    probes: Callable[[int], Trial | None]
+
+    @property
+    def widths(self) -> list[int]:
+        return [*(size for size in WIDTHS if size < self.widest), self.widest]
 
     def candidates(self, wide: Sequence[Candidate], is_hopeless: Callable[[Candidate], bool]) -> Iterator[Candidate]:
         """Yield the given ones, also in narrower partitions, by the bytes of a cold search.
@@ -65,15 +63,15 @@ class Narrowing:
 
     def cheaper(self, others: Sequence[Candidate], candidate: Candidate) -> list[Candidate]:
         """Return those of the others with which a search reads far less, the cheapest first."""
-        if candidate.partition > NARROW:
+        if candidate.partition > self.widest:
             return []
         most = self.cold_bytes(candidate) / MARGIN_PRICE
-        found = [other for other in others if other.partition <= NARROW and self.cold_bytes(other) <= most]
+        found = [other for other in others if other.partition <= self.widest and self.cold_bytes(other) <= most]
         return sorted(found, key=self.cold_bytes)
 
     def loss(self, candidate: Candidate) -> float:
         """Return the recall that narrow partitions cost by themselves, or 0 for others."""
-        trial = self.probes(candidate.partition) if candidate.partition < NARROW else None
+        trial = self.probes(candidate.partition) if candidate.partition < self.widest else None
         return 1 - trial.unfiltered if trial else 0
 
     def for_questions(self, candidate: Candidate, trial: Trial) -> Trial:
@@ -83,7 +81,7 @@ class Narrowing:
 
     def sizes(self, narrowest: int) -> Iterator[int]:
         """Yield those below the widest whose probes find enough."""
-        for size in WIDTHS[WIDTHS.index(narrowest) : -1]:
+        for size in self.widths[self.widths.index(narrowest) : -1]:
             trial = self.probes(size)
             if trial and self.meets_target(trial):
                 yield size
@@ -94,7 +92,7 @@ class Narrowing:
         The number of probes depends on the metric, the data and the reader. So each trial predicts the best size from
         its own probes, until none is narrower.
         """
-        size = NARROW
+        size = self.widest
         while (trial := self.probes(size)) and self.meets_target(trial):
             best = self.best_size(code, trial.probed * self.partitions(replace(code, partition=size)))
             if best >= size:
@@ -109,11 +107,11 @@ class Narrowing:
             candidate = replace(code, partition=size)
             return self.bytes_read(candidate, min(1, probes / self.partitions(candidate)))
 
-        least = min(map(read, WIDTHS))
-        return max(size for size in WIDTHS if read(size) <= SLACK * least)
+        least = min(map(read, self.widths))
+        return max(size for size in self.widths if read(size) <= SLACK * least)
 
     def meets_target(self, trial: Trial) -> bool:
-        return 1 - trial.unfiltered <= self.allowed_misses
+        return 1 - trial.unfiltered <= PROBE_MISSES * (1 - max(self.bar.target, self.bar.floor))
 
     def cold_bytes(self, candidate: Candidate) -> float:
         trial = self.probes(candidate.partition)
