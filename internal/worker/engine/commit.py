@@ -327,7 +327,7 @@ class Race:
             if successors.shape(head) != self._guarded:
                 self._guarded = None
             else:
-                self._put(ds, path, make(head), permit)
+                self._put(ds, path, head, make(head), permit)
             if self.landed:
                 successors.advance_hint(table.files, self.landed.version)
                 return
@@ -339,27 +339,29 @@ class Race:
             self._guarded = None
         return not self._guarded
 
-    def _put(self, ds: LanceDataset, like: str, made: Successor, permit: Permit) -> None:
+    def _put(self, ds: LanceDataset, like: str, head: ManifestFile, made: Successor, permit: Permit) -> None:
         files, version = self._table.files, made.stored.version
 
         def check_free() -> None:
             if ds.latest_version != version - 1:  # the put alone would also succeed in the gap that a cleanup has left
                 raise FileExistsError
 
-        def check_name() -> None:
-            if not files.contains(manifest.path_like(like, version - 1)):  # a table with both schemes does not open
+        def check_head() -> None:
+            """The table may have been created again, or have other names now. One with both schemes does not open."""
+            if not manifest.is_at(files, manifest.path_like(like, version - 1), head):
+                self._guarded = None
                 raise FileExistsError
 
         steps: list[Callable[[], None]] = [functools.partial(files.write, *file) for file in made.files().items()]
         steps += [functools.partial(self._require, path) for path in self._watched]
         try:
             with contextlib.suppress(FileExistsError), self._table.synced():
-                list(files.each([*steps, check_name, check_free], lambda step: step()))
+                list(files.each([*steps, check_head, check_free], lambda step: step()))
                 if not permit.is_fresh() or not (self._clearance is None or self._clearance.is_fresh()):
                     if self._has_waited():
                         raise FileExistsError
                     permit.require()
-                    check_name()
+                    check_head()
                     check_free()
                 self._create(manifest.path_like(like, version), made)
         finally:

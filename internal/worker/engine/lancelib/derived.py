@@ -136,7 +136,7 @@ def check_copy(table: Table, ds: LanceDataset, stored: ManifestFile, in_clone: b
     `in_clone` is the manifest after some commit in a clone of that version, if the caller has one.
     """
     contents = copied(stored.message), stored.fragments(), stored.flags, stored.index_entries()
-    if _copied_unchanged.get(table) == contents:
+    if not in_clone and _copied_unchanged.get(table) == contents:
         return
     as_lance_reads = protobuf.repeated(serialized_manifest(ds), manifest.FRAGMENTS)
     for ours, theirs in zip(stored.fragments(), as_lance_reads, strict=False):

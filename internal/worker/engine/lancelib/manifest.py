@@ -459,6 +459,14 @@ def stored_for(table: Table, ds: LanceDataset) -> tuple[str, ManifestFile]:
     return _last_read[table]
 
 
+def is_at(files: Store, path: str, known: ManifestFile) -> bool:
+    """Say whether a file is the manifest of this very commit. Its time tells that, with one short read."""
+    if stamp := known.fields.get(TIMESTAMP):
+        with contextlib.suppress(OSError, RuntimeError, ValueError):  # it is gone, or shorter
+            return bool(files.read(path, known.content.rindex(stamp), len(stamp)) == stamp)
+    return files.content(path) == known.content
+
+
 def transaction(files: Store, of: ManifestFile) -> bytes:
     """Return nothing if it is gone."""
     if inline := of.inline_transaction():

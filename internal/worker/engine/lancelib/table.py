@@ -130,7 +130,7 @@ class Table:
         return ds
 
     def opened(self) -> LanceDataset:
-        """Return the version that a job which caches has last opened, for a step that needs no newer one."""
+        """Return the version that a job which caches has last opened, for a step that does not move the handle."""
         return self.open() if self._opened is None else self._opened
 
     def branch(self, name: str) -> Table:

@@ -35,9 +35,11 @@ class Watcher:
 
     def start_if_near(self) -> None:
         if self._first <= monotonic() + ROUND:
-            _without_thread.remove(self)
-            self._thread = threading.Thread(target=self._run, daemon=True)
-            self._thread.start()
+            thread = threading.Thread(target=self._run, daemon=True)
+            with contextlib.suppress(RuntimeError):  # the process has too many threads; the next round tries again
+                thread.start()
+                self._thread = thread
+                _without_thread.remove(self)
 
     def _run(self) -> None:
         pause = self._first - monotonic()

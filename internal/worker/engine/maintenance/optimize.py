@@ -35,7 +35,7 @@ class ExposedError(Exception):
 
 def optimize(job: Job[MergeRequest]) -> Result:
     """Optimize the index, or each index of the table. One that fails does not keep the others from it."""
-    ds = job.table.opened()
+    ds = job.table.open()
     there = {d.name for d in ds.describe_indices() if not d.name.startswith(SYSTEM)}
     if job.index and job.index not in there:
         raise Failure(Outcome.STALE, f"the table has no index {job.index!r}")

@@ -11,7 +11,7 @@ import pytest
 
 from engine import commit
 from engine.job import Job
-from engine.lancelib import manifest, protobuf
+from engine.lancelib import manifest, protobuf, rehearsal
 from engine.lancelib.conflicts import Conflicts
 from engine.lancelib.table import Table
 from engine.outcome import Outcome
@@ -121,6 +121,24 @@ def test_a_change_of_settings_is_rehearsed_again(tmp_path):
     others = Others(uri, {"committing": [lambda ds: ds.update_config({"a": "1"}), delete("id = 5")]})
     assert "carried over 1 " in others.compact()["message"]
     assert (others.stages.count("updating indexes"), lance.dataset(uri).config()) == (2, {"a": "1"})
+
+
+def test_a_rehearsal_in_memory_is_compared_although_an_empty_commit_has_passed(tmp_path, monkeypatch):
+    """The first landing reserves its ids, and then its remap fails. The second one needs no remap."""
+    uri, commit_in = str(tmp_path), rehearsal.commit_in
+    ds = lance.write_dataset(pa.table({"id": range(30)}), uri, max_rows_per_file=10)
+    ds.create_scalar_index("id", "BTREE")
+    ds.insert(pa.table({"id": range(30, 60)}), max_rows_per_file=10)
+    ds.add_columns(pa.field("blob", pa.large_binary(), metadata={"lance-encoding:blob": "true"}))
+
+    def failing_remap(clone, origin, results, folder):
+        if results[0].original_fragments[0].id == 0:
+            raise ValueError("a bug in the remap")
+        commit_in(clone, origin, results, folder)
+
+    monkeypatch.setattr(rehearsal, "commit_in", failing_remap)
+    assert keep(uri, "COMPACT")["message"].startswith("rewrote 3 fragments into 1")
+    assert len(values(uri)) == 60
 
 
 def test_a_barrier_copies_no_unknown_field(tmp_path):

@@ -170,6 +170,12 @@ def test_a_rehearsal_in_memory_undoes_no_kind_of_commit(appended, kind):
     check_indexes(appended)
 
 
+def test_no_reservation_lands_on_a_table_that_was_created_again_up_to_the_same_version(tmp_path):
+    uri = commits.create(str(tmp_path / "t")).uri
+    others = Others(uri, {"permit": [lambda _: (shutil.rmtree(uri), commits.create(uri))]})
+    assert (others.compact()["outcome"], rows(uri)) == (Outcome.CONFLICT, others.rows)
+
+
 @pytest.mark.sampled
 @pytest.mark.parametrize("where", ["false", "id = 5 or id >= 200"])
 def test_the_manifests_are_those_that_lance_makes_of_the_transactions(worn, tmp_path, where):
