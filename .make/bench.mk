@@ -2,6 +2,7 @@
 
 .PHONY: bench
 bench: build pylance $(BIN)/tools/versitygw $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done ## Speed, memory and requests against baselines; ONLY=regexp, SCALE=0.1 (etcd)
+	@'$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/bin/python3' -m compileall -qq '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/lib' # or each loop would pay for that
 	@GO='$(GO)' LANCEMASTER_BIN='$(BIN)' LANCEMASTER_LANCEDB_PYTHON='$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/bin/python3' \
 		LANCEMASTER_BENCH_SCALE='$(or $(SCALE),1)' bash internal/test/bench/run.sh '$(ONLY)'
 
