@@ -100,6 +100,9 @@ type batchEntry struct {
 func (s *Server) submitBatch(ctx context.Context, in *submitBatch) (out BatchAnswer, _ error) {
 	wait := min(time.Duration(in.Wait.V), MaxWait)
 	b := &batchCall{Server: s, Batch: in.Body, admitUntil: time.Now().Add(max(wait, admitTime))}
+	if len(in.Body.Jobs) == 0 { // null passes the schema
+		return out, problem(refuse.CodeInvalid, "the batch has no jobs", "give at least one submission in jobs")
+	}
 	for i, sub := range in.Body.Jobs {
 		if sub.RequestID == "" && !sub.DryRun {
 			return out, problem(refuse.CodeInvalid, fmt.Sprintf("jobs[%d] has no request_id, so a repeated call would start it again; nothing was changed", i),

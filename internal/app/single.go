@@ -167,19 +167,48 @@ func (s *Single) StartWorker(ctx context.Context, w Backend) error {
 	return s.register(ctx, true)
 }
 
+// cancelRounds bounds how often leftovers are looked for. A job that moves on meanwhile refuses its cancellation.
+const cancelRounds = 10
+
 // CancelLeftovers cancels the open jobs that rules have ordered, those that change nothing, and those of a reclaim. Whoever
 // needs one of them orders it again.
 func (s *Single) CancelLeftovers(ctx context.Context) error {
+	return s.cancelAll(ctx, func(r *job.Record) bool {
+		return r.Creator == job.ActorSystem || r.Spec.Mutation.Def().ReadOnly || r.Spec.Reclaim
+	})
+}
+
+// CancelReclaims cancels the open jobs of a reclaim that was killed. No other command may finish its deletions.
+func (s *Single) CancelReclaims(ctx context.Context) error {
+	return s.cancelAll(ctx, func(r *job.Record) bool { return r.Spec.Reclaim })
+}
+
+// cancelAll returns the refusal of a job that it could not cancel in any round.
+func (s *Single) cancelAll(ctx context.Context, which func(*job.Record) bool) (refused error) {
 	header := singleHeader()
 	header.Actor = job.ActorSystem
-	return s.propose(ctx, func(l *job.Live) (commands []job.Command) {
-		for _, r := range l.Jobs() {
-			if (r.Creator == job.ActorSystem || r.Spec.Mutation.Def().ReadOnly || r.Spec.Reclaim) && !r.State.Terminal() && r.Cancelled == nil {
-				commands = append(commands, job.Cancel{Header: header, Job: r.ID, Expected: r.Revision, Note: "the command that ordered it has ended"})
+	for range cancelRounds {
+		var cancels []job.Cancel
+		s.app.machine.Read(func(l *job.Live) {
+			for _, r := range l.Jobs() {
+				if which(r) && !r.State.Terminal() && r.Cancelled == nil {
+					cancels = append(cancels, job.Cancel{Header: header, Job: r.ID, Expected: r.Revision, Note: "the command that ordered it has ended"})
+				}
 			}
+		})
+		if len(cancels) == 0 {
+			return nil
 		}
-		return commands
-	})
+		refused = nil
+		for _, c := range cancels {
+			_, err := s.app.journal.Propose(ctx, c)
+			if _, isRefusal := refuse.As(err); err != nil && !isRefusal {
+				return err
+			}
+			refused = cmp.Or(refused, err)
+		}
+	}
+	return refused
 }
 
 // setUp journals what a first job needs, where it is not there yet. A job that comes while the worker still tests itself

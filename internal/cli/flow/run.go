@@ -104,6 +104,11 @@ func Run(ctx context.Context, s *Session, o RunOptions, observer RunObserver) (r
 		if err := r.applyEdits(ctx); err != nil {
 			return err
 		}
+		if s.Own != nil {
+			if err := s.Own.CancelReclaims(ctx); err != nil {
+				return err
+			}
+		}
 		result = &r.result
 		err := r.catchUp(ctx)
 		err = cmp.Or(err, r.complete(ctx))

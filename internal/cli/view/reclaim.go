@@ -227,11 +227,14 @@ func (r *Reclaim) freed(out *output.Page, res *flow.ReclaimResult) {
 	out.Blank()
 	reclaimedTables(out, res, func(t *flow.ReclaimedTable) string {
 		if t.State == flow.ReclaimPlanned {
-			return "not finished"
+			return "not finished; some of its versions may be gone"
 		}
 		return fmt.Sprintf("%s, now %s", text.Bytes(t.Before.Stored), text.Bytes(t.Space().Stored))
 	})
 	bytes := text.Bytes(max(res.Freed, 0))
+	if len(res.InState(flow.ReclaimPlanned)) > 0 { // the jobs of those were not counted
+		bytes = "at least " + bytes
+	}
 	if res.FellShort() {
 		bytes += " of the planned " + text.Bytes(res.Planned)
 	}

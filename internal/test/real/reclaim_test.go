@@ -11,8 +11,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
+	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -71,6 +73,25 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// The jobs of a reclaim end with it. Here they wait for a worker that never starts.
+func TestNoRunFinishesAKilledReclaim(t *testing.T) {
+	d, db, stuck := disk{t: t}, t.TempDir(), filepath.Join(t.TempDir(), "python")
+	items := db + "/items.lance"
+	d.lance("imported", items)
+	manifests, _ := filepath.Glob(items + "/_versions/*.manifest")
+	script := "#!/bin/sh\ncase \"$*\" in *'-m engine'*) : >\"$0.started\"; exec cat ;; esac\nexec '" + python + "' \"$@\"\n"
+	must(t, os.WriteFile(stuck, []byte(script), 0o700))
+	reclaim := programs.Launch(t, "reclaim", nil, programs.Path(t, "lancemaster"), "reclaim", db, "--yes", "--keep-handles", "--python", stuck)
+	await.Until(t, time.Minute, "the start of a worker", func() bool { _, err := os.Stat(stuck + ".started"); return err == nil })
+	reclaim.Kill()
+
+	said := d.says(0, "id_idx", "run", db, "--index", "id")
+
+	if _, err := os.Stat(manifests[len(manifests)-1]); err != nil {
+		t.Errorf("the run has deleted the first version: %s", said)
 	}
 }
 
