@@ -219,6 +219,9 @@ func (r *reclaimer) runJobs(ctx context.Context, tables []*ReclaimedTable, reque
 func (r *reclaimer) cleanUp(ctx context.Context, tables []*ReclaimedTable) error {
 	tasks, err := r.runJobs(ctx, tables, func(t *ReclaimedTable) intake.Submission { return t.cleanup })
 	if err != nil {
+		for _, t := range only(tables, func(t *ReclaimedTable) bool { return t.State == ReclaimDone }) {
+			t.State = ReclaimPlanned // its compaction is done, and what this cleanup has deleted is not counted
+		}
 		return err
 	}
 	inParallel(len(tables), readsAtOnce, func(i int) {
