@@ -11,7 +11,7 @@ from unittest import mock
 import lance
 import pyarrow as pa
 
-from engine.lancelib.durability import Syncer
+from engine.lancelib.durability import TRANSIENT, Syncer
 from engine.outcome import Outcome
 from engine.tests.conftest import rows
 from engine.tests.test_engine import request, run
@@ -61,4 +61,4 @@ def test_each_file_is_synced_before_it_is_named_and_each_name_before_a_manifest(
             synced |= {target / path.relative_to(source) for path in synced if path.is_relative_to(source)}
             unsynced.add(target.parent)
     assert not unsynced
-    assert synced.issuperset(table.rglob("*"))
+    assert set(table.rglob("*")) - synced == {table / TRANSIENT}  # the empty folder of the commit locks
