@@ -28,7 +28,7 @@ func BenchmarkCPUOfManyTables(b *testing.B) {
 func BenchmarkCPUOnABusyMachine(b *testing.B) {
 	w := workloadOf(newModel(b, "history", "12"), scaled(b, 100), "with 12 appends, on a busy machine")
 	for range runtime.NumCPU() {
-		programs.Launch(b, "load", nil, "sh", "-c", "while :; do :; done")
+		defer programs.Launch(b, "load", nil, "sh", "-c", "while :; do :; done").Kill()
 	}
 	w.compare(b, "at most 1.25x")
 }
