@@ -119,7 +119,15 @@ def test_the_guards_of_all_steps_share_one_reading_of_the_segments(uri, monkeypa
     lance.dataset(uri).create_scalar_index("id", "BTREE", name="idx")
     lance.write_dataset(rows(10), uri, mode="append")
     read = []
-    segments = manifest.segments
-    monkeypatch.setattr(manifest, "segments", lambda table, ds: read.append(ds.version) or segments(table, ds))
+
+    def counted(real):
+        def both(table, version, *more):
+            read.extend([version] if table.uri == uri else [])  # not those of clones
+            return real(table, version, *more)
+
+        return both
+
+    monkeypatch.setattr(manifest, "stored", counted(manifest.stored))
+    monkeypatch.setattr(manifest, "read_section", counted(manifest.read_section))
     assert run(JOBS[kind](uri))["outcome"] == Outcome.DONE
     assert read == ([3, 4] if kind == "COMPACT" else [3])  # it has reserved fragment ids
