@@ -38,7 +38,7 @@ echo "== $(basename "$wheel") in an empty environment, and its module"
 python3 -m venv wheel
 pip wheel "$wheel" pytest
 user wheel/bin python3 -m pytest -q -p no:cacheprovider --import-mode=importlib "$checkout/deploy/pip/tests"
-[[ ! -e cache/lancemaster ]] # it has brought its pylance
+[[ -z $(compgen -G 'cache/lancemaster/python-*' || true) ]] # it has brought its pylance
 
 git init --quiet source
 git -C "$checkout" ls-files -z --cached --others --exclude-standard | tar -c -C "$checkout" --null --ignore-failed-read -T - | tar -x -C source
