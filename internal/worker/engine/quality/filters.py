@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import statistics
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -162,5 +161,5 @@ def compare(part: Part, filters: list[str]) -> Measurement:
     return timing.add_times(
         {"queries": len(used)},
         lambda: timing.warm(partial(part.query, where) for where in timed),
-        lambda: statistics.median(map(part.scan_time, timed)),
+        lambda: timing.median(map(part.scan_time, timed)),
     )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import statistics
+import time
 from collections.abc import Callable, Iterable, Sequence
 
 from lance import LanceDataset, LanceScanner
@@ -19,7 +20,7 @@ Scan = Callable[[], LanceScanner]
 
 LEAST_RUNS, SETTLING = 3, 4  # runs
 HURRIED = 2  # runs; the first alone has cold caches, and would overstate what an index gains
-PATIENCE = 800  # milliseconds, after which a query is not repeated further
+PATIENCE = 800  # milliseconds, after which no further query is timed for the same figure
 
 
 def add_times(found: Measurement, query: Callable[[], float], scan: Callable[[], float]) -> Measurement:
@@ -38,12 +39,17 @@ def add_times(found: Measurement, query: Callable[[], float], scan: Callable[[],
 
 def warm(scans: Iterable[Scan]) -> float:
     """Return the median milliseconds of queries whose files are cached, as they are in a running application."""
-    times: list[float] = []
-    for scan in scans:
-        times.append(min(run(scan), run(scan)))
-        if times[-1] > PATIENCE:
+    return round(median(min(run(scan), run(scan)) for scan in scans), 2)
+
+
+def median(times: Iterable[float]) -> float:
+    """Take measurements until they have used up the patience. Many fragments or columns make each query slow."""
+    found, deadline = [], time.monotonic() + PATIENCE / 1000
+    for one in times:
+        found.append(one)
+        if time.monotonic() > deadline:
             break
-    return round(statistics.median(times), 2)
+    return statistics.median(found)
 
 
 def settled(scan: Scan, hurried: bool = False) -> float:

@@ -6,6 +6,7 @@ import decimal
 import random
 import shutil
 from pathlib import Path
+from types import SimpleNamespace
 from unittest import mock
 
 import lance
@@ -16,7 +17,7 @@ from lance.query import DocumentGranularity
 from engine.indexes import scalars
 from engine.job import Job
 from engine.protocol import Supervisor
-from engine.quality import columns, filters
+from engine.quality import columns, filters, timing
 from engine.request import decode
 from engine.tests.conftest import warnings_of
 from engine.tests.test_engine import request, run
@@ -228,3 +229,11 @@ def test_long_texts_under_an_index_of_whole_values_are_marked(tmp_path):
     uri = lance.write_dataset(pa.table({"text": PROSE}), tmp_path).uri
     (found,) = run(request(uri, "CREATE", "text", "BTREE", choose=True))["measurements"]
     assert (found["long_texts"], found["fetches_rows"]) == (True, True)
+
+
+@pytest.mark.parametrize(("seconds", "runs"), [(0.001, 18), (0.3, 4), (5, 2)])
+def test_slow_queries_are_timed_less_often(monkeypatch, seconds, runs):
+    clock = []
+    monkeypatch.setattr(timing, "time", SimpleNamespace(monotonic=lambda: sum(clock)))
+    monkeypatch.setattr(timing, "run", lambda _: clock.append(seconds) or 1000 * seconds)
+    assert (timing.warm([None] * 9), len(clock)) == (1000 * seconds, runs)
