@@ -23,7 +23,7 @@ from engine.indexes.parameters import size_bound
 from engine.indexes.prices import Prices
 from engine.indexes.recipe import ENDS, Recipe
 from engine.indexes.training import Trainer, separable
-from engine.indexes.trials import HEADROOM, Bar, Sample, Trial, unless_refused
+from engine.indexes.trials import HEADROOM, Bar, Sample, Trial, further_queries, unless_refused
 from engine.job import Job
 from engine.lancelib import flat
 from engine.lancelib.descriptions import Parameters
@@ -32,7 +32,7 @@ from engine.lancelib.kinds import ALWAYS_PROBED
 from engine.message import Message, Reason
 from engine.outcome import Failure, LackOfMemory, Outcome, Refusal, size
 from engine.quality.space import GOOD_GRAPHS, Space
-from engine.quality.workload import Workload
+from engine.quality.workload import Workload, beyond
 from engine.report import counted
 from engine.request import BuildRequest
 from engine.safety import applications, readers
@@ -65,9 +65,12 @@ class Chooser:
         self.recalls: dict[Candidate, float] = {}  # on the sample, or on the table once it was built
         self.offered: list[Candidate] = []
         self.centroids = functools.cache(self._centroids)
-        self.trial = functools.cache(self._trial)
+        self.in_doubt: set[Candidate] = set()
+        self.first_trial = functools.cache(self._first_trial)
+        self.further_trial = functools.cache(self._further_trial)
         self.forecast = functools.cache(self._forecast)
         self.sample = functools.cache(lambda filters: Sample(space, workload(), filters))
+        self.further_sample = functools.cache(lambda: Sample(space, self.further, False, most=len(self.further.plain)))
 
     @functools.cached_property
     def narrowing(self) -> Narrowing:
@@ -77,6 +80,16 @@ class Chooser:
     def trimmed(self) -> ranges.Range | None:
         """Find the range of an IVF_SQ once, for the trials and the build."""
         return None if self.bar.binds_filters else ranges.trimmed(self.space)
+
+    @functools.cached_property
+    def further(self) -> Workload:
+        """Draw the queries for trials in doubt. The user's own queries have no substitute."""
+        count = 0 if self.job.request.goal.queries else further_queries(self.space)
+
+        def progress(rows: int) -> None:
+            self.job.supervisor.progress("choosing", rows, self.rows, "rows")
+
+        return beyond(self.space, self.workload(), count, progress)
 
     @property
     def exact(self) -> Candidate:
@@ -101,6 +114,7 @@ class Chooser:
             if all(self.identity(candidate) != self.identity(other) for other in self.offered):
                 self.offered.append(candidate)
                 self.sample.cache_clear()  # the build needs the memory
+                self.further_sample.cache_clear()
                 yield self.recipe(candidate)
 
     def missed(self, recall: float) -> None:
@@ -216,7 +230,8 @@ class Chooser:
     def search(self, candidates: Iterable[Candidate], filters: bool) -> Iterator[Candidate]:
         """Yield those that clear the bar. One that barely does comes before a costly one, and before none.
 
-        It also comes before one with which a cold search reads far more.
+        It also comes before one with which a cold search reads far more, and before its own code in wider partitions.
+        Those gain only a part of the probes' misses, for which it has left room twice.
         """
         barely: list[Candidate] = []
         for candidate in candidates:
@@ -224,9 +239,11 @@ class Chooser:
                 yield from itertools.takewhile(lambda _: self.may_narrow, self.narrowing.cheaper(barely, candidate))
             if candidate.costly:
                 yield from self.finest(barely)
+            if any(self.narrowing.only_widens(candidate, thin) for thin in barely if thin not in self.offered):
+                continue
             if self.too_coarse(candidate) or not (trial := self.trial(candidate, filters)):
                 continue
-            self.recalls[candidate] = trial.worst if self.bar.binds_filters else trial.unfiltered
+            self.recalls[candidate] = trial.worst if self.bar.binds_filters else trial.usual
             doubted = self.narrowing.for_questions(candidate, trial)
             if self.bar.cleared(trial):
                 barely.clear()
@@ -446,7 +463,26 @@ class Chooser:
             return Trainer(self.job, self.space.ds, self.space.metric).centroids(partitions, RATE, ITERATIONS)
         return None
 
-    def _trial(self, candidate: Candidate, filters: bool) -> Trial | None:
+    def trial(self, candidate: Candidate, filters: bool) -> Trial | None:
+        """Try a candidate, and ask further queries if the result is in doubt.
+
+        Its probes then get them too, since their misses count twice.
+        """
+        first = self.first_trial(candidate, filters)
+        if not first or filters:
+            return first
+        if self.narrowing.in_doubt(candidate, first):
+            self.in_doubt |= {candidate, Candidate("IVF_FLAT", candidate.partition)}
+        further = self.further_trial(candidate) if candidate in self.in_doubt else None
+        return first.pooled(further) if further else first
+
+    def _further_trial(self, candidate: Candidate) -> Trial | None:
+        if not self.further.plain:
+            return None
+        self.job.supervisor.progress("choosing")
+        return self.further_sample().trial(self.recipe(candidate), self.bar)
+
+    def _first_trial(self, candidate: Candidate, filters: bool) -> Trial | None:
         if candidate.density:
             return self.graph_trial(candidate)
         recipe = self.recipe(candidate)

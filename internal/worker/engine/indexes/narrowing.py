@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 
 from engine.indexes.candidates import Candidate
 from engine.indexes.trials import Bar, Trial
+from engine.lancelib.kinds import ALWAYS_PROBED
 from engine.quality import cold
 from engine.quality.space import Space
 
@@ -69,14 +70,23 @@ class Narrowing:
         found = [other for other in others if other.partition <= self.widest and self.cold_bytes(other) <= most]
         return sorted(found, key=self.cold_bytes)
 
+    def only_widens(self, candidate: Candidate, other: Candidate) -> bool:
+        """Say whether it is the other one in wider partitions, which leave the misses of the code as they are."""
+        is_wider = other.partition < candidate.partition < self.widest
+        return is_wider and replace(other, partition=candidate.partition) == candidate
+
+    def narrow_probes(self, candidate: Candidate) -> Trial | None:
+        return self.probes(candidate.partition) if candidate.partition < self.widest else None
+
     def loss(self, candidate: Candidate) -> float:
-        """Return the recall that narrow partitions cost by themselves, or 0 for others."""
-        trial = self.probes(candidate.partition) if candidate.partition < self.widest else None
-        return 1 - trial.unfiltered if trial else 0
+        """Return the recall that narrow partitions cost by themselves on the usual queries, or 0 for others."""
+        probes = self.narrow_probes(candidate)
+        return 1 - probes.usual if probes else 0
 
     def for_questions(self, candidate: Candidate, trial: Trial) -> Trial:
-        """Count that loss twice. Only stored vectors can be tried, and a question lies farther from any centroid."""
-        loss = self.loss(candidate)
+        """Count the probes' misses twice. Trials ask stored vectors, and a question lies farther from any centroid."""
+        probes = self.narrow_probes(candidate)
+        loss = 1 - probes.unfiltered if probes else 0
         return trial.lowered(loss) if loss else trial
 
     def sizes(self, narrowest: int) -> Iterator[int]:
@@ -110,8 +120,24 @@ class Narrowing:
         least = min(map(read, self.widths))
         return max(size for size in self.widths if read(size) <= SLACK * least)
 
+    @property
+    def allowed_misses(self) -> float:
+        return PROBE_MISSES * (1 - max(self.bar.target, self.bar.floor))
+
     def meets_target(self, trial: Trial) -> bool:
-        return 1 - trial.unfiltered <= PROBE_MISSES * (1 - max(self.bar.target, self.bar.floor))
+        return 1 - trial.unfiltered <= self.allowed_misses
+
+    def in_doubt(self, candidate: Candidate, trial: Trial) -> bool:
+        """Say whether the sampling error of a trial could decide the size of the partitions.
+
+        A few queries cause most misses of the probes, and each training hits other ones. So the usual queries cannot
+        tell one size from the next, although that may read half as much again.
+        """
+        if candidate.partition > self.widest or self.partitions(candidate) <= ALWAYS_PROBED:
+            return False
+        if candidate.bits:
+            return self.bar.in_doubt(trial)
+        return abs(trial.misses - self.allowed_misses) < trial.plain.error
 
     def cold_bytes(self, candidate: Candidate) -> float:
         trial = self.probes(candidate.partition)

@@ -15,20 +15,22 @@ from dataclasses import dataclass, replace
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from engine import budget
 from engine.indexes import ranges
 from engine.indexes.recipe import ENDS, Recipe
 from engine.lancelib import errors, fieldpaths
 from engine.quality import columns, limits, sampling, truth, vectors
-from engine.quality.query import Query
+from engine.quality.query import K, Query
 from engine.quality.selection import Selection
 from engine.quality.space import Space
 from engine.quality.truth import Recall
-from engine.quality.workload import Workload
+from engine.quality.workload import SPARE, Workload
 
 RANDOM_ROWS = 2000  # in the sample, beside the neighbourhoods
 LIMIT_ROWS, FILTERED_LIMIT_ROWS = 10_000, 1500  # of the neighbourhoods at another limit: plain, and under each filter
 HEADROOM = 0.015
 GLANCE = 30  # queries, after which a candidate that is far off is given up
+FURTHER = 4  # times the usual queries, which a trial in doubt gets in addition
 
 
 @dataclass(frozen=True)
@@ -38,6 +40,13 @@ class Trial:
     filtered: float = 1  # under the worst filter, if they were tried
     limited: float = 1  # at the worst of the other limits, likewise
     rows: int = 0  # of the sample
+    luck: float = 0  # by how much the usual queries did better than all, if further ones were asked
+
+    def pooled(self, further: Trial) -> Trial:
+        """Add the result of the same index on further queries."""
+        plain = replace(self.plain, each=self.plain.each + further.plain.each)
+        probed = statistics.fmean([self.probed, further.probed], [len(self.plain.each), len(further.plain.each)])
+        return replace(self, plain=plain, probed=probed, luck=self.plain.value - plain.value)
 
     @property
     def misses(self) -> float:
@@ -50,6 +59,11 @@ class Trial:
     @property
     def unfiltered(self) -> float:
         return min(self.plain.value, self.limited)
+
+    @property
+    def usual(self) -> float:
+        """Return the unfiltered recall on the usual queries. Only that compares between any two trials."""
+        return min(self.plain.value + self.luck, self.limited)
 
     @property
     def worst(self) -> float:
@@ -71,7 +85,11 @@ class Bar:
 
     def cleared(self, trial: Trial) -> bool:
         others = min(trial.filtered, trial.limited) >= self.aim
-        return trial.plain.value >= max(self.aim + trial.plain.error, self.floor) and others
+        return trial.plain.value >= self.aim + trial.plain.error and self.holds_floor(trial) and others
+
+    def holds_floor(self, trial: Trial) -> bool:
+        """The floor comes from the old index on the usual queries, so only those compare with it."""
+        return trial.plain.value + trial.luck >= self.floor
 
     def depends_on_filters(self, trial: Trial) -> bool:
         return self.cleared(trial) or (self.binds_filters and trial.unfiltered >= self.target)
@@ -79,18 +97,26 @@ class Bar:
     def barely_cleared(self, trial: Trial, even_chance: bool) -> bool:
         margin = 0 if even_chance else trial.plain.error / 2
         filtered = trial.filtered >= self.target or not self.binds_filters
-        return trial.plain.value >= max(self.target + margin, self.floor) and filtered and trial.limited >= self.target
+        others = filtered and trial.limited >= self.target
+        return trial.plain.value >= self.target + margin and self.holds_floor(trial) and others
+
+    def in_doubt(self, trial: Trial) -> bool:
+        """Say whether further queries could change the verdict.
+
+        They cannot save a trial that fails on the usual queries, since the test of the build asks those again.
+        """
+        return self.barely_cleared(trial, even_chance=False) and not self.cleared(trial)
 
 
 class Sample:
-    def __init__(self, space: Space, workload: Workload, filters: bool, crowd: int = 0) -> None:
+    def __init__(self, space: Space, workload: Workload, filters: bool, crowd: int = 0, most: int = 0) -> None:
         """Copy the rows. With filters, it has their neighbourhoods too, and suits only candidates that probe all.
 
-        The crowd is a number of further random rows.
+        The crowd is a number of further random rows. It takes the usual number of plain queries, unless `most` is set.
         """
         tried = Workload(
-            plain=workload.plain[: truth.QUERIES],
-            with_near_copies=workload.with_near_copies[: truth.QUERIES],
+            plain=workload.plain[: most or truth.QUERIES],
+            with_near_copies=workload.with_near_copies[: most or truth.QUERIES],
             filtered=workload.filtered if filters else [],
             at_limits={limit: bounded(queries, filters) for limit, queries in workload.at_limits.items()},
         )
@@ -131,6 +157,12 @@ class Sample:
             cases = [sampling.graded(space, [case.queries], stop)[0] for case in self.workload.filtered]
             return replace(trial, filtered=min((truth.recall(case).value for case in cases), default=1))
         return None
+
+
+def further_queries(space: Space) -> int:
+    """Return how many queries a trial in doubt gets. Their neighbourhoods stay in memory during the next training."""
+    neighbourhood = (K + SPARE) * 4 * space.dimension
+    return min(FURTHER * truth.QUERIES, budget.current().sample // (2 * neighbourhood))
 
 
 def with_crowd(space: Space, rows: pa.Table, count: int) -> pa.Table:

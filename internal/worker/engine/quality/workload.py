@@ -100,6 +100,17 @@ def further(space: Space, drawn: Sequence[Query], limit: int) -> list[Query]:
     return others[: wanted(limit) - len(drawn)]
 
 
+def beyond(space: Space, usual: Workload, count: int, progress: Progress) -> Workload:
+    """Draw up to so many plain queries that the usual ones do not include. That takes another pass over the column."""
+    if not count or not shortlist.possible(space):
+        return Workload()
+    known = {tuple(query.vector) for query in usual.plain}
+    stored = truth.stored(space, math.ceil((count + len(known)) / truth.QUERIES))
+    drawn = [query for query in stored if tuple(query.vector) not in known][:count]
+    found = shortlist.find(space, [replace(query, k=DEPTH) for query in drawn], progress)
+    return unfiltered(space, dict(zip(drawn, found, strict=True)), K, SPARE)
+
+
 def wanted(limit: int) -> int:
     """Return how many queries measure a limit about as precisely as the usual one."""
     return truth.QUERIES // 2 if limit > K else truth.QUERIES * min(MORE, math.ceil(K / limit))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import shutil
 
 import lance
@@ -9,18 +10,21 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
+from engine import budget
 from engine.indexes import choice, parts, ranges
+from engine.indexes.candidates import Candidate
 from engine.indexes.definition import Definition
+from engine.indexes.narrowing import Narrowing
 from engine.indexes.recipe import Recipe
 from engine.indexes.training import Trainer
-from engine.indexes.trials import Trial
+from engine.indexes.trials import Bar, Trial
 from engine.job import Job
 from engine.protocol import Supervisor
-from engine.quality import cold
+from engine.quality import cold, truth
 from engine.quality.query import Query
 from engine.quality.space import CURRENT, Space
 from engine.quality.truth import Recall
-from engine.quality.workload import Workload
+from engine.quality.workload import Workload, draw
 from engine.request import decode
 from engine.tests import training
 from engine.tests.test_copies import recall_of_unseen
@@ -46,22 +50,46 @@ def many_probes(_):
     return 0, 144
 
 
+def patches(partitions):
+    """These are the figures of 400,000 image patches, on 1,600 queries."""
+    return partitions / 50_000, 8 + partitions / 250
+
+
+def noisy_recalls(build, queries, partitions, by_probes, by_code):
+    """Draw the recall of each query. The probes fail a few badly, and other ones in each training."""
+    failed = np.random.default_rng([build, queries, partitions]).random(queries) < by_probes / 0.3
+    confused = np.arange(queries) % 200 < round(2000 * by_code)
+    return (1 - 0.3 * failed - 0.1 * confused).tolist()
+
+
+def chooser_of(uri, workload, reader=CURRENT, **more):
+    job = Job(decode(request(uri, "CREATE", "vector", "IVF_PQ", choose=True, **more)), Supervisor())
+    space = Space(lance.dataset(uri), "vector", "l2", reader)
+    return choice.Chooser(job, space, functools.cache(lambda: workload(space, job.request.goal)), target=0.95)
+
+
 @pytest.fixture
 def first_choice(tmp_path, monkeypatch):
-    def choose(data, rows, sq_misses=0.003, reader=CURRENT, old="", **more):
+    uri = table(tmp_path, embeddings(2000, dimension=256))
+
+    def choose(data, rows, sq_misses=0.003, old="", noise=None, **more):
         class Sample:
+            def __init__(self, *_, most=200):
+                self.queries = most
+
             def trial(self, recipe, _):
                 partitions = recipe.settings["num_partitions"]
                 misses, probes = data(partitions)
                 code_misses = {"IVF_FLAT": 0, "IVF_SQ": sq_misses}
-                misses += code_misses.get(recipe.type, 0.4 / 2 ** recipe.settings.get("num_bits", 0))
-                return Trial(Recall([1 - misses] * 200), probed=min(1, probes / partitions))
+                by_code = code_misses.get(recipe.type, 0.4 / 2 ** recipe.settings.get("num_bits", 0))
+                each = [1 - misses - by_code] * self.queries
+                if noise is not None:
+                    each = noisy_recalls(noise, self.queries, partitions, misses, by_code)
+                return Trial(Recall(each), probed=min(1, probes / partitions))
 
-        monkeypatch.setattr(choice, "Sample", lambda *_: Sample())
-        uri = table(tmp_path, embeddings(2000, dimension=256))
-        job = Job(decode(request(uri, "CREATE", "vector", "IVF_PQ", choose=True, **more)), Supervisor())
-        workload = Workload(plain=[Query([])])
-        chooser = choice.Chooser(job, Space(lance.dataset(uri), "vector", "l2", reader), lambda: workload, target=0.95)
+        monkeypatch.setattr(choice, "Sample", Sample)
+        monkeypatch.setattr(choice, "beyond", lambda _, __, count, ___: Workload(plain=[Query([])] * count))
+        chooser = chooser_of(uri, lambda *_: Workload(plain=[Query([])]), **more)
         chooser.old = Definition("idx", old) if old else None
         chooser.rows = rows
         chooser.centroids = lambda _: None
@@ -71,10 +99,11 @@ def first_choice(tmp_path, monkeypatch):
     return choose
 
 
-SMALL, LARGE = 60_000, 1_000_000
+SMALL, MEDIUM, LARGE = 60_000, 400_000, 1_000_000
 KNOWN = {"unfiltered": "stated"}
 HALF = {"max_index_bytes": SMALL * 512}
 COMPRESSED = KNOWN | {"max_index_bytes": LARGE * 512}
+THIRD = KNOWN | {"max_index_bytes": MEDIUM * 340}
 CHOICES = {
     "a table is safe": (images, SMALL, {}, "IVF_FLAT", 1),
     "however large": (images, 100 * LARGE, {}, "IVF_FLAT", 1),
@@ -90,6 +119,7 @@ CHOICES = {
     "an older one does not": (images, LARGE, COMPRESSED | {"reader": 14}, "IVF_RQ", 772),
     "the widest partitions go by bytes too": (images, 50 * LARGE, KNOWN | {"max_index_bytes": 1 << 34}, "IVF_SQ", 4096),
     "a thin margin beats three times the bytes": (images, LARGE, COMPRESSED | {"sq_misses": 0.037}, "IVF_SQ", 772),
+    "and the same code in wider partitions": (patches, MEDIUM, THIRD | {"sq_misses": 0.026}, "IVF_SQ", 463),
     "a miss of the target does not": (images, LARGE, COMPRESSED | {"sq_misses": 0.051}, "IVF_RQ", 772),
     "IVF_RQ gives way to the older code": (images, LARGE, COMPRESSED | {"old": "IVF_RQ"}, "IVF_SQ", 772),
     "but not the reverse": (images, LARGE, COMPRESSED | {"old": "IVF_SQ", "reader": 14}, "IVF_SQ", 772),
@@ -100,6 +130,60 @@ CHOICES = {
 @pytest.mark.parametrize(("data", "rows", "given", "kind", "partitions"), CHOICES.values(), ids=CHOICES)
 def test_the_partitions(first_choice, data, rows, given, kind, partitions):
     assert first_choice(data, rows, **given) == (kind, partitions)
+
+
+@pytest.mark.parametrize("sq_misses", [0.025, 0.028, 0.032])
+def test_builds_of_one_table_read_about_the_same(first_choice, monkeypatch, sq_misses):
+    monkeypatch.setattr(truth, "QUERIES", 200)
+    choices = [first_choice(patches, MEDIUM, sq_misses, noise=build, **THIRD) for build in range(20)]
+    assert {kind for kind, _ in choices} == {"IVF_SQ"}
+    read = [1024 * count + patches(count)[1] / count * MEDIUM * 264 for _, count in choices]
+    assert max(read) <= 1.5 * min(read)
+
+
+def recalls(value, count=200):
+    return Trial(Recall([value - 0.04, value + 0.04] * (count // 2)), probed=0.1)
+
+
+@pytest.mark.parametrize(("recall", "in_doubt"), [(0.94, False), (0.951, False), (0.96, True), (0.98, False)])
+def test_further_queries_neither_save_a_failed_trial_nor_repeat_a_clear_one(recall, in_doubt):
+    assert Bar(0.95, 0, binds_filters=False).in_doubt(recalls(recall)) == in_doubt
+
+
+def test_only_the_usual_queries_compare_with_the_old_index():
+    bar = Bar(0.9, floor=0.955, binds_filters=False)
+    assert bar.cleared(recalls(0.96).pooled(recalls(0.94, 800)))
+    assert not bar.cleared(recalls(0.95).pooled(recalls(0.96, 800)))
+
+
+@pytest.fixture
+def real_chooser(tmp_path, seeded, monkeypatch):
+    monkeypatch.setattr(truth, "QUERIES", 25)
+    return lambda vectors: chooser_of(table(tmp_path, vectors), draw, **KNOWN)
+
+
+@pytest.mark.parametrize(("in_doubt", "queries"), [(True, 125), (False, 25)])
+def test_a_code_in_doubt_and_its_probes_get_further_queries(real_chooser, monkeypatch, in_doubt, queries):
+    monkeypatch.setattr(Narrowing, "in_doubt", lambda _, candidate, __: in_doubt and bool(candidate.bits))
+    chooser = real_chooser(embeddings(3000))
+    code = chooser.trial(Candidate("IVF_SQ", 256, 8), False)
+    assert (len(code.plain.each), len(chooser.probes(256).plain.each)) == (queries, queries)
+    assert code.plain.value >= 0.9
+    assert ("further" in vars(chooser)) == in_doubt
+
+
+@pytest.mark.parametrize(("distinct", "further"), [(3000, 100), (60, 35), (25, 0)])
+def test_further_queries_are_new_ones(real_chooser, distinct, further):
+    chooser = real_chooser(np.tile(embeddings(distinct), (2, 1)))
+    usual = {tuple(query.vector) for query in chooser.workload().plain}
+    assert len(chooser.further.plain) == further
+    assert len({tuple(query.vector) for query in chooser.further.plain} - usual) == further
+
+
+def test_further_queries_fit_the_memory(real_chooser, monkeypatch):
+    chooser = real_chooser(embeddings(500, dimension=4096))
+    monkeypatch.setenv(budget.VARIABLE, f"{400 * budget.MB} 2 0")
+    assert len(chooser.further.plain) == 25
 
 
 def cold_bytes(uri, query):
