@@ -59,8 +59,12 @@ def lent_versions(table: Table) -> list[int] | None:
 
 
 def waits_for_a_write(table: Table, message: str) -> bool:
-    """The new file of a failed write looks like that of a running one, which our commit could make fail."""
-    named = re.search(r"somebody is preparing a commit.*? (\S+/\S+\.lance)", message)
+    """The new file of a failed write looks like that of a running one, which our commit could make fail.
+
+    So does the index file of a killed job, to any worker but its own.
+    """
+    file = r"\S+/\S+\.lance" + (r"|_indices/\S+" if "kill during a job" in table.outcomes else "")
+    named = re.search(rf"somebody is preparing a commit.*? ({file})", message)
     if not named or not (table.path / named[1]).exists():
         return False
     return not any(named[1] in table.files_of(number) for number in table.manifests())
