@@ -7,7 +7,6 @@ const (
 	MaxFields           = maxFields
 	MaxIndexFields      = maxIndexFields
 	MaxIndexes          = maxIndexes
-	MaxManifest         = maxManifest
 	MaxText             = maxText
 	MaxTexts            = maxTexts
 	MixedFileFormats    = mixedFileFormats

@@ -30,7 +30,7 @@ func (o *outliner) deletesOf(operation int32, f fields) Deletes {
 	if operation == OpUpdate {
 		updatedField, removedField = removedField, updatedField
 	}
-	removed := listedIDs(f.last(removedField))
+	removed := listedIDs(f[removedField])
 	d := Deletes{Masked: map[uint64]string{}, Removed: slices.Sorted(maps.Keys(removed))}
 	for _, v := range f[updatedField] {
 		fragment := o.fields(v)
@@ -57,12 +57,4 @@ func FragmentIDs(ctx context.Context, manifest Object) (map[uint64]bool, error) 
 		return o.err
 	})
 	return ids, err
-}
-
-// Replaced returns the fragments that a compaction has replaced. A barrier replaces none.
-func (c *Commit) Replaced() []uint64 {
-	if c.Guarded() {
-		return nil
-	}
-	return slices.Collect(maps.Keys(c.rewritten))
 }

@@ -5,6 +5,9 @@ import "strings"
 // Suffix ends the name of a folder that is a dataset. Others may be, too.
 const Suffix = ".lance"
 
+// BlobSuffix ends the name of a file that holds large values of a column.
+const BlobSuffix = ".blob"
+
 // The subfolders of a dataset.
 const (
 	DataDir         = "data/"
@@ -25,12 +28,14 @@ const DeregisteredName = ".lance-deregistered"
 // Unit names what a file is kept or removed with: all files of an index segment are one, and so are a data file and its
 // blobs. Lance draws these names at random, so they tell files apart across datasets.
 func Unit(path string) string {
-	if strings.HasPrefix(path, DeletionsDir) {
-		return path
+	if rest, ofIndex := strings.CutPrefix(path, IndicesDir); ofIndex {
+		segment, _, _ := strings.Cut(rest, "/")
+		return path[:len(IndicesDir)+len(segment)]
 	}
-	top, rest, _ := strings.Cut(path, "/")
-	name, _, _ := strings.Cut(rest, "/")
-	return top + "/" + strings.TrimSuffix(name, Suffix)
+	if strings.HasSuffix(path, BlobSuffix) && !strings.HasPrefix(path, ManagedBlobsDir) {
+		return path[:max(strings.LastIndexByte(path, '/'), 0)]
+	}
+	return strings.TrimSuffix(path, Suffix)
 }
 
 // FolderOf returns the subfolder of a dataset that a file is in or below, with its slash.

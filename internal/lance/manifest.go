@@ -19,9 +19,9 @@ const (
 	minorVersion = 2
 	// oldMinorVersion is what Lance wrote before 1.0, with the same layout.
 	oldMinorVersion = 1
-	// maxManifest bounds the file. Manifests grow with the number of fragments;
+	// MaxManifest bounds the size of a manifest. Manifests grow with the number of fragments;
 	// the largest in practice are some tens of MiB.
-	maxManifest = 256 << 20
+	MaxManifest = 256 << 20
 
 	maxFields  = 1 << 16
 	maxIndexes = 1 << 16
@@ -89,8 +89,8 @@ type decoder struct {
 func openManifest(ctx context.Context, object Object) (*tail, *section, error) {
 	size := object.Size()
 	switch {
-	case size > maxManifest:
-		return nil, nil, TooMuch("the file is %d bytes long; the limit is %d", size, maxManifest)
+	case size > MaxManifest:
+		return nil, nil, TooMuch("the file is %d bytes long; the limit is %d", size, MaxManifest)
 	case size < footerLen:
 		return nil, nil, fmt.Errorf("the file is %d bytes long and so cannot hold the %d bytes a manifest ends in", size, footerLen)
 	}

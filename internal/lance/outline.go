@@ -231,7 +231,7 @@ func (o *outliner) field(field int32, v value) bool {
 		o.Metadata[f.text(1)] = f.text(2)
 	case 7:
 		f := o.flat(v)
-		o.At = time.Unix(signed(f.number(1)), signed(f.number(2)))
+		o.At = time.Unix(signed(f.number(1)), int64(int32(f.number(2)))) //nolint:gosec // protobuf drops the other bits
 	case 12:
 		o.Transaction = TransactionsDir + string(v.bytes)
 	case 13:

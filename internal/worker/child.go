@@ -2,6 +2,7 @@ package worker
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -23,6 +24,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/worker/keyring"
+	"github.com/lancemaster/lancemaster/internal/worker/plans"
 )
 
 // noPylance is the exit code of an engine without pylance.
@@ -30,6 +32,9 @@ const noPylance = 3
 
 // maxEvent bounds a child's line, in bytes. A result may have the measurements of many indexes.
 const maxEvent = 512 << 10
+
+// maxQuestion bounds the line of a "plan" instead, which may list all files of a table.
+const maxQuestion = 512 << 20
 
 // event is a line that a child writes; see engine/protocol.py.
 type event struct {
@@ -49,6 +54,8 @@ type event struct {
 	BeforeMs int64 `json:"before_ms"` // of "noncurrent"
 
 	Question job.Retired // of "clones"
+
+	Plan plans.Question // of "plan"
 
 	Drafts []string // of "drafts"
 
@@ -192,7 +199,14 @@ func (c *child) live(cmd *exec.Cmd, out io.Reader, started chan<- error) {
 // read passes the process's events on, until it writes no more.
 func (c *child) read(out io.Reader) {
 	lines := bufio.NewScanner(out)
-	lines.Buffer(nil, maxEvent)
+	lines.Buffer(nil, maxQuestion)
+	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		taken, line, err := bufio.ScanLines(data, atEOF)
+		if cmp.Or(taken, len(data)) > maxEvent && !bytes.HasPrefix(data, []byte(`{"event": "plan"`)) {
+			return 0, nil, bufio.ErrTooLong
+		}
+		return taken, line, err
+	})
 	for lines.Scan() {
 		var e event
 		if json.Unmarshal(lines.Bytes(), &e) == nil {

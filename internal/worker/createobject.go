@@ -47,5 +47,5 @@ func (t *task) upload(ctx context.Context, temp string, e event) error {
 	if err != nil {
 		return err
 	}
-	return t.objects.Create(ctx, objectstore.NewObject{Folder: table, File: file, Content: content}, options)
+	return t.files.Stores().Create(ctx, objectstore.NewObject{Folder: table, File: file, Content: content}, options)
 }

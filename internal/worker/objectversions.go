@@ -44,7 +44,7 @@ func (t *task) noncurrent(c *child, e event) versionReply {
 	if err != nil {
 		return versionReply{Error: safetext.SanitizeMessage(err.Error())}
 	}
-	found, err := t.objects.KeepsNoncurrent(ctx, table, options, removedFile.MatchString, time.UnixMilli(e.BeforeMs))
+	found, err := t.files.Stores().KeepsNoncurrent(ctx, table, options, removedFile.MatchString, time.UnixMilli(e.BeforeMs))
 	if err != nil {
 		return versionReply{Error: safetext.SanitizeMessage(err.Error())}
 	}
@@ -88,7 +88,7 @@ func (t *task) download(ctx context.Context, temp string, e event) (bool, error)
 	if err != nil {
 		return false, fmt.Errorf("the target is no file in the job's temporary folder: %w", err)
 	}
-	found, err := t.objects.Download(ctx, objectstore.ObjectVersion{Folder: table, File: file, Skip: e.Skip}, options, out)
+	found, err := t.files.Stores().Download(ctx, objectstore.ObjectVersion{Folder: table, File: file, Skip: e.Skip}, options, out)
 	return found, errors.Join(err, out.Close())
 }
 

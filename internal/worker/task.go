@@ -16,9 +16,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
-	"github.com/lancemaster/lancemaster/internal/objectstore"
+	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 	"github.com/lancemaster/lancemaster/internal/worker/keyring"
+	"github.com/lancemaster/lancemaster/internal/worker/plans"
 )
 
 // Why a task is stopped.
@@ -43,7 +44,7 @@ type task struct {
 	large    semaphore
 	grown    bool // it holds large
 
-	objects objectstore.Client // downloads object versions
+	files *tablefs.FS // for plans, and for what pylance cannot do in an object store
 
 	checkpointed bool           // its build keeps a checkpoint in the table
 	drafts       []string       // the lists of its process's uncommitted files
@@ -66,7 +67,7 @@ func (w *Worker) run(ctx context.Context, d *backend.TLanceIndexJobDispatch, to 
 	defer cancel()
 	life, stop := context.WithCancelCause(life)
 	defer stop(nil)
-	t := &task{dispatch: d, access: accessOf(ctx, d), masters: to, life: life, stop: stop, committing: d.GetSettle()}
+	t := &task{dispatch: d, access: accessOf(ctx, d), masters: to, files: &w.files, life: life, stop: stop, committing: d.GetSettle()}
 	t.at = backend.TLanceIndexJobProgress{InvocationID: d.InvocationID, Stage: "waiting"}
 	if err := w.openRing(t); err != nil {
 		t.stop(err)
@@ -202,6 +203,7 @@ func (t *task) follow(c *child) event {
 	}
 	c.jobs++
 	c.send(&request)
+	var planner plans.Planner
 	for e := range t.watch(c) {
 		switch e.Event {
 		case "progress":
@@ -223,6 +225,8 @@ func (t *task) follow(c *child) event {
 			t.askPermit(c)
 		case "clones":
 			c.send(t.masters.Lent(t.life, t.dispatch, e.Question))
+		case "plan":
+			c.send(t.plan(c, &planner, e.Plan))
 		case "object_version":
 			c.send(t.objectVersion(c, e))
 		case "noncurrent":

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 )
 
@@ -56,6 +57,7 @@ type Worker struct {
 	interruptions interruptions
 	slots         slots
 	pool          pool
+	files         tablefs.FS
 
 	unready atomic.Pointer[string] // why the worker is not ready; nil: it is
 
@@ -69,6 +71,7 @@ type Worker struct {
 // New makes a worker. It does nothing until Start.
 func New(cfg Config) (*Worker, error) {
 	w := &Worker{cfg: cfg, log: cfg.Endpoint.Logger, calls: make(chan struct{}, 1), tasks: map[string]*task{}}
+	w.files.Cache = new(tablefs.Cache)
 	w.unready.Store(new("no master has accepted it yet"))
 	w.resize(cfg.sizes(1, 0)) // until Start has looked at the machine
 	w.stopping, w.announce = context.WithCancel(context.Background())

@@ -88,7 +88,7 @@ func (r *Reader) History(ctx context.Context, locator string, options map[string
 			err = EachOutline(ctx, in, finder.skipped(list), false, finder.add)
 		}
 		if err == nil && firstRead && len(h.Writers) == 0 {
-			h.marked, err = MarkedReader(ctx, in)
+			h.marked, err = markedReader(ctx, in)
 		}
 		if err == nil && firstRead && h.AutoCleanup && h.Engine == "" {
 			h.Engine = engineOfNamespace(ctx, in)
@@ -134,14 +134,21 @@ func LastWriter(ctx context.Context, in tablefs.Folder, locator string, d *lance
 	return h
 }
 
-// MarkedReader reads the marker of the engine's maintenance/marker.py. It returns 0 if there is none.
-func MarkedReader(ctx context.Context, in tablefs.Folder) (oldest readers.LanceVersion, _ error) {
-	const markers = "_lancemaster/oldest-reader/"
-	err := in.Walk(ctx, markers, func(f tablefs.Entry) bool {
-		var named readers.LanceVersion
-		if named.UnmarshalText([]byte(strings.TrimPrefix(f.Path, markers))) == nil {
-			oldest = readers.Older(oldest, named)
-		}
+// readerMarkers has an empty file that names the table's oldest reader. A cleanup writes it before it removes that one's versions.
+const readerMarkers = "_lancemaster/oldest-reader/"
+
+// ReaderMarkedBy returns the reader that a file of a table names, or 0 if that is no such marker.
+func ReaderMarkedBy(path string) (named readers.LanceVersion) {
+	name, isMarker := strings.CutPrefix(path, readerMarkers)
+	if !isMarker || named.UnmarshalText([]byte(name)) != nil {
+		return 0
+	}
+	return named
+}
+
+func markedReader(ctx context.Context, in tablefs.Folder) (oldest readers.LanceVersion, _ error) {
+	err := in.Walk(ctx, readerMarkers, func(f tablefs.Entry) bool {
+		oldest = readers.Older(oldest, ReaderMarkedBy(f.Path))
 		return true
 	})
 	return oldest, err

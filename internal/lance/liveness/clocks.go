@@ -1,76 +1,43 @@
 package liveness
 
 import (
-	"cmp"
-	"context"
 	"slices"
-	"sort"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
-	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 )
 
-// date is when a version was committed, at the latest. The engine's lancelib/clocks.py decides that, and explains it.
-type date struct {
-	index    int // among the manifests
-	at       time.Time
-	believed bool // it is the time in the manifest, and no other time contradicts it
-}
-
-// readDates dates a sample of the versions, and corrects the times of the commits that were read.
-func (a *account) readDates(ctx context.Context) error {
-	stamps := map[int64]time.Time{}
-	for _, c := range a.commits {
-		stamps[c.Version] = c.At
-	}
-	unread := slices.DeleteFunc(slices.Clone(a.sample(a.manifests)), func(m inspect.Manifest) bool {
-		_, read := stamps[m.Version]
-		return read || len(a.manifests) == 1
-	})
-	err := inspect.EachOutline(ctx, a.Folder, unread, false, func(o *lance.Outline) { stamps[o.Version] = o.At })
-	var earliest time.Time // at which the next version can have been committed
-	for i, m := range a.manifests {
-		stamp, read := stamps[m.Version]
-		if !read {
-			continue
-		}
-		d := date{index: i, at: stamp}
+// date works out when each version was committed, at the latest.
+//
+// A manifest has the time of its writer's clock, which may be wrong. The time of its file is no substitute, since a copy changes
+// that. But no version is older than its predecessor, and none is younger than its file.
+func (h *history) date(now time.Time) {
+	earliest := time.Unix(0, 0) // at which the next version can have been committed
+	for _, v := range h.versions {
+		v.Committed = v.stamp
+		v.believed = false
 		switch {
-		case stamp.Before(earliest):
-			d.at = times.Later(earliest, times.Earlier(m.Arrived, a.keep.At))
-		case stamp.After(a.keep.At):
-			earliest = times.Later(earliest, times.Earlier(stamp, m.Arrived))
+		case !v.wasRead:
+			v.Committed = earliest
+		case v.stamp.Before(earliest):
+			v.Committed = times.Later(earliest, times.Earlier(v.File.Arrived, now))
+		case v.stamp.After(now): // its successors must not wait for that time
+			earliest = times.Later(earliest, times.Earlier(v.stamp, v.File.Arrived))
 		default:
-			earliest = stamp
-			d.believed = true
+			earliest = v.stamp
+			v.believed = true
 		}
-		stamps[m.Version] = d.at
-		a.dates = append(a.dates, d)
 	}
-	for _, c := range a.commits {
-		c.At = stamps[c.Version]
-	}
-	return err
 }
 
-// superseded counts the versions that had a successor at some time.
-func (a *account) superseded(ctx context.Context, at time.Time) (_ int, err error) {
-	for i, d := range slices.Backward(a.dates) {
-		if d.at.After(at) || !d.believed && d.index < len(a.manifests)-1 {
-			continue
+// firstRetained returns the version that had no successor at some time, or the oldest one. Readers may have opened it then.
+//
+// A misdated version stays with its predecessor, which is what shows a later cleanup that the clock is behind.
+func (h *history) firstRetained(at time.Time) int64 {
+	for _, v := range slices.Backward(h.versions) {
+		if !v.Committed.After(at) && (v.believed || v == h.last()) {
+			return v.Number
 		}
-		var skipped []inspect.Manifest // by the sample
-		if i+1 < len(a.dates) {
-			skipped = a.manifests[d.index+1 : a.dates[i+1].index]
-		}
-		more := sort.Search(len(skipped), func(i int) bool {
-			o, failed := inspect.ReadOutline(ctx, a.Folder, skipped[i].Entry, false)
-			err = cmp.Or(err, failed)
-			return o != nil && (o.At.After(at) || o.At.Before(d.at))
-		})
-		return d.index + more, err
 	}
-	return 0, nil
+	return h.versions[0].Number
 }

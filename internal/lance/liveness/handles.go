@@ -22,16 +22,18 @@ type Handles struct {
 // LastWritten finds the newest version that no job can have made. If that is gone, any that is left may be the application's
 // own optimize, so it is the oldest one. Bytes are not counted.
 func LastWritten(ctx context.Context, files *tablefs.FS, locator string, options map[string]string) (Handles, error) {
-	return tablefs.InDataset(ctx, files, locator, options, func(ctx context.Context, in tablefs.Folder) (Handles, error) {
-		list, err := inspect.ListManifests(ctx, in, lance.MaxVersionFiles)
-		if err != nil {
-			return Handles{}, err
-		}
-		return lastWritten(ctx, in, list)
-	})
+	return tablefs.InDataset(ctx, files, locator, options, lastWritten)
 }
 
-func lastWritten(ctx context.Context, in tablefs.Folder, list []inspect.Manifest) (Handles, error) {
+func lastWritten(ctx context.Context, in tablefs.Folder) (Handles, error) {
+	list, err := inspect.ListManifests(ctx, in, lance.MaxVersionFiles)
+	if err != nil {
+		return Handles{}, err
+	}
+	return lastWrittenAmong(ctx, in, list)
+}
+
+func lastWrittenAmong(ctx context.Context, in tablefs.Folder, list []inspect.Manifest) (Handles, error) {
 	o, err := inspect.LastForeign(ctx, in, list)
 	if o == nil {
 		return Handles{}, err
@@ -46,7 +48,7 @@ func MeasureHandles(ctx context.Context, files *tablefs.FS, locator string, opti
 		if err != nil {
 			return Handles{}, err
 		}
-		h, err := lastWritten(ctx, in, list)
+		h, err := lastWrittenAmong(ctx, in, list)
 		if err != nil || h.Version == 0 || h.Version == list[len(list)-1].Version {
 			return h, err
 		}
@@ -61,8 +63,8 @@ func bytesFrom(ctx context.Context, in tablefs.Folder, manifests []inspect.Manif
 		return 0, err
 	}
 	s := &inventory{in, files, there, manifests}
-	tagged, err1 := referenced(ctx, in, "tags/")
-	forks, err2 := referenced(ctx, in, "branches/")
+	tagged, err1 := referenced(ctx, in, tagsDir)
+	forks, err2 := referenced(ctx, in, branchesDir)
 	var held, staying []inspect.Manifest
 	for i, m := range s.manifests {
 		switch {

@@ -1,8 +1,8 @@
 package liveness
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 
@@ -42,7 +42,7 @@ func contents(ctx context.Context, in tablefs.Folder) (files []tablefs.Entry, th
 // Pinned returns the versions of a dataset that its branches and clones need, ascending.
 func Pinned(ctx context.Context, files *tablefs.FS, locator string, options map[string]string, clones []discover.Clone) ([]int64, error) {
 	return tablefs.InDataset(ctx, files, locator, options, func(ctx context.Context, in tablefs.Folder) ([]int64, error) {
-		versions, err := referenced(ctx, in, "branches/")
+		versions, err := referenced(ctx, in, branchesDir)
 		if err != nil || len(clones) == 0 {
 			return versions, err
 		}
@@ -83,9 +83,9 @@ func Borrowers(ctx context.Context, files *tablefs.FS, locator string, options m
 // A damaged tag counts as none, or it would hold up its own repair.
 func Untagged(ctx context.Context, files *tablefs.FS, locator string, options map[string]string, clones []discover.Clone, newestStays bool) ([]int64, error) {
 	return tablefs.InDataset(ctx, files, locator, options, func(ctx context.Context, in tablefs.Folder) ([]int64, error) {
-		tags, err := readReferences(ctx, in, "tags/")
+		tags, err := listReferences(ctx, in, tagsDir)
 		tagged := onMain(slices.DeleteFunc(tags, func(r reference) bool { return r.Branch == mainBranch })) // Lance overlooks those
-		if _, damaged := errors.AsType[*json.SyntaxError](err); err != nil && !damaged {
+		if _, damaged := errors.AsType[*DamageError](err); err != nil && !damaged {
 			return nil, err
 		}
 		s, err := takeInventory(ctx, in)
@@ -100,20 +100,18 @@ func Untagged(ctx context.Context, files *tablefs.FS, locator string, options ma
 	})
 }
 
-func ascending(versions []int64) []int64 {
-	slices.Sort(versions)
-	return slices.Compact(versions)
-}
-
-func readJSON(ctx context.Context, in tablefs.Folder, f tablefs.Entry, into any) error {
-	object, err := in.OpenFile(ctx, f)
-	if err != nil {
-		return err
+// unitsOf returns what some versions refer to. Of a long list, it reads a sample.
+func (s *inventory) unitsOf(ctx context.Context, list []inspect.Manifest) (map[string]bool, error) {
+	if !readsWhole(s.Folder, list) {
+		list = inspect.Sample(list, previewSample)
 	}
-	defer object.Close()
-	data := make([]byte, min(object.Size(), lance.MaxMessage))
-	if err := object.ReadRange(ctx, data, 0); err != nil {
-		return err
-	}
-	return json.Unmarshal(data, into)
+	units := map[string]bool{}
+	var unknown error
+	err := inspect.EachOutline(ctx, s.Folder, list, true, func(o *lance.Outline) {
+		unknown = cmp.Or(unknown, o.Novelty())
+		for _, r := range o.Refs {
+			units[lance.Unit(r.Path)] = true
+		}
+	})
+	return units, cmp.Or(err, unknown)
 }

@@ -3,7 +3,6 @@ package liveness
 import (
 	"bytes"
 	"context"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -12,65 +11,86 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 )
 
-// undoable is for how long after the return of a dropped file all versions since its repair stay.
+// undoable is for how long after the return of a dropped file all versions since its repair stay, as an undo reads them.
 const undoable = 31 * 24 * time.Hour
 
-// recoverable is what a cleanup keeps once somebody has restored a file whose rows a repair has dropped. The engine's
-// maintenance/recoverable.py decodes such a file, and this forecast goes by its time and its footer.
-type recoverable struct {
-	files    []string
-	versions []int64 // from before each repair
-	from     int64   // this one and all later ones
+// DroppedFile is a damaged file whose rows a repair has taken out of the table.
+type DroppedFile struct {
+	Path     string
+	Repaired time.Time // by the clock of its worker
+	recorded time.Time // by that of the store
 }
 
-func (r recoverable) has(version int64) bool {
-	return version >= r.from || slices.Contains(r.versions, version)
+// Recovery has the dropped files of one repair that somebody has restored.
+type Recovery struct {
+	Files    []string `json:"files"`
+	Job      int64    `json:"job"`
+	Before   int64    `json:"before"` // the last version with their rows; 0: it is gone
+	Undoable bool     `json:"undoable"`
+	Versions []int64  `json:"versions"` // that stay for them
 }
 
-func (a *account) recoverable(ctx context.Context, records []repairRecord) (recoverable, error) {
-	found := recoverable{from: math.MaxInt64}
-	for _, record := range records {
-		files, err := a.returned(ctx, record)
-		if err != nil {
-			return found, err
-		}
-		before := record.before()
-		for _, f := range files {
-			found.files = append(found.files, f.Path)
-			found.versions = append(found.versions, before)
-			if !a.lacks(before) && f.Arrived.After(a.keep.At.Add(-undoable)) {
-				found.from = min(found.from, before)
+// Dropped returns the dropped files that the newest version still lacks. Only Lance can tell whether one is whole again.
+func (p *Plan) Dropped() (files []DroppedFile) {
+	for _, record := range p.repairs {
+		for _, file := range record.dropped() {
+			if keeper, _ := p.keeperOf(file.path); keeper&newest == 0 && !strings.HasPrefix(file.path, lance.BranchesDir) {
+				files = append(files, DroppedFile{file.path, record.Time, record.written})
 			}
 		}
 	}
-	return found, nil
+	return files
 }
 
-// returned lists the dropped files of a repair that have arrived since, and that the newest version lacks.
-func (a *account) returned(ctx context.Context, record repairRecord) (files []tablefs.Entry, _ error) {
-	dropped := map[string]bool{}
-	for _, file := range record.Dropped {
-		path, _ := file[0].(string)
-		dropped[path] = true
+// KeepReturned keeps the dropped files that are whole again, and the versions through which their rows can come back.
+func (p *Plan) KeepReturned(whole []string) (found []Recovery) {
+	isWhole := setOf(whole)
+	for _, record := range p.repairs {
+		var r Recovery
+		for _, file := range record.dropped() {
+			if !isWhole[file.path] {
+				continue
+			}
+			listed, known := p.byPath[file.path]
+			r.Undoable = r.Undoable || !known || listed.Arrived.After(p.terms.At.Add(-undoable))
+			r.Files = append(r.Files, file.path)
+			r.Job = file.job
+			p.keepFile(recoverable, file.path)
+		}
+		if len(r.Files) == 0 {
+			continue
+		}
+		if before := p.version(record.before()); before != nil && !before.Retired {
+			r.Before = before.Number
+		}
+		r.Undoable = r.Undoable && r.Before > 0
+		r.Versions = p.numbers(func(v *Version) bool {
+			return !v.Retired && (v.Number == r.Before || r.Undoable && v.Number > r.Before)
+		})
+		p.keep(recoverable, r.Versions...)
+		found = append(found, r)
 	}
-	for _, f := range a.files {
-		if dropped[f.Path] && !f.Arrived.Before(record.written) && a.looksWhole(ctx, f) {
-			files = append(files, f)
+	return found
+}
+
+// guessReturned stands in for the engine in a preview. It goes by the time of a file, and by its footer.
+func (p *Plan) guessReturned(ctx context.Context, in tablefs.Folder) (whole []string) {
+	for _, dropped := range p.Dropped() {
+		f, listed := p.byPath[dropped.Path]
+		if listed && !f.Arrived.Before(dropped.recorded) && looksWhole(ctx, in, f) {
+			whole = append(whole, f.Path)
 		}
 	}
-	if len(files) == 0 {
-		return nil, nil
-	}
-	current, err := a.unitsOf(ctx, a.manifests[len(a.manifests)-1:])
-	return slices.DeleteFunc(files, func(f tablefs.Entry) bool { return current[lance.Unit(f.Path)] }), err
+	slices.Sort(whole)
+	return slices.Compact(whole)
 }
 
-func (a *account) looksWhole(ctx context.Context, f tablefs.Entry) bool {
+func looksWhole(ctx context.Context, in tablefs.Folder, f tablefs.Entry) bool {
 	end := make([]byte, len(lance.Magic))
 	if f.Size < int64(len(end)) || !strings.HasSuffix(f.Path, lance.Suffix) {
 		return f.Size >= int64(len(end))
 	}
-	object, err := a.OpenFile(ctx, f)
+	object, err := in.OpenFile(ctx, f)
 	if err != nil {
 		return false
 	}

@@ -1,31 +1,35 @@
 package liveness
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"math"
+	"regexp"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 )
 
 // mainBranch is what older Java clients stored for the main branch. Lance stores null.
 const mainBranch = "main"
 
-// reference is the file of a tag or a branch. The engine's lancelib/refs.py reads it in the same way.
+// reference is the file of a tag or a branch. Lance's own lists fail on a name that is not ASCII, and take "main" for the name
+// of a branch.
 type reference struct {
 	Branch, ParentBranch   string // empty, or mainBranch
-	Version, ParentVersion versionNumber
+	Version, ParentVersion *versionNumber
 	// Identifier leads from main to a branch, also through branches that were deleted.
 	Identifier struct {
 		Forks [][]any `json:"version_mapping"`
 	}
+
+	isTag bool
 }
 
 // versionNumber is 0 for a detached version, which has the highest bit set and needs no ref to stay.
@@ -40,10 +44,18 @@ func (v *versionNumber) UnmarshalJSON(data []byte) error {
 	return err
 }
 
+// version returns the one that a tag names, or at which a branch begins. It is nil only in a damaged file.
+func (r reference) version() *versionNumber {
+	if r.isTag {
+		return r.Version
+	}
+	return r.ParentVersion
+}
+
 // onMain returns the version of the main branch that it needs, or 0.
 func (r reference) onMain() int64 {
 	if cmp.Or(r.Branch, r.ParentBranch, mainBranch) == mainBranch {
-		return int64(max(r.Version, r.ParentVersion))
+		return int64(*r.version())
 	}
 	if forks := r.Identifier.Forks; len(forks) > 0 && len(forks[0]) > 0 {
 		version, _ := forks[0][0].(float64)
@@ -52,12 +64,6 @@ func (r reference) onMain() int64 {
 		}
 	}
 	return 0
-}
-
-// referenced returns the versions of the main branch that the tags or the branches of a dataset need, ascending.
-func referenced(ctx context.Context, in tablefs.Folder, kind string) ([]int64, error) {
-	refs, err := readReferences(ctx, in, kind)
-	return onMain(refs), err
 }
 
 func onMain(refs []reference) (versions []int64) {
@@ -69,22 +75,73 @@ func onMain(refs []reference) (versions []int64) {
 	return ascending(versions)
 }
 
-// readReferences reads the tags or the branches of a dataset. With an error, it returns those that it has read.
-func readReferences(ctx context.Context, in tablefs.Folder, kind string) (refs []reference, err error) {
-	files, err := tablefs.ListFiles(ctx, in, lance.RefsDir+kind)
-	for _, f := range files {
-		isSidecar := strings.HasPrefix(f.Path, lance.RefsDir+kind+"._") // of macOS
-		if isSidecar || !strings.HasSuffix(f.Path, ".json") {
-			continue
-		}
-		var r reference
-		if unread := readJSON(ctx, in, f, &r); unread != nil && !errors.Is(unread, fs.ErrNotExist) {
-			err = cmp.Or(err, fmt.Errorf("cannot read %s: %w", safetext.ShortQuote(f.Path), unread))
-			if _, damaged := errors.AsType[*json.SyntaxError](unread); !damaged {
-				break
-			}
-		}
-		refs = append(refs, r)
+// The folders of the references.
+const tagsDir, branchesDir = lance.RefsDir + "tags/", lance.RefsDir + "branches/"
+
+var (
+	// refFile matches that of a tag or a branch. Lance escapes the name. OpenDAL does not, so there a name can have folders.
+	refFile = regexp.MustCompile(`^_refs/(tags|branches)/.+\.json$`)
+	// sidecar matches what macOS puts beside a file.
+	sidecar = regexp.MustCompile(`^_refs/(tags|branches)/\._[^/]*$`)
+)
+
+// referenced returns the versions of the main branch that the references in a folder need, ascending.
+func referenced(ctx context.Context, in tablefs.Folder, folder string) ([]int64, error) {
+	refs, err := listReferences(ctx, in, folder)
+	return onMain(refs), err
+}
+
+func listReferences(ctx context.Context, in tablefs.Folder, folder string) ([]reference, error) {
+	files, err := listFiles(ctx, in, folder)
+	if err != nil {
+		return nil, err
 	}
-	return refs, err
+	return readReferences(ctx, in, folder, files)
+}
+
+// readReferences reads those among some listed files. One may have been moved or deleted since, so a failure counts only if it
+// comes again after a second listing of their folder. With a [DamageError], it returns the whole ones.
+func readReferences(ctx context.Context, in tablefs.Folder, folder string, files []tablefs.Entry) ([]reference, error) {
+	if refs, err := readListedReferences(ctx, in, files); err == nil {
+		return refs, nil
+	}
+	tablefs.ListAfresh(ctx)
+	files, err := listFiles(ctx, in, folder)
+	if err != nil {
+		return nil, err
+	}
+	return readListedReferences(ctx, in, files)
+}
+
+func readListedReferences(ctx context.Context, in tablefs.Folder, listed []tablefs.Entry) (refs []reference, damage error) {
+	var files []tablefs.Entry
+	for _, f := range listed {
+		if strings.HasPrefix(f.Path, lance.RefsDir) && refFile.MatchString(f.Path) && !sidecar.MatchString(f.Path) {
+			files = append(files, f)
+		}
+	}
+	contents := make([][]byte, len(files))
+	err := inspect.InTurns(ctx, in, len(files), func(ctx context.Context, i int) (err error) {
+		contents[i], err = readWhole(ctx, in, files[i])
+		if errors.Is(err, fs.ErrNotExist) {
+			return &lance.Error{Code: lance.Unreadable, File: files[i].Path, Reason: "it is listed, but was not found"}
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i, f := range files {
+		r := reference{isTag: strings.HasPrefix(f.Path, tagsDir)}
+		err := json.Unmarshal(bytes.TrimPrefix(contents[i], []byte("\ufeff")), &r) // an editor may have saved it
+		if err == nil && r.version() == nil {
+			err = errors.New("it names no version")
+		}
+		if err == nil {
+			refs = append(refs, r)
+		} else if damage == nil {
+			damage = &DamageError{f.Path, err}
+		}
+	}
+	return refs, damage
 }

@@ -1,19 +1,15 @@
 package liveness
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
-	"net/url"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 )
 
@@ -22,6 +18,7 @@ const RepairsFolder = "_lancemaster/repairs"
 
 // repairRecord is the part of a record that a cleanup goes by.
 type repairRecord struct {
+	Time    time.Time // rounded down to seconds
 	Undone  []any
 	Tags    [][2]any // the file of a damaged tag, and the newest version that it can have named
 	Dropped [][2]any // a damaged file whose rows were taken out of the table, and the job
@@ -33,27 +30,42 @@ type repairRecord struct {
 	written time.Time
 }
 
+type droppedFile struct {
+	path string
+	job  int64
+}
+
+func (r repairRecord) dropped() (files []droppedFile) {
+	for _, entry := range r.Dropped {
+		path, _ := entry[0].(string)
+		job, _ := entry[1].(float64)
+		files = append(files, droppedFile{path, int64(job)})
+	}
+	return files
+}
+
 // before returns the version of the main branch that the repair has begun with, or 0.
-func (r repairRecord) before() int64 {
+func (r repairRecord) before() (version int64) {
 	for _, c := range r.Commits {
-		if c.Branch == "" {
-			return c.After
+		if c.Branch == "" && (version == 0 || c.After < version) {
+			version = c.After
 		}
 	}
-	return 0
+	return version
 }
 
-func isRepairRecord(file string) bool {
-	return strings.HasPrefix(file, RepairsFolder+"/") && path.Base(file) == "record.json"
-}
-
-// readRepairs returns the records of the repairs that were not undone.
-func (a *account) readRepairs(ctx context.Context) (records []repairRecord, _ error) {
-	for _, f := range a.repairs {
-		record, err := readRepairRecord(ctx, a.Folder, f)
-		if err != nil {
-			return nil, fmt.Errorf("cannot read %s: %w", safetext.ShortQuote(f.Path), err)
+// readRepairs returns the records among a table's files of the repairs that were not undone. Of a damaged one, it takes what it can.
+func readRepairs(ctx context.Context, in tablefs.Folder, files []tablefs.Entry) (records []repairRecord, _ error) {
+	for _, f := range files {
+		if !strings.HasPrefix(f.Path, RepairsFolder+"/") || path.Base(f.Path) != "record.json" {
+			continue
 		}
+		content, err := readWhole(ctx, in, f)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		record := repairRecord{written: f.Modified}
+		_ = json.Unmarshal(content, &record)
 		if len(record.Undone) == 0 {
 			records = append(records, record)
 		}
@@ -63,34 +75,17 @@ func (a *account) readRepairs(ctx context.Context) (records []repairRecord, _ er
 
 // lostTags returns the tags that a repair has set aside and nobody has created again, and the newest version that one of
 // them can have named.
-func (a *account) lostTags(records []repairRecord) (names []string, newest int64) {
-	for _, record := range records {
+func (p *Plan) lostTags() (names []string, last int64) {
+	for _, record := range p.repairs {
 		for _, tag := range record.Tags {
 			file, _ := tag[0].(string)
 			version, _ := tag[1].(float64)
-			if !a.refs[file] {
-				escaped := strings.TrimSuffix(path.Base(file), ".json")
-				name, _ := url.PathUnescape(escaped) // it is empty if Lance has not named the file
-				names = append(names, cmp.Or(name, escaped))
-				newest = max(newest, int64(version))
+			if !p.has(file) {
+				names = append(names, unescaped(strings.TrimSuffix(path.Base(file), ".json")))
+				last = max(last, int64(version))
 			}
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names), newest
-}
-
-// readRepairRecord takes a damaged record for an empty one, as the engine does.
-func readRepairRecord(ctx context.Context, in tablefs.Folder, f tablefs.Entry) (repairRecord, error) {
-	if f.Size == 0 {
-		return repairRecord{}, nil
-	}
-	record := repairRecord{written: f.Modified}
-	err := readJSON(ctx, in, f, &record)
-	_, malformed := errors.AsType[*json.SyntaxError](err)
-	_, mistyped := errors.AsType[*json.UnmarshalTypeError](err)
-	if malformed || mistyped || errors.Is(err, fs.ErrNotExist) {
-		return repairRecord{}, nil
-	}
-	return record, err
+	return slices.Compact(names), last
 }

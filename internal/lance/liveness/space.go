@@ -11,8 +11,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 )
 
-// Space says what a table's files are for, in bytes. A file counts for the first of these fields that needs it. With more
-// than 500 versions of one kind, the split between the kinds is an estimate.
+// Space says what a table's files are for, in bytes. A file counts for the first of these fields that needs it. For a long
+// history, the split between them is an estimate.
 type Space struct {
 	Stored int64 `json:"stored_bytes" doc:"of all files, except those of branches, managed blobs and a MemWAL"`
 	Live   int64 `json:"live_bytes" doc:"that the newest version needs, and what no cleanup removes"`
@@ -74,14 +74,17 @@ type Keep struct {
 	JobsFrom     int64 // jobs need this version and all later ones; 0: none
 	Clones       []discover.Clone
 	OrphanAge    time.Duration // orphans go once none was written for so long; 0: each after OrphanAge
-	lent         []int64       // in place of Clones
 }
 
 // Measure lists all files of a table, and says what holds them. health.CompactionSaves fills in that field.
 func Measure(ctx context.Context, r *inspect.Reader, locator string, options map[string]string, h Keep) (Space, error) {
 	ctx = tablefs.WithOneListing(ctx, locator)
 	return tablefs.InDataset(ctx, &r.FS, locator, options, func(ctx context.Context, in tablefs.Folder) (Space, error) {
-		a, err := count(ctx, in, locator, h)
+		terms, err := h.terms(ctx, in, locator)
+		if err != nil {
+			return Space{}, err
+		}
+		_, space, err := preview(ctx, in, terms)
 		if err != nil {
 			return Space{}, err
 		}
@@ -92,14 +95,37 @@ func Measure(ctx context.Context, r *inspect.Reader, locator string, options map
 		if err != nil {
 			return Space{}, err
 		}
-		a.addFragments(ctx, d)
-		newest, err := inspect.LatestOutline(ctx, in, true)
+		space.addFragments(ctx, in, d)
+		head, err := inspect.LatestOutline(ctx, in, true)
 		if err != nil {
 			return Space{}, err
 		}
-		a.addBorrowed(newest)
-		return a.space, nil
+		space.addBorrowed(head)
+		return space, nil
 	})
+}
+
+// terms finds the versions that open handles and clones need, as the leader does before it sends a cleanup.
+func (h Keep) terms(ctx context.Context, in tablefs.Folder, locator string) (Terms, error) {
+	t := Terms{At: h.At, Retention: h.Keep, JobsFrom: h.JobsFrom, sample: previewSample}
+	if h.OrphanAge > 0 {
+		t.OrphanAge = &h.OrphanAge
+	}
+	if !h.FreshHandles {
+		written, err := lastWritten(ctx, in)
+		if err != nil {
+			return t, err
+		}
+		t.HandlesFrom = max(written.Version, 1)
+	}
+	if len(h.Clones) == 0 {
+		return t, nil
+	}
+	s, err := takeInventory(ctx, in)
+	if err == nil {
+		t.Lent, err = s.lent(ctx, locator, h.Clones, nil)
+	}
+	return t, err
 }
 
 // Stored adds up the sizes of a table's files, and reads none.
@@ -109,10 +135,10 @@ func Stored(ctx context.Context, files *tablefs.FS, locator string, options map[
 
 // addBorrowed counts the files that a compaction would copy from the source of a clone. One without a noted size
 // may outweigh any saving.
-func (a *account) addBorrowed(newest *lance.Outline) {
-	for _, r := range newest.Refs {
-		if r.Borrowed && newest.Bases[r.Base].Dataset && lance.Rewritable(r.Path) {
-			a.space.Pinned += cmp.Or(r.Size, a.space.Stored+1)
+func (s *Space) addBorrowed(head *lance.Outline) {
+	for _, r := range head.Refs {
+		if r.Borrowed && head.Bases[r.Base].Dataset && lance.Rewritable(r.Path) {
+			s.Pinned += cmp.Or(r.Size, s.Stored+1)
 		}
 	}
 }
@@ -120,9 +146,8 @@ func (a *account) addBorrowed(newest *lance.Outline) {
 // columnOverhead is the least that a column adds to each data file, in metadata and padding.
 const columnOverhead = 150
 
-func (a *account) addFragments(ctx context.Context, d *lance.Dataset) {
-	s := &a.space
-	waste := inspect.Weigh(ctx, a.Folder, d, s.Live/int64(max(len(d.Fragments), 1)))
+func (s *Space) addFragments(ctx context.Context, in tablefs.Folder, d *lance.Dataset) {
+	waste := inspect.Weigh(ctx, in, d, s.Live/int64(max(len(d.Fragments), 1)))
 	s.DeadColumns = min(waste.DeadColumns, s.Live)
 	s.DeletedRows = min(waste.DeletedRows, s.Live-s.DeadColumns)
 	s.Overhead = min(int64(max(len(d.Fragments)-1, 0)*len(d.Fields)*columnOverhead), s.Live-s.DeadColumns-s.DeletedRows)

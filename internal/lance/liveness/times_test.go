@@ -15,21 +15,18 @@ import (
 	"github.com/lancemaster/lancemaster/internal/test/pylance"
 )
 
-// sampled is a local folder that is read as one in a store is.
-type sampled struct{ tablefs.Dir }
-
 func TestTheForecastOfALongHistoryNeedsNoFileTimes(t *testing.T) {
 	long.Test(t)
 	table := filepath.Join(t.TempDir(), "items.lance")
 	pylance.Run(t, "-c", `
 import lance, pyarrow as pa, sys
-for number in range(600): lance.write_dataset(pa.table({"id": [number]}), sys.argv[1], mode="overwrite")`, table)
+for number in range(120): lance.write_dataset(pa.table({"id": [number]}), sys.argv[1], mode="overwrite")`, table)
 	files, err := tablefs.ListFiles(t.Context(), tablefs.Dir(table), "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	want, err := Expiring(t.Context(), new(tablefs.FS), "file://"+table, nil, time.Now(), 0, job.Spared{From: math.MaxInt64})
-	if err != nil || want.Versions <= expirySamples {
+	if err != nil || want.Versions != 119 {
 		t.Fatalf("the forecast is %+v, %v", want, err)
 	}
 
@@ -40,12 +37,12 @@ for number in range(600): lance.write_dataset(pa.table({"id": [number]}), sys.ar
 		}
 	}
 
-	for _, in := range []tablefs.Folder{tablefs.Dir(table), sampled{tablefs.Dir(table)}} {
-		a, err := count(t.Context(), in, "file://"+table, Keep{At: time.Now(), FreshHandles: true})
+	for _, in := range []tablefs.Folder{tablefs.Dir(table), &store{Dir: tablefs.Dir(table)}} {
+		_, space, err := preview(t.Context(), in, Terms{At: time.Now(), sample: 20})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := a.space.Removable(); got != want.Bytes {
+		if got := space.Removable(); got != want.Bytes {
 			t.Errorf("in a %T, %d bytes would go, and %d before the copy", in, got, want.Bytes)
 		}
 	}

@@ -95,6 +95,24 @@ func ReadSmall(ctx context.Context, in Folder, f Entry) ([]byte, error) {
 	return data, o.ReadRange(ctx, data, 0)
 }
 
+// ReadWhole reads a manifest, a transaction or another file that describes a table. One without a size is looked up first.
+func ReadWhole(ctx context.Context, in Folder, f Entry) ([]byte, error) {
+	open := in.OpenFile
+	if f.Size == 0 {
+		open = func(ctx context.Context, f Entry) (lance.Object, error) { return in.OpenPath(ctx, f.Path) }
+	}
+	o, err := open(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	defer o.Close()
+	if o.Size() > lance.MaxManifest {
+		return nil, lance.TooMuch("%s is %d bytes long; the limit is %d", safetext.ShortEscape(f.Path), o.Size(), lance.MaxManifest)
+	}
+	data := make([]byte, o.Size())
+	return data, o.ReadRange(ctx, data, 0)
+}
+
 // ListFiles returns the files in and below some subfolders.
 func ListFiles(ctx context.Context, in Folder, subs ...string) (files []Entry, err error) {
 	for _, sub := range subs {

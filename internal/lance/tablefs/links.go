@@ -28,7 +28,7 @@ func (d Dir) OutsideLinks() (subs []string) {
 	for _, sub := range d.Links() {
 		target, err := filepath.EvalSymlinks(filepath.Join(string(d), sub))
 		inside := err == nil && own != "" && strings.HasPrefix(target, own+string(filepath.Separator))
-		if !inside && (lance.Rewritable(sub) || sub == lance.DeletionsDir) {
+		if !inside && (lance.Rewritable(sub) || sub == lance.DeletionsDir || sub == lance.ManagedBlobsDir) {
 			subs = append(subs, sub)
 		}
 	}

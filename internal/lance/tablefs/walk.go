@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,17 +18,42 @@ import (
 
 // Walk visits the files in and below a subfolder, until visit returns false. A folder that is not there has none. It follows
 // only the link at which it starts.
-//
-// It names each file relative to its open folder, which takes half the time of filepath.WalkDir.
 func (d Dir) Walk(ctx context.Context, sub string, visit func(Entry) bool) error {
-	err := walkFolder(ctx, unix.AT_FDCWD, filepath.Join(string(d), sub), 0, sub, visit)
+	return (&walker{visit: visit}).start(ctx, d, sub)
+}
+
+// WalkLinked is Walk as Lance sees a table: on a disk it follows all links, and visits only regular files. dangling gets the
+// path of each link that leads nowhere, and its error ends the walk.
+func WalkLinked(ctx context.Context, in Folder, sub string, visit func(Entry) bool, dangling func(path string) error) error {
+	d, onDisk := in.(Dir)
+	if !onDisk {
+		return in.Walk(ctx, sub, visit)
+	}
+	path := filepath.Join(string(d), sub)
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Lstat(path); err == nil {
+			return dangling(strings.TrimSuffix(sub, "/"))
+		}
+	}
+	return (&walker{visit: visit, dangling: dangling}).start(ctx, d, sub)
+}
+
+// walker names each file relative to its open folder, which takes half the time of filepath.WalkDir.
+type walker struct {
+	visit    func(Entry) bool
+	dangling func(path string) error // nil: links are not followed
+	linked   []unix.Stat_t           // the folders that links have led to, on the way to the present one
+}
+
+func (w *walker) start(ctx context.Context, d Dir, sub string) error {
+	err := w.folder(ctx, unix.AT_FDCWD, filepath.Join(string(d), sub), 0, sub)
 	if errors.Is(err, fs.SkipAll) {
 		return nil
 	}
 	return err
 }
 
-func walkFolder(ctx context.Context, parent int, name string, flags int, prefix string, visit func(Entry) bool) error {
+func (w *walker) folder(ctx context.Context, parent int, name string, flags int, prefix string) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -51,17 +78,43 @@ func walkFolder(ctx context.Context, parent int, name string, flags int, prefix 
 		case err != nil:
 			err = unlessGone(err)
 		case info.Mode&unix.S_IFMT == unix.S_IFDIR:
-			err = walkFolder(ctx, folder, name, unix.O_NOFOLLOW, prefix+name+"/", visit)
-		case !visit(localEntry(prefix+name, &info)):
-			err = fs.SkipAll
+			err = w.folder(ctx, folder, name, unix.O_NOFOLLOW, prefix+name+"/")
+		case info.Mode&unix.S_IFMT == unix.S_IFLNK && w.dangling != nil:
+			err = w.link(ctx, folder, name, prefix+name)
 		default:
-			err = ctx.Err()
+			err = w.file(ctx, prefix+name, &info)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (w *walker) link(ctx context.Context, folder int, name, path string) error {
+	var target unix.Stat_t
+	err := uninterrupted(func() error { return unix.Fstatat(folder, name, &target, 0) })
+	switch {
+	case errors.Is(err, unix.ENOENT), errors.Is(err, unix.ENOTDIR), errors.Is(err, unix.ELOOP):
+		return w.dangling(path)
+	case err != nil:
+		return unlisted(err)
+	case target.Mode&unix.S_IFMT != unix.S_IFDIR:
+		return w.file(ctx, path, &target)
+	case slices.ContainsFunc(w.linked, func(above unix.Stat_t) bool { return above.Dev == target.Dev && above.Ino == target.Ino }):
+		return nil // it leads in a circle
+	}
+	w.linked = append(w.linked, target)
+	defer func() { w.linked = w.linked[:len(w.linked)-1] }()
+	return w.folder(ctx, folder, name, 0, path+"/")
+}
+
+func (w *walker) file(ctx context.Context, path string, info *unix.Stat_t) error {
+	isSkipped := w.dangling != nil && info.Mode&unix.S_IFMT != unix.S_IFREG
+	if !isSkipped && !w.visit(localEntry(path, info)) {
+		return fs.SkipAll
+	}
+	return ctx.Err()
 }
 
 var listBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}

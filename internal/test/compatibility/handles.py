@@ -15,7 +15,6 @@ import pyarrow as pa
 
 from compatibility import flags, jobs
 from compatibility.release import PATIENCE
-from engine.maintenance import witnesses
 from engine.safety import compatibility, writers
 from robustness import Failed
 from robustness.client import Client, Handle
@@ -65,6 +64,7 @@ NEWER = [
     ("upsert a column", "delete another", "append"),
     ("upsert a column", "append", "delete another", "delete the appended", "append"),
 ]
+SEES_BARRIERS = (0, 28)  # an older Lance stops its check at the first version that is gone
 JOBS = {"cleanup": ("cleanup", "cleanup"), "reclaim": ("cleanup", "compact", "cleanup", "cleanup")}
 REBASES = (0, 39)  # from this Lance on, a delete retries after a conflict
 Content = list[str] | None
@@ -172,7 +172,7 @@ def check(environment: Path) -> int:
         trials = Trials(holder, other, Path(folder))
         stale, harm = trials.stale_handles(), trials.current_handles()
     limit = ""
-    if compatibility.version(trials.lance) < witnesses.SEES_BARRIERS:
+    if compatibility.version(trials.lance) < SEES_BARRIERS:
         limit = f", but it does not look past a removed version: {len(stale)} stale writes are wrong"
     else:
         harm += stale

@@ -23,8 +23,11 @@ from engine.outcome import Outcome
 from engine.protocol import Supervisor
 from engine.request import decode
 from engine.safety import compatibility, readers
+from engine.tests import planner
 from robustness import Failed
 from robustness.drivers import requests
+
+planner.install()
 
 NO_FINDINGS = {"pylance": lance.__version__, "releases": [], "findings": []}
 unguarded = mock.patch.object(compatibility, "table", lambda: NO_FINDINGS)

@@ -49,8 +49,8 @@ from engine.readback import indexes, rewrites
 from engine.readback.indexes import WrongAnswersError
 from engine.safety import autocleanup, division, flags, formats, memwal, owner, readers, store, writers
 from engine.safety.discard import ERRORS, NEVER_OFFERED, discard, named
-from engine.safety.liveness import Liveness
 from engine.safety.permit import Permit
+from engine.safety.plan import Plan
 from engine.safety.writers import Clearance
 
 if TYPE_CHECKING:
@@ -453,22 +453,21 @@ def revocable(job: Job) -> Iterator[None]:
     job.supervisor.progress("cleaning up")
 
 
-def prepare_deletes(job: Job, live: Liveness) -> Callable[[list[str]], set[str]]:
+def prepare_deletes(job: Job, plan: Plan) -> Callable[[list[str]], set[str]]:
     """Return the function that deletes dead files. That returns those for which it is denied."""
-    check_cleanup(job, live.ds)
+    check_cleanup(job, plan.ds)
 
     def check_dead(paths: list[str]) -> None:
-        if needed := next(filter(live.is_alive, paths), None):
-            raise Failure(Outcome.CONFLICT, f"{needed} is needed again", retry=True)
+        if needed := plan.alive(paths):
+            raise Failure(Outcome.CONFLICT, f"{min(needed)} is needed again", retry=True)
 
     def check_roots() -> None:
-        going = set(live.going)
-        live.catch_up()
-        if needed := going - live.going:
+        going = set(plan.going)
+        plan.catch_up()
+        if needed := going - plan.going:
             raise Failure(Outcome.CONFLICT, f"version {min(needed)} is needed again", retry=True)
 
     def delete(paths: list[str]) -> set[str]:
-        check_dead(paths)
         denied: set[str] = set()
         with job.table.synced():  # until then an old version may be the only one on disk
             for start in range(0, len(paths), DELETES_PER_PERMIT):

@@ -6,7 +6,8 @@ When it closes, the worker is gone, and this process ends at once. Each line of 
 committed so far), "ready" (asks to commit), "again" (nothing was committed, the job restarts), "object_version" (asks
 for a download, and gets a line in answer), "create_object" (the same for an upload), "noncurrent" (the same for a
 listing of object versions), "permit" (the same for the leader's permit), "clones" (the same for the versions that
-clones need), "drafts" (the same, once the worker has noted them), and at last "result".
+clones need), "plan" (the same for a step of a cleanup's plan), "drafts" (the same, once the worker has noted them), and
+at last "result".
 """
 
 from __future__ import annotations
@@ -18,11 +19,14 @@ import sys
 import threading
 import time
 from dataclasses import asdict
-from typing import Any, TypedDict, cast
+from typing import TYPE_CHECKING, Any, TypedDict, cast
 
 from engine.message import Message, Reason, Severity
 from engine.outcome import Failure, Outcome
 from engine.report import Report
+
+if TYPE_CHECKING:
+    from engine.request import Request
 
 PROGRESS_PAUSE = 0.2  # seconds between two reports on the same stage
 
@@ -179,6 +183,10 @@ class Supervisor:
     def lent_versions(self, question: Retired) -> Lent:
         return {"error": "no leader can search for clones"}
 
+    def plan(self, request: Request, question: dict[str, object]) -> dict[str, Any]:
+        """Answer a question about the plan of a cleanup; see safety/plan.py."""
+        return {"failure": {"kind": "failed", "path": "", "detail": "only a worker makes the plan of a cleanup"}}
+
     def object_version(self, uri: str, skip: int, to: str) -> Download:
         """Download an earlier version of an object, after skipping so many newer ones. pylance cannot."""
         return {"found": False}
@@ -262,6 +270,10 @@ class Pipes(Supervisor):
     def lent_versions(self, question: Retired) -> Lent:
         self._tell("clones", question=question)
         return cast(Lent, json.loads(self._lines.get()))
+
+    def plan(self, request: Request, question: dict[str, object]) -> dict[str, Any]:
+        self._tell("plan", plan=question)
+        return dict(json.loads(self._lines.get()))
 
     def noncurrent(self, before: float) -> Download:
         self._tell("noncurrent", before_ms=int(1000 * before))

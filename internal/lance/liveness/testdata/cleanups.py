@@ -1,4 +1,4 @@
-"""The cases that the engine's cleanup and its forecast share.
+"""The cases on which a preview is compared with the cleanup that follows it.
 
 usage: cleanups.py write FOLDER RANDOM_CASES, or cleanups.py clean FOLDER
 """
@@ -25,7 +25,7 @@ from engine.lancelib import manifest, protobuf
 from engine.lancelib.table import Table
 from engine.protocol import Supervisor
 from engine.safety import uncommitted, writers
-from engine.tests import opinion
+from engine.tests import opinion, planner
 
 
 def patch(ds: lance.LanceDataset) -> None:
@@ -225,6 +225,7 @@ def clean(table: Path, reader: str = "") -> None:
 
 
 def main(command: str, folder: str, random_cases: str = "0") -> None:
+    planner.install()
     writers.PATIENCE = writers.POLL = uncommitted.SILENCE = 0
     if command == "clean":
         for table in Path(folder).iterdir():

@@ -70,6 +70,8 @@ def main() -> None:
     operations.run = lambda request, supervisor, *more: run(request, Staged(request, supervisor), *more)
     if "engine" in sys.argv:  # a worker has started it
         importlib.import_module("engine.__main__")
+    with contextlib.suppress(ImportError):  # releases up to 0.8.0 make their own plans
+        importlib.import_module("engine.tests.planner").install()
     serve(lambda _: SimpleNamespace(run=run_alone))
 
 

@@ -14,14 +14,14 @@ from engine.lancelib import errors
 from engine.lancelib.files import Store
 from engine.message import Message, Reason, Severity
 
-RESTORE = "restore what is archived, and keep the table out of the lifecycle rule that has archived it"
-
 Decode = Callable[[list[FragmentMetadata]], dict[File, Damage]]
 
 
 def in_the_way(paths: Collection[str]) -> Message:
     others = f" and {len(paths) - 1:,} more are" if len(paths) > 1 else " is"
-    return Message(Reason.FILE_ARCHIVED, f"{min(paths)}{others} in an archive tier of the store", RESTORE)
+    return Message(
+        Reason.FILE_ARCHIVED, f"{min(paths)}{others} in an archive tier of the store", errors.RESTORE_ARCHIVED
+    )
 
 
 class Archive:

@@ -19,8 +19,9 @@ from engine.lancelib.files import Entry
 from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.references import References
 from engine.lancelib.table import Table
-from engine.safety import liveness, writers
-from engine.safety.liveness import Liveness, unit
+from engine.safety import writers
+from engine.safety.plan import Plan
+from engine.safety.units import BRANCH_MANIFEST, MEM_WAL, OF_LANCE, stored_units, unit
 
 IN_FLIGHT = 60  # seconds for which an uncommitted file is likely to be that of a running write
 BUSY_WAITS = 5  # times the usual patience with such a file, on a table that others are seen to write
@@ -34,7 +35,7 @@ WITHOUT_VALUES = re.compile(
     re.VERBOSE,
 )
 UNLISTED = re.compile(r"(tree/.+/)?_versions/(d\d+\.manifest|\d+\.manifest-.+)")
-OF_OTHER_PROGRAMS = re.compile(rf"{liveness.MEM_WAL.pattern}|_indices/(?![0-9a-f-]{{36}}/)[^/]+/")  # or of Tantivy
+OF_OTHER_PROGRAMS = re.compile(rf"{MEM_WAL.pattern}|_indices/(?![0-9a-f-]{{36}}/)[^/]+/")  # or of Tantivy
 INDEX_FILES = (".lance", ".idx")
 
 
@@ -51,20 +52,20 @@ class Kind(enum.Enum):
 
 
 class Census:
-    def __init__(self, live: Liveness, versions: list[int], copies: dict[str, Original]) -> None:
+    def __init__(self, plan: Plan, versions: list[int], copies: dict[str, Original]) -> None:
         """`versions` are those that the cleanup has left. Others may have written since it listed the files."""
-        self._live = live
+        self._plan = plan
         self.copies = copies  # it adds those that it finds
-        self._newest = newest_units(live)
-        self._table = table = live.table
-        self.files = table.files.inventory(live.ds)
+        self._newest = newest_units(plan)
+        self._table = table = plan.table
+        self.files = table.files.inventory(plan.ds)
         self.unlisted: dict[str, set[str]] = {}  # the units of each detached or staged manifest with values of its own
         self._references = References(table, self.files)
         self._units: set[str] = set()
         self._branches: set[str] = set()  # folders
         self._counted = max(versions)
         self._count(versions)
-        self._segments = manifest.stored(table, live.ds.version)[1].segments()
+        self._segments = manifest.stored(table, plan.ds.version)[1].segments()
         self._dropped = set(map(unit, Past.of(table.files).dropped))
         self._read_other_manifests()
         self.unproven = {path: self._kind_of(path) for path in self._unproven()}
@@ -75,12 +76,12 @@ class Census:
 
     def _read_other_manifests(self) -> None:
         table = self._table
-        for path in filter(liveness.BRANCH_MANIFEST.fullmatch, self.files):
-            self._units |= {path, *liveness.stored_units(table, path)}
+        for path in filter(BRANCH_MANIFEST.fullmatch, self.files):
+            self._units |= {path, *stored_units(table, path)}
             self._branches.add(path.rpartition("_versions/")[0])
         for path in filter(UNLISTED.fullmatch, self.files):
             commit = commit_at(table, path)
-            units = {path, *(liveness.stored_units(table, path) if commit else ())}
+            units = {path, *(stored_units(table, path) if commit else ())}
             if has_values(table, path, commit, self._newest):
                 self.unlisted[path] = units
             else:
@@ -92,8 +93,8 @@ class Census:
 
     def _unproven(self) -> list[str]:
         files = [file for path, file in self.files.items() if not self._has_reason(path)]
-        files = after_running_writes(self._live, files, self.files, self.copies)
-        self._count(sorted(version for version in self._live.manifests if version > self._counted))
+        files = after_running_writes(self._plan, files, self.files, self.copies)
+        self._count(sorted(version for version in self._plan.manifests if version > self._counted))
         return [file.path for file in files if not self._has_reason(file.path)]
 
     def is_later(self, path: str, removal: Removal) -> bool:
@@ -101,7 +102,7 @@ class Census:
         if original := self.copies.get(path):
             return original.version > removal.until or unit(original.path) in self._newest
         name = transactions.parse_name(path) if path.startswith("_transactions/") else None
-        return bool(name and removal.until <= name[0] <= self._live.ds.version)
+        return bool(name and removal.until <= name[0] <= self._plan.ds.version)
 
     def _has_reason(self, path: str) -> bool:
         inner = self._inner(path)
@@ -109,7 +110,7 @@ class Census:
             return True
         if unit(inner) in self._units:
             return not inner.startswith("_indices/") or self._is_index_file(inner)
-        return inner.startswith(("data/", "_blobs/")) and inner.endswith(".blob") and self._live.blobs.names(inner)
+        return inner.startswith(("data/", "_blobs/")) and inner.endswith(".blob") and self._plan.blobs.names(inner)
 
     def _inner(self, path: str) -> str:
         """Return the path of a branch's file below the folder of that branch."""
@@ -130,11 +131,11 @@ class Census:
         if unit(path) in self._dropped:
             return Kind.RECOVERABLE
         inner = self._inner(path)
-        if not liveness.OF_LANCE.fullmatch(inner) or unit(inner) in self._units:
+        if not OF_LANCE.fullmatch(inner) or unit(inner) in self._units:
             return Kind.UNSWEPT if OF_OTHER_PROGRAMS.match(inner) else Kind.UNKNOWN
-        if inner != path or self._live.may_be_logged(path):
+        if inner != path or self._plan.may_be_logged(path):
             return Kind.UNSWEPT
-        return Kind.UNREAD if path.endswith(".blob") and self._live.blobs.unreadable else Kind.UNCOMMITTED
+        return Kind.UNREAD if path.endswith(".blob") and self._plan.blobs.unreadable else Kind.UNCOMMITTED
 
     def unlisted_with(self, path: str) -> list[str]:
         """Return the detached and staged manifests that keep a file."""
@@ -143,18 +144,19 @@ class Census:
 
 
 def after_running_writes(
-    live: Liveness, unnamed: list[Entry], listing: dict[str, Entry], copies: dict[str, Original]
+    plan: Plan, unnamed: list[Entry], listing: dict[str, Entry], copies: dict[str, Original]
 ) -> list[Entry]:
     """Give ordinary writes the time to commit, and return the files that are still there. Add to the known copies."""
-    began, version = time.monotonic(), live.ds.version
+    began, version = time.monotonic(), plan.ds.version
     waiting = {file for file in unnamed if file.modified > time.time() - IN_FLIGHT}
     gone: set[Entry] = set()
     while unnamed:
-        live.catch_up()
-        gone |= {file for file in waiting if not live.table.files.contains(file.path)}
-        waiting = {file for file in waiting - gone if not live.is_named(file.path)}
-        copies |= retries.originals(live, [file for file in waiting if file.path not in copies], listing)
-        patience = writers.PATIENCE * (BUSY_WAITS if live.ds.version > version else 1)
+        plan.catch_up()
+        gone |= {file for file in waiting if not plan.table.files.contains(file.path)}
+        committed = plan.named([file.path for file in waiting])
+        waiting = {file for file in waiting - gone if file.path not in committed}
+        copies |= retries.originals(plan, [file for file in waiting if file.path not in copies], listing)
+        patience = writers.PATIENCE * (BUSY_WAITS if plan.ds.version > version else 1)
         if all(file.path in copies for file in waiting) or time.monotonic() - began >= patience:
             break
         time.sleep(writers.PATIENCE / 3)
@@ -175,8 +177,8 @@ def has_values(table: Table, path: str, commit: Commit | None, newest: set[str])
     """Say whether a version has values beyond those in some files, which are the units of the newest one."""
     if not commit or commit.quotes_values:
         return True
-    return any(name.startswith(WITH_VALUES) for name in liveness.stored_units(table, path) - newest)
+    return any(name.startswith(WITH_VALUES) for name in stored_units(table, path) - newest)
 
 
-def newest_units(live: Liveness) -> set[str]:
-    return liveness.stored_units(live.table, live.manifests[live.ds.version])
+def newest_units(plan: Plan) -> set[str]:
+    return stored_units(plan.table, plan.manifests[plan.ds.version])

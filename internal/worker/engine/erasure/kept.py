@@ -9,8 +9,9 @@ from engine.integrity.record import Record
 from engine.job import Job
 from engine.lancelib.files import Entry
 from engine.lancelib.table import Table
-from engine.safety.liveness import Liveness, unit
 from engine.safety.permit import Permit
+from engine.safety.plan import Plan
+from engine.safety.units import unit
 
 
 def checkpoints(table: Table) -> list[str]:
@@ -18,14 +19,14 @@ def checkpoints(table: Table) -> list[str]:
     return sorted({note[1] for note in map(shelf.NOTE.fullmatch, table.files.under("_indices")) if note})
 
 
-def remove_checkpoints(job: Job, live: Liveness, removal: Removal) -> set[str]:
+def remove_checkpoints(job: Job, plan: Plan, removal: Removal) -> set[str]:
     """Remove those that may have the values of a removal, and return their files. A build then starts over."""
     removed = set()
-    notes = [note for note in map(shelf.NOTE.fullmatch, live.files) if note]
+    notes = [note for note in map(shelf.NOTE.fullmatch, plan.files) if note]
     for folder in {note[1] for note in notes}:
         units = shelf.folders(note[0] for note in notes if note[1] == folder)
-        files = [file for file in live.files.values() if unit(file.path) in units]
-        if any(removal.may_be_in(file.path) for file in files) and not any(map(live.is_alive, units)):
+        files = [file for file in plan.files.values() if unit(file.path) in units]
+        if any(removal.may_be_in(file.path) for file in files) and not plan.named(units):
             Permit(job).require()
             shelf.Shelf(job.table, folder).remove()
             removed |= {file.path for file in files if not job.table.files.contains(file.path)}

@@ -24,8 +24,9 @@ from engine.lancelib.transactions import Operation
 from engine.message import TABLE, Message, Reason, lancemaster, note
 from engine.report import counted, some
 from engine.request import CleanupRequest, Erasure
-from engine.safety import liveness
-from engine.safety.liveness import Liveness, unit
+from engine.safety import units
+from engine.safety.plan import Plan
+from engine.safety.units import BRANCH_MANIFEST, unit
 
 SKEW = 60  # seconds by which the clock of a store may be ahead
 MOST_LEFTOVERS = 1000  # that a removal notes; while there are more, each such file counts
@@ -62,24 +63,24 @@ class Kept:
     undeleted: list[tuple[float, Message]] = field(default_factory=list)  # open late deletes, with their times
 
 
-def version_has_values(live: Liveness, version: int, newest: set[str]) -> bool:
-    return has_values(live.table, live.manifests[version], ledger.read(live.table, version), newest)
+def version_has_values(plan: Plan, version: int, newest: set[str]) -> bool:
+    return has_values(plan.table, plan.manifests[version], ledger.read(plan.table, version), newest)
 
 
 class Remnants:
     """Looks at the files that a cleanup has left."""
 
     def __init__(
-        self, job: Job[CleanupRequest], live: Liveness, removed: set[str], why: Kept, copies: dict[str, Original]
+        self, job: Job[CleanupRequest], plan: Plan, removed: set[str], why: Kept, copies: dict[str, Original]
     ) -> None:
         self.job = job
-        self.live = live
+        self.plan = plan
         self.why = why
         self.erasure = job.erasure or Erasure()
         self.copies = copies
-        self.files = {path: file for path, file in live.files.items() if path not in removed}
-        self.versions = sorted(version for version, path in live.manifests.items() if path not in removed)
-        self.newest = newest_units(live)
+        self.files = {path: file for path, file in plan.files.items() if path not in removed}
+        self.versions = sorted(version for version, path in plan.manifests.items() if path not in removed)
+        self.newest = newest_units(plan)
         self.branches = self._read_branches()
         self.external_bases: list[str] = []  # that were seen to have files which Lance has not written
 
@@ -102,12 +103,12 @@ class Remnants:
 
     @functools.cached_property
     def census(self) -> Census:
-        return Census(self.live, self.versions, self.copies)
+        return Census(self.plan, self.versions, self.copies)
 
     @functools.cached_property
     def other_bases(self) -> dict[str, tuple[Store, list[str]]]:
         """Return for each of the table's own bases its store, and the files with values that Lance may have written."""
-        ds = self.live.ds
+        ds = self.plan.ds
         found = {}
         for number in sorted(own_bases(self.job.table, ds)):
             base = ds.base_paths()[number]
@@ -133,10 +134,10 @@ class Remnants:
         request = self.job.request
         old = [version for version in self.versions if version < removal.free_from]
         expired = [v for v in old if v < self.why.retained]
-        roots = liveness.roots(self.job.table)
+        roots = units.roots(self.job.table)
         pinned = {ref.on_main for ref in roots}
         named = pinned.union(request.keep_versions, expired).intersection(old)
-        with_values = {v for v in named if version_has_values(self.live, v, self.newest)}
+        with_values = {v for v in named if version_has_values(self.plan, v, self.newest)}
         if names := [ref.name for ref in roots if ref.kind == "tag" and ref.on_main in with_values]:
             yield lasting(
                 f"{listed('the tag', names)} may keep removed values", "delete the tag, or move it to a new version"
@@ -153,7 +154,7 @@ class Remnants:
         for why in dict.fromkeys(recoveries[version] for version in sorted(with_values & recoveries.keys())):
             yield replace(why, code=Reason.NOT_ERASED).after("old versions stay, since the cleanup has ")
         yield from self.of_protections(unpinned - lent - recoveries.keys(), with_values)
-        if any(version_has_values(self.live, v, self.newest) for v in old if v >= self.why.retained):
+        if any(version_has_values(self.plan, v, self.newest) for v in old if v >= self.why.retained):
             cure = "they go when it has passed, or now with"
             what = "the retention keeps versions with removed values"
             yield passing(what, cure, "reclaim", TABLE, "--erase", "--ignore-rules")
@@ -190,7 +191,7 @@ class Remnants:
         """Return the manifests of each branch, by its folder."""
         store = self.job.table.files
         found = defaultdict(list)
-        for path in filter(liveness.BRANCH_MANIFEST.fullmatch, self.files):
+        for path in filter(BRANCH_MANIFEST.fullmatch, self.files):
             folder = path.rpartition("_versions/")[0]
             if content := store.content(path):
                 found[folder].append((path, Commit.read(store, ManifestFile(content), folder)))
@@ -226,10 +227,10 @@ class Remnants:
         sizes = {path: file.size for path, file in self.census.files.items() if path.endswith(".blob")}
         for base, (store, paths) in self.other_bases.items():
             sizes |= {f"{base}/{path}": store.size(path) or 0 for path in paths if path.endswith(".blob")}
-        if not any(map(self.live.blobs.names, sizes)):
+        if not any(map(self.plan.blobs.names, sizes)):
             return
-        oldest = min((v for v in self.versions if v >= removal.free_from), default=self.live.ds.version)
-        used = packs.bytes_in_use(self.live.ds.checkout_version(oldest))
+        oldest = min((v for v in self.versions if v >= removal.free_from), default=self.plan.ds.version)
+        used = packs.bytes_in_use(self.plan.ds.checkout_version(oldest))
         if names := [path for path, size in sizes.items() if used.get(managed.name_of(path), size) < size]:
             what = f"{listed('the file', names)} has managed blobs of removed rows beside those of others"
             yield lasting(what, "write the blobs again that have this blob_uri")
@@ -237,8 +238,8 @@ class Remnants:
     def in_other_bases(self) -> Iterator[Message]:
         for base, (_, paths) in self.other_bases.items():
             others = [path for path in paths if unit(f"data/{path.removeprefix('data/')}") not in self.newest]
-            others = [path for path in others if not self.live.blobs.names(path)]
-            if others := external.unreferenced(self.live.ds, base, others):
+            others = [path for path in others if not self.plan.blobs.names(path)]
+            if others := external.unreferenced(self.plan.ds, base, others):
                 what = f"the base {base} has files that the newest version does not name: {some(others)}"
                 yield lasting(what, "delete those that are this table's, since no cleanup reaches them")
 
@@ -250,7 +251,7 @@ class Remnants:
                 continue
             if kind == Kind.UNKNOWN or removal.may_be_in(path):
                 left[kind].append(path)
-        left[Kind.UNKNOWN] = external.unreferenced(self.live.ds, self.job.table.uri, left[Kind.UNKNOWN])
+        left[Kind.UNKNOWN] = external.unreferenced(self.plan.ds, self.job.table.uri, left[Kind.UNKNOWN])
         if roots := {root for path in left[Kind.UNLISTED] for root in self.census.unlisted_with(path)}:
             what = f"{listed('the detached or staged version', list(roots))} may keep removed values"
             yield lasting(what, "delete that manifest once no program needs it, and erase again with --orphan-age 1s")
@@ -258,7 +259,7 @@ class Remnants:
             what = f"{listed('the file', paths)} has rows that a repair has dropped"
             yield lasting(what, "read those that you need, and then delete it")
         if paths := left[Kind.UNREAD]:
-            root, error = min(self.live.blobs.unreadable.items())
+            root, error = min(self.plan.blobs.unreadable.items())
             what = f"{listed('the blob', paths)} may have removed values, and stays while {root} is unreadable: {error}"
             yield lasting(what, "repair the table, or give up that version")
         if left[Kind.SET_ASIDE]:

@@ -14,28 +14,28 @@ from collections.abc import Iterable
 from engine.erasure import ledger
 from engine.erasure.ledger import Original
 from engine.lancelib.files import Entry, has_same_bytes
-from engine.safety.liveness import Liveness
+from engine.safety.plan import Plan
 
 COMMITS = 64  # after a file was written, among which its second attempt is looked for
 
 
-def originals(live: Liveness, uncommitted: Iterable[Entry], files: dict[str, Entry]) -> dict[str, Original]:
+def originals(plan: Plan, uncommitted: Iterable[Entry], files: dict[str, Entry]) -> dict[str, Original]:
     """Return for some of the files the committed one with the same bytes. `files` is the listing that they are from."""
-    listed = [(files[path].modified, version) for version, path in live.manifests.items() if path in files]
+    listed = [(files[path].modified, version) for version, path in plan.manifests.items() if path in files]
     newest = max((version for _, version in listed), default=0)
-    commits = sorted(listed) + [(float("inf"), version) for version in live.manifests if version > newest]
+    commits = sorted(listed) + [(float("inf"), version) for version in plan.manifests if version > newest]
 
     @functools.cache
     def added_by(version: int) -> dict[str, int | None]:
-        commit = ledger.read(live.table, version)
+        commit = ledger.read(plan.table, version)
         paths = commit.updated_rows() if commit else ()
-        return {path: files[path].size if path in files else live.table.files.size(path) for path in paths}
+        return {path: files[path].size if path in files else plan.table.files.size(path) for path in paths}
 
     def original_of(file: Entry) -> Original | None:
         first = bisect.bisect_left(commits, (file.modified, 0))
         for _, version in commits[first : first + COMMITS]:
             for path, size in added_by(version).items():
-                if size == file.size and path != file.path and has_same_bytes(live.table.files, file, path):
+                if size == file.size and path != file.path and has_same_bytes(plan.table.files, file, path):
                     return Original(path, version)
         return None
 

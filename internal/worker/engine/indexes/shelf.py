@@ -125,10 +125,11 @@ def folders(files: Iterable[str]) -> set[str]:
     return {f"_indices/{name}" for note in map(NOTE.fullmatch, files) if note for name in (note[1], note[3])}
 
 
-def sweep(job: Job, ds: LanceDataset, files: Iterable[str], is_alive: Callable[[str], bool]) -> int:
+def sweep(job: Job, ds: LanceDataset, files: Iterable[str], named: Callable[[set[str]], set[str]]) -> int:
     """Remove the checkpoints among a table's files from which no build will go on. Return their bytes."""
     notes = [note for note in map(NOTE.fullmatch, files) if note]
-    committed = {note[1] for note in notes if is_alive(f"_indices/{note[3]}")}  # a copy can keep a removed note
+    parts = named({f"_indices/{note[3]}" for note in notes})  # a copy can keep a removed note
+    committed = {note[1] for note in notes if f"_indices/{note[3]}" in parts}
     freed = 0
     for folder in {note[1] for note in notes} - committed:
         shelf = Shelf(job.table, folder)

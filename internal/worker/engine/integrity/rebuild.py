@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import uuid
 from dataclasses import dataclass, field, fields, replace
+from typing import Any
 
 from lance import LanceOperation
 
@@ -60,6 +61,9 @@ class Within(Supervisor):
 
     def drafts(self, names: list[str]) -> None:
         self._supervisor.drafts(names)
+
+    def plan(self, request: Request, question: dict[str, object]) -> dict[str, Any]:
+        return self._supervisor.plan(request, question)
 
 
 @dataclass(frozen=True)

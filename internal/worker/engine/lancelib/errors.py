@@ -96,6 +96,8 @@ UNKNOWN_ENCODING = (
 # What Lance 15 says of some nested NULLs that it has written correctly.
 READER_BUGS = "Incorrect number of nulls for StructArray"
 
+RESTORE_ARCHIVED = "restore what is archived, and keep the table out of the lifecycle rule that has archived it"
+
 
 def proves_damage(error: BaseException) -> bool:
     """Say whether an error while decoding is evidence against the bytes. A mistake in our own code is none."""

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 from engine.lancelib import manifest, protobuf, transactions
-from engine.lancelib.conflicts import fragment_id, listed_ids, of_rewrite
+from engine.lancelib.conflicts import fragment_id, listed_ids
 from engine.lancelib.files import Store
 from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.transactions import Operation
@@ -42,11 +42,6 @@ class Delete:
         removed = frozenset(number for number in self.removed if lacks(self.version - 1, number))
         return replace(self, masked=masked, removed=removed) if masked or removed else None
 
-    def deletion_files(self) -> list[str]:
-        """No manifest names these."""
-        paths = (path for fragment in self.masked.values() for path in manifest.paths_of(fragment))
-        return [path for path in paths if path.startswith("_deletions/")]
-
     def mark(self, state: str) -> str:
         return f"{FOLDER}/{self.version}-{self.transaction}.{state}"
 
@@ -58,14 +53,12 @@ def pending_versions(marks: set[str]) -> set[int]:
 
 
 class Finder:
-    """Collects the deletes and compactions of the versions that somebody reads anyway."""
+    """Collects the deletes of the versions that somebody reads anyway."""
 
     def __init__(self, files: Store) -> None:
         self._files = files
         self._unread: list[Delete] = []  # their manifests have no copy of the transaction
         self._deletes: dict[int, Delete] = {}
-        self._compactions: dict[int, set[int]] = {}  # the replaced fragments, by version
-        self._rewrites: list[int] = []  # versions, also ours
         self._restores: list[int] = []
 
     def see(self, stored: ManifestFile) -> None:
@@ -83,21 +76,6 @@ class Finder:
         found = filter(None, (self._deletes[version].ignored(lacks) for version in sorted(self._deletes)))
         return [replace(delete, last_restore=max(self._restores, default=0)) for delete in found]
 
-    def replaced_since_last_delete(self) -> dict[int, int]:
-        """Return the fragments that compactions have replaced since then, each with the version of that."""
-        self._read()
-        last = max(self._deletes, default=0)
-        return {number: version for version, ids in self._compactions.items() if version > last for number in ids}
-
-    def rewrites(self) -> list[int]:
-        self._read()
-        return sorted(self._rewrites)
-
-    def has_changed(self, fragment: int, since: int) -> bool:
-        """Say whether a delete has changed a fragment after a version. Another one from then was rebased, or lost."""
-        self._read()
-        return any(version > since and fragment in one.masked for version, one in self._deletes.items())
-
     def _read(self) -> None:
         unread, self._unread = self._unread, []
         list(self._files.each(unread, lambda commit: self._take(commit, self._content(commit))))
@@ -110,15 +88,9 @@ class Finder:
     def _take(self, commit: Delete, transaction: bytes) -> None:
         with contextlib.suppress(LookupError, TypeError, ValueError):  # it is damaged, which a verification reports
             kind, operation = transactions.operation_of(transaction)
-            if kind == Operation.REWRITE:
-                self._rewrites.append(commit.version)
             if kind == Operation.RESTORE:
                 self._restores.append(commit.version)
-            elif transactions.is_ours(commit.transaction):  # a barrier names such fragments on purpose
-                return
-            elif kind == Operation.REWRITE:
-                self._compactions[commit.version] = of_rewrite(operation, False).rewritten
-            elif kind in FIELDS:
+            elif kind in FIELDS and not transactions.is_ours(commit.transaction):  # a barrier does so on purpose
                 removed = frozenset(listed_ids(operation, FIELDS[kind][1]))
                 updated = {fragment_id(f): bare(f) for f in protobuf.repeated(operation, FIELDS[kind][0])}
                 masked = {n: f for n, f in updated.items() if n not in removed and deletions_of(f)}

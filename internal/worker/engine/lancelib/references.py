@@ -9,27 +9,22 @@ from __future__ import annotations
 import bisect
 import itertools
 import re
-import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 import lance
 from lance import LanceDataset
 
-from engine.lancelib import manifest, protobuf, retired
-from engine.lancelib.clocks import Dates
-from engine.lancelib.conflicts import fragment_id
+from engine.lancelib import manifest, protobuf
 from engine.lancelib.errors import brief
 from engine.lancelib.files import Entry
-from engine.lancelib.manifest import FIELD_DICTIONARY, FIELD_TYPE, LAST_VERSION, ManifestFile
+from engine.lancelib.manifest import FIELD_DICTIONARY, FIELD_TYPE, LAST_VERSION
 from engine.lancelib.table import Table
 from engine.message import TABLE, lancemaster
 from engine.outcome import Failure, Outcome
 
 BATCH, BATCH_BYTES = 256, 64 << 20  # of the manifests that are held at once
 MANIFEST = re.compile(r"_versions/\d+\.manifest")
-
-Check = Callable[[str, ManifestFile], None]
 
 
 @dataclass(slots=True)
@@ -42,37 +37,19 @@ class Span:
 
 
 class References:
-    def __init__(self, table: Table, files: Mapping[str, Entry], check: Check = lambda *_: None) -> None:
-        """`check` may refuse a manifest. It does not see the fragments that an earlier one had."""
+    def __init__(self, table: Table, files: Mapping[str, Entry]) -> None:
         self.manifests: dict[int, str] = {}  # by version
-        self.retired: set[int] = set()  # the versions whose manifests are not under those paths now
         self.transactions: dict[int, str] = {}
-        self.stamps: dict[int, float] = {}  # by the clocks of their writers
         self._table = table
         self._files = files
-        self._check = check
         self._session = lance.Session(index_cache_size_bytes=0, metadata_cache_size_bytes=0)
         self._spans: list[Span] = []
-        self._spans_by_id: dict[int, list[Span]] = {}  # of fragments
         # Of the last manifest that was read.
         self._version = 0
         self._fragments: dict[bytes, Span] = {}
         self._indexes: dict[bytes, Span] = {}
         self._head = b""  # its message up to the end of its last fragment
         self._head_fields = b""  # the same without the fragments
-
-    def read(self, ds: LanceDataset) -> None:
-        """Take in the versions that have come since the last call. The first call also takes the retired ones."""
-        versions = {ref["version"] for ref in ds.version_refs() if ref["version"] > self._version}
-        if not self._version:
-            found = map(manifest.version_of, retired.among(self._files))
-            self.retired.update(version for version in found if version not in versions and version < ds.version)
-            versions |= self.retired
-        self.read_versions(sorted(versions))
-
-    def location(self, version: int) -> str:
-        path = self.manifests[version]
-        return retired.path_of(path) if version in self.retired else path
 
     def read_versions(self, versions: list[int]) -> None:
         """Take in some later versions, given in order."""
@@ -86,8 +63,6 @@ class References:
                 except (AttributeError, LookupError, OSError, RuntimeError, TypeError, ValueError) as error:
                     why = f"{self._table.uri}/{path} cannot be read: {brief(error)}"
                     failure = Failure(Outcome.FAILED, why, retry=True)  # a sync may still be writing it
-                    if version in self.retired:
-                        raise failure.then("delete it, since its version is removed already") from error
                     raise failure.then("see what can be done with", lancemaster("repair", TABLE)) from error
 
     def paths(self, versions: list[int]) -> Iterator[str]:
@@ -101,19 +76,8 @@ class References:
             if at < len(versions) and versions[at] <= span.last:
                 yield from span.paths
 
-    def dates(self, now: float | None = None) -> Dates:
-        moment = now or time.time()
-        return Dates(self.stamps, lambda version: file.arrived if (file := self._listed(version)) else moment, moment)
-
-    def has_fragment(self, version: int, fragment: int) -> bool:
-        spans = self._spans_by_id.get(fragment, [])
-        begun = bisect.bisect_right(spans, version, key=lambda span: span.first)
-        return bool(begun) and version <= spans[begun - 1].last
-
     def _listed(self, version: int) -> Entry | None:
         newer, older = manifest.paths_for(version)
-        if version in self.retired:
-            newer, older = retired.path_of(newer), retired.path_of(older)
         return self._files.get(newer) or self._files.get(older)
 
     def _content(self, version: int) -> tuple[str, bytes]:
@@ -134,7 +98,6 @@ class References:
         others, fragments, appended = self._parse(message)
         new = [fragment for fragment in fragments if fragment not in self._fragments]
         stored = manifest.assembled(sections, others, content[-8:])
-        self._check(path, stored)
         decoded = self._decode(others + b"".join(protobuf.delimited(manifest.FRAGMENTS, fragment) for fragment in new))
         if decoded.version != version:
             raise ValueError(f"it holds version {decoded.version}")
@@ -143,13 +106,11 @@ class References:
             self._end(self._fragments, set(fragments))
         for fragment in dict.fromkeys(new):
             self._fragments[fragment] = self._begin(manifest.paths_of(fragment), version)
-            self._spans_by_id.setdefault(fragment_id(fragment), []).append(self._fragments[fragment])
         section = stored.index_section()
         if section not in self._indexes:
             self._end(self._indexes, set())
             self._indexes[section] = self._begin(stored.index_paths(), version)
-        self.manifests[version] = next(iter(retired.among([path])), path)
-        self.stamps[version] = stored.committed
+        self.manifests[version] = path
         if stored.transaction_file:
             self.transactions[version] = f"_transactions/{stored.transaction_file}"
         self._version = version

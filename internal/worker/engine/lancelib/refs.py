@@ -1,4 +1,4 @@
-"""Reads the files of tags and branches. internal/lance/liveness/refs.go reads them in the same way.
+"""Reads the files of tags and branches.
 
 Lance's own lists are not used. They fail on a tag whose name is not ASCII, and take "main" for the name of a branch.
 """

@@ -63,6 +63,7 @@ class Table:
         self.address = address.rstrip("/")  # to open and commit
         self.uri = plain(self.address)  # of its files
         self.options = options
+        self.branch_name = ""  # if it is a branch of the job's table
         self._upload = upload
         self._session: lance.Session | None = None
         self._syncer: durability.Syncer | None = None
@@ -137,6 +138,7 @@ class Table:
         """Return a branch as a table of its own. Lance finds it by its unescaped name."""
         address, mark, query = self.address.partition("?")
         branch = Table(f"{disk.local(address) or address}/tree/{name}{mark}{query}", self.options, self._upload)
+        branch.branch_name = name
         branch._syncer = self._syncer
         return branch
 

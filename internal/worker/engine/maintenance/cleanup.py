@@ -1,6 +1,7 @@
 """Removes old versions of a table, and old files that no version has.
 
 Lance's own cleanup is not used. It goes by file times, which a copy changes, and it knows nothing of stale handles.
+The worker's plan says what goes, and this executes it; see safety/plan.py.
 Versions go first, and their files only after the roots were read again; see retirement.py.
 """
 
@@ -20,15 +21,12 @@ from engine.damage import gates
 from engine.erasure.ledger import Ledger
 from engine.erasure.remnants import Kept
 from engine.indexes import shelf
-from engine.integrity.record import Past
 from engine.job import Job
 from engine.lancelib import disk, errors, manifest, retired
 from engine.lancelib.errors import DENIED
 from engine.lancelib.files import Entry
-from engine.lancelib.late import Finder
-from engine.lancelib.manifest import ManifestFile
-from engine.lancelib.references import References
 from engine.lancelib.table import Table
+from engine.lancelib.transactions import Operation
 from engine.maintenance import erased, marker, originals, recoverable
 from engine.maintenance.evidence import Evidence
 from engine.maintenance.report import report
@@ -39,8 +37,8 @@ from engine.outcome import Failure, Outcome, size
 from engine.protocol import Result
 from engine.report import counted, some
 from engine.request import CleanupRequest
-from engine.safety import formats, links, liveness, orphans, uncommitted, writers
-from engine.safety.liveness import Liveness, unit
+from engine.safety import compatibility, links, orphans, uncommitted, writers
+from engine.safety.plan import Plan
 
 FOLDERS = ("_versions", "_transactions", "data", "_deletions", "_indices", "_blobs")
 
@@ -50,8 +48,8 @@ def cleanup(job: Job[CleanupRequest]) -> Result:
     job.count(bytes_freed=0)
     run = Run(job)
     run.prepare()
-    if run.live.going:
-        with marker.kept(job, run.live.files, run.witnesses.columns_replaced):
+    if run.plan.going:
+        with marker.kept(job, run.plan.files, run.witnesses.columns_replaced):
             run.remove_versions()
             if run.without_room:
                 run = Run(job, earlier=run)
@@ -71,43 +69,37 @@ class Run:
         self.job = job
         self.retention = timedelta(milliseconds=job.request.older_than_ms)
         self.ds = job.table.open()
-        files = job.table.files.inventory(self.ds)
-        self._finder = Finder(job.table.files)
-        references = References(job.table, files, self._see)
-        references.read(self.ds)
-        now = time.time()
-        self.expired = references.dates(now).replaced_before(now - self.retention.total_seconds())
-        going = earlier.without_room if earlier else unneeded(job, self.ds, self.expired)
+        only = sorted(earlier.without_room) if earlier else [] if job.request.files_only else None
+        self.plan = plan_of(job, self.ds, only)
+        self.expired = {version for version in self.plan.manifests if version < self.plan.retained}
         self.postponed: Message | None = None  # why the witnesses stay, or the versions of a running statement
-        self.live = Liveness(job, files, going - self.being_read(going, references), references)
-        self.live.keep(job.request.keep_versions)
-        self.recoverable = recoverable.keep(self.live)
-        self.evidence = Evidence(job, self.live, references, self._finder)
+        self.plan.keep(self.being_read())
+        self.recoverable = recoverable.keep(self.plan)
+        self.evidence = Evidence(job, self.plan)
         self.evidence.keep()
-        self.delete = commit.prepare_deletes(job, self.live)
-        self.retirement = Retirement(job, self.live, self.evidence.keep)
+        self.delete = commit.prepare_deletes(job, self.plan)
+        self.retirement = Retirement(job, self.plan, self.evidence.keep)
         self.retirement.resume(self.expired)
-        self.witnesses = Witnesses(job, self.live)
+        self.witnesses = Witnesses(job, self.plan)
         self.ledger: Ledger | None = earlier.ledger if earlier else None
-        self.without_room: set[int] = going if earlier else set()  # the witnesses whose barrier did not fit
+        self.without_room: set[int] = (
+            earlier.without_room if earlier else set()
+        )  # the witnesses whose barrier did not fit
         self.waiting = 0  # retired versions whose files stay until the next cleanup
         self.removed: set[str] = set()  # paths
         self.versions: int = earlier.versions if earlier else 0  # that are gone
         self.freed: int = earlier.freed if earlier else 0  # bytes of those
         self.done: list[str] = earlier.done if earlier else []
 
-    def _see(self, path: str, stored: ManifestFile) -> None:
-        formats.check_manifest(path, stored)
-        self._finder.see(stored)
-
-    def being_read(self, going: set[int], references: References) -> set[int]:
+    def being_read(self) -> set[int]:
         """Return the versions on which a running statement may have begun. Its commit fails without that one."""
         orphan_age = self.job.request.orphan_age_ms
         if orphan_age is not None and orphan_age < 1000 * uncommitted.SILENCE:
             return set()  # a person has said that nothing writes
-        committed = references.dates().committed
+        committed = self.plan.committed
         replaced = {version: committed[later] for version, later in itertools.pairwise(sorted(committed))}
-        recent = {v for v in going - references.retired if replaced.get(v, 0) > time.time() - uncommitted.ABANDONED}
+        going = self.plan.going - self.plan.retired
+        recent = {version for version in going if replaced[version] > time.time() - uncommitted.ABANDONED}
         reading = writers.of(self.job).reading_since() if recent else None
         if not reading:
             return set()
@@ -118,20 +110,20 @@ class Run:
 
     def prepare(self) -> None:
         """Check the table, and remove its leftovers: they would pass for those of a writer that a barrier waits for."""
-        job, live = self.job, self.live
-        if live.going - live.retired:
+        job, plan = self.job, self.plan
+        if plan.going - plan.retired:
             check_deletes(job)
-        if live.going:
-            links.check(job, live, live.dead()[0] if links.linked(job) else [])
-            going = live.going - live.retired
-            sources = originals.check(job, live.ds, going, self._finder.rewrites())
-            if sources := sources | gates.check_cleanup(job, live.ds, going - sources.keys()):
-                live.keep(sources)
-                self.witnesses = Witnesses(job, live)  # they depend on the versions that stay
+        if plan.going:
+            links.check(job, plan, plan.dead().released if links.linked(job) else [])
+            going = plan.going - plan.retired
+            sources = originals.check(job, plan.ds, going, plan.versions_of(Operation.REWRITE))
+            if sources := sources | gates.check_cleanup(job, plan.ds, going - sources.keys()):
+                plan.keep(sources)
+                self.witnesses = Witnesses(job, plan)  # they depend on the versions that stay
                 self.recoverable.versions |= sources
                 self.recoverable.notices += set(sources.values())
-        self.ledger = erased.keep_history(job, live)
-        self.remove_leftovers(self.retention)
+        self.ledger = erased.keep_history(job, plan)
+        self.remove_leftovers()
 
     def remove_versions(self) -> None:
         """On a full disk, make room for the barrier: with all else that goes, and in the second pass with witnesses."""
@@ -140,13 +132,13 @@ class Run:
             self.witnesses.keep()
         if not self.retire():
             self.retirement.postpone()
-            self.waiting = len(self.live.going)
+            self.waiting = len(self.plan.going)
             self.job.count(versions_retired=self.waiting)
             return
         self.remove_mark()
         self.remove_files()
         self.replace_witnesses()
-        self.remove_manifests(self.live.going)
+        self.remove_manifests(self.plan.going)
         if not self.replace_witnesses():
             raise disk.NoSpace("there is no room for the commit that protects stale handles").after(self.summary())
         self.check_denied(self.retirement.denied)
@@ -167,11 +159,11 @@ class Run:
 
     def retire(self) -> bool:
         """Take the versions out of the table, and say whether their files may go now."""
-        live = self.live
-        live.catch_up()
-        if manifest.HINT in live.files and manifest.hinted(live.table.files) <= max(live.going, default=-1):
+        plan = self.plan
+        plan.catch_up()
+        if manifest.HINT in plan.files and manifest.hinted(plan.table.files) <= max(plan.going, default=-1):
             # An older writer has left it behind. Lance would take the last version before the gap for the newest.
-            self.freed += self.remove([live.files[manifest.HINT]])
+            self.freed += self.remove([plan.files[manifest.HINT]])
         try:
             with commit.revocable(self.job):
                 self.retirement.retire()
@@ -181,71 +173,70 @@ class Run:
             raise
 
     def remove_mark(self) -> None:
-        if mark := self.live.files.get(retired.INTACT):
+        if mark := self.plan.files.get(retired.INTACT):
             self.remove([mark])
 
     def remove_files(self) -> None:
         """Blobs go first, since only the rows prove that they are dead."""
-        live = self.live
-        released = [file for file in live.dead()[0] if not file.path.startswith("_transactions/")]
+        plan = self.plan
+        released = [file for file in plan.dead().released if not file.path.startswith("_transactions/")]
         if not released:
             return
         self.freed += self.remove([file for file in released if file.path.endswith(".blob")])
         self.freed += self.remove(released)
-        live.catch_up()
-        if lost := [file.path for file in released if file.path in self.removed and live.is_named(file.path)]:
-            self.remove_manifests(live.retired)  # or a restore could bring such a version back
+        plan.catch_up()
+        if lost := sorted(plan.named([file.path for file in released if file.path in self.removed])):
+            self.remove_manifests(plan.retired)  # or a restore could bring such a version back
             why = f"a tag, a branch or a commit was under way for a version that is removed, and lacks {some(lost, 2)}"
             raise Failure(Outcome.DAMAGED, why).then("see what is affected with", lancemaster("verify", TABLE))
         self.retirement.put_back()
 
     def remove_manifests(self, versions: set[int]) -> None:
         """They go last, since they prove to the next cleanup that the other files are dead."""
-        live = self.live
-        transactions = {live.transactions.get(version, "") for version in live.going} & live.files.keys()
-        self.freed += self.remove([live.files[path] for path in transactions if not live.is_alive(path)])
+        plan = self.plan
+        transactions = {plan.transactions.get(version, "") for version in plan.going} & plan.files.keys()
+        self.freed += self.remove([plan.files[path] for path in transactions - plan.named(transactions)])
         files = []
-        for version in sorted(versions & live.retired):
-            path = live.manifests[version]
-            listed = live.files.get(path) or live.files.get(retired.path_of(path))
+        for version in sorted(versions & plan.retired):
+            path = plan.manifests[version]
+            listed = plan.files.get(path) or plan.files.get(retired.path_of(path))
             files.append(Entry(retired.path_of(path), listed.size if listed else 0, 0, 0))
         self.freed += self.remove(files)
         self.versions += len(files)
 
-    def remove_leftovers(self, retention: timedelta) -> None:
-        job, live = self.job, self.live
-        if parts := shelf.sweep(job, live.ds, live.files, live.is_alive):
+    def remove_leftovers(self) -> None:
+        job, plan = self.job, self.plan
+        if parts := shelf.sweep(job, plan.ds, plan.files, plan.named):
             job.count(bytes_freed=parts)
             self.done.append(f"removed {size(parts)} of abandoned builds")
-        if not live.retired:
+        if not plan.retired:
             self.remove_mark()
         # A move that was cut short leaves a retired copy of a manifest that is in the table, maybe under a newer name.
-        twins = {path: manifest.version_of(path) for path in retired.among(live.files)}
-        listed = {version for version, path in live.manifests.items() if path in live.files and live.is_alive(path)}
-        self.remove([live.files[retired.path_of(path)] for path, version in twins.items() if version in listed])
-        checkpoints = shelf.folders(live.files)
-        unnamed = [file for file in live.dead()[1] if unit(file.path) not in checkpoints]
+        copies = {path: manifest.version_of(path) for path in retired.among(plan.files)}
+        listed = {version for version, path in plan.manifests.items() if path in plan.files} - plan.going
+        self.remove([plan.files[retired.path_of(path)] for path, version in copies.items() if version in listed])
+        dead = plan.dead()
+        unnamed = [file for file in dead.unnamed if file.path not in dead.checkpoints]
         if self.ledger and job.erasure is not None and job.request.orphan_age_ms is not None:
-            unnamed = erased.without_short_writes(job.request.orphan_age_ms, live, self.ledger, unnamed)
-        old = orphans.expired(job, live, unnamed, retention)
+            unnamed = erased.without_short_writes(job.request.orphan_age_ms, plan, self.ledger, unnamed)
+        old = orphans.expired(plan, unnamed)
         if old:
-            live.catch_up()  # the check of the newest version may have taken long
-            old = [file for file in old if not live.is_alive(file.path)]
-        linked = tuple(f"{link.name}/" for link in links.linked(job))  # there, they may be those of another table
-        if freed := self.remove([file for file in old if not file.path.startswith(linked)]):
+            plan.catch_up()  # the check of the newest version may have taken long
+            needed = plan.alive([file.path for file in old])
+            old = [file for file in old if file.path not in needed]
+        if freed := self.remove(old):
             self.done.append(f"removed {size(freed)} in files that no version names")
 
     def erase(self, ledger: Ledger) -> list[Message]:
         """Remove our own copies of removed values, and name what still has some."""
         before = len(self.removed)
-        checkpoints = erased.remove_kept(self.job, self.live, ledger, self.retention, self.remove)
+        checkpoints = erased.remove_kept(self.job, self.plan, ledger, self.retention, self.remove)
         if checkpoints or len(self.removed) > before:
             self.done.append("removed what repairs and builds had kept")
-        unlisted = {self.live.manifests[version] for version in self.live.retired}
+        unlisted = {self.plan.manifests[version] for version in self.plan.retired}
         explained = self.recoverable.versions | self.evidence.versions()
-        retained = max(self.expired, default=0) + 1
-        why = Kept(retained, self.witnesses.for_columns, self.postponed, explained, self.evidence.undeleted)
-        return erased.settle(self.job, self.live, ledger, self.removed | checkpoints | unlisted, why)
+        why = Kept(self.plan.retained, self.witnesses.for_columns, self.postponed, explained, self.evidence.undeleted)
+        return erased.settle(self.job, self.plan, ledger, self.removed | checkpoints | unlisted, why)
 
     def remove(self, files: list[Entry]) -> int:
         """Delete files, and return their bytes."""
@@ -274,16 +265,16 @@ class Run:
 
     def logged(self) -> list[Message]:
         """Name the blobs that stay only for a MemWAL."""
-        live = self.live
-        kept = [file for path, file in live.files.items() if live.may_be_logged(path) and not live.blobs.may_need(path)]
+        plan = self.plan
+        kept = [file for path, file in plan.files.items() if plan.may_be_logged(path) and not plan.blobs.may_need(path)]
         if not kept:
             return []
         what = f"kept {size(sum(file.size for file in kept))} of blobs that only rows in the table's MemWAL can need"
-        return [note(Reason.MEM_WAL, what, f"once the application has dropped it, delete {some(live.logs, 2)}")]
+        return [note(Reason.MEM_WAL, what, f"once the application has dropped it, delete {some(plan.logs, 2)}")]
 
     def notices(self) -> list[Message]:
         """Say why versions stay."""
-        left = len(self.expired - self.live.retired)
+        left = len(self.expired - self.plan.retired)
         if self.evidence.notices:
             return []
         if not left or self.job.request.files_only:
@@ -296,14 +287,19 @@ class Run:
         return notices
 
 
-def unneeded(job: Job[CleanupRequest], ds: LanceDataset, expired: set[int]) -> set[int]:
-    """Leave out the versions of tags and branches, and those that the master names for handles, jobs and clones."""
-    keep_from = min(job.request.keep_from_version, ds.version)
-    going = {version for version in expired if version < keep_from}.difference(job.request.keep_versions)
-    if not going or job.request.files_only:
-        return set()
-    maybe_tagged = max(Past.of(job.table.files).lost_tags(job.table.files).values(), default=0)
-    return {version for version in going if version > maybe_tagged} - liveness.pinned_versions(job.table)
+def plan_of(job: Job[CleanupRequest], ds: LanceDataset, only: list[int] | None) -> Plan:
+    """Have the worker make it. The master has named the versions that open handles, jobs and clones need."""
+    major, minor = compatibility.reader(job.request)
+    return Plan(
+        job,
+        ds,
+        only=only,
+        retention_ns=job.request.older_than_ms * 10**6,
+        jobs_from=max(min(job.request.keep_from_version, ds.version), 1),
+        oldest_reader=f"lance-{major}.{minor}",
+        erases=job.erasure is not None,
+        through_dynamodb=job.table.through_dynamodb,
+    )
 
 
 def check_deletes(job: Job) -> None:

@@ -106,7 +106,7 @@ def compact(job: Job[MergeRequest], choice: Choice = what_pays, finish: Finish |
 def compact_from(job: Job[MergeRequest], ds: LanceDataset, choice: Choice, finish: Finish | None) -> Result:
     commit.check(job, ds, commit.any_compaction(job, ds))
     if job.request.reclaim:  # without the cleanup that follows, the table would only grow
-        links.check_all(job, ds)
+        links.check_all(job)
     unsafe = readers.unreadable(job.request, ds)
     if unsafe and reuse.entry(job.table, ds):  # to finish a deferred remap rewrites every index
         raise would_rewrite(unsafe)

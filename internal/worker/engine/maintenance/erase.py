@@ -12,11 +12,10 @@ from lance import LanceDataset
 from lance.fragment import FragmentMetadata
 
 from engine import commit
-from engine.damage import archive
 from engine.erasure import kept, ledger
 from engine.erasure.hidden import Hidden
 from engine.job import ROUNDS, Job
-from engine.lancelib import reuse
+from engine.lancelib import errors, reuse
 from engine.lancelib.conflicts import Conflicts
 from engine.maintenance import compaction, cures, deferred, tiers, waste
 from engine.maintenance.cures import AGAIN, Cures
@@ -163,7 +162,7 @@ class Erasure:
             failure = Failure(Outcome.CONFLICT, replace(busy, severity=Severity.WARNING)).within(lead)
             return failure if busy.action else failure.then(AGAIN)
         cures = {
-            Reason.FILE_ARCHIVED: archive.RESTORE,
+            Reason.FILE_ARCHIVED: errors.RESTORE_ARCHIVED,
             Reason.NOT_COMPACTABLE: "write their rows again",
             Reason.READER_TOO_OLD: readers.UPGRADE,
             Reason.OTHER_WORK_FIRST: readers.UPGRADE,

@@ -19,8 +19,8 @@ from engine.message import Message, Severity
 from engine.outcome import Failure
 from engine.request import CleanupRequest
 from engine.safety import owner
-from engine.safety.liveness import Liveness
 from engine.safety.permit import Permit
+from engine.safety.plan import Plan
 
 AFTER_THE_ROWS = ("_deletions/", "_transactions/")  # a write makes these last
 
@@ -33,26 +33,27 @@ def ledger_of(job: Job, ds: LanceDataset) -> Ledger:
     return found
 
 
-def keep_history(job: Job, live: Liveness) -> Ledger | None:
+def keep_history(job: Job, plan: Plan) -> Ledger | None:
     """Bring the ledger up to date before versions go. Only a table that is erased has one."""
-    if job.erasure is None and ledger.PATH not in live.files:
+    if job.erasure is None and ledger.PATH not in plan.files:
         return None
-    found = ledger_of(job, live.ds)
-    unnamed = live.dead()[1]
+    found = ledger_of(job, plan.ds)
+    unnamed = plan.dead().unnamed
     found.copies = {file.path: found.copies[file.path] for file in unnamed if file.path in found.copies}
-    found.copies |= retries.originals(live, [file for file in unnamed if file.path not in found.copies], live.files)
+    found.copies |= retries.originals(plan, [file for file in unnamed if file.path not in found.copies], plan.files)
     return save(job, found, found.last_free)
 
 
-def without_short_writes(orphan_age_ms: int, live: Liveness, found: Ledger, unnamed: list[Entry]) -> list[Entry]:
+def without_short_writes(orphan_age_ms: int, plan: Plan, found: Ledger, unnamed: list[Entry]) -> list[Entry]:
     """Leave out the young files of writes that have ended. On a busy table they would pass for one endless write."""
     quiet = time.time() - orphan_age_ms / 1000
     old = [file for file in unnamed if file.arrived <= quiet]
     if not old:
         return unnamed
     young = [file for file in unnamed if file.arrived > quiet and not file.path.startswith(AFTER_THE_ROWS)]
-    young = census.after_running_writes(live, young, live.files, found.copies)
-    return old + [file for file in young if not live.is_named(file.path) and file.path not in found.copies]
+    young = census.after_running_writes(plan, young, plan.files, found.copies)
+    ended = plan.named([file.path for file in young]).union(found.copies)
+    return old + [file for file in young if file.path not in ended]
 
 
 def save(job: Job, found: Ledger, judged: int) -> Ledger:
@@ -70,29 +71,29 @@ def save(job: Job, found: Ledger, judged: int) -> Ledger:
 
 
 def remove_kept(
-    job: Job, live: Liveness, found: Ledger, retention: timedelta, remove: Callable[[list[Entry]], int]
+    job: Job, plan: Plan, found: Ledger, retention: timedelta, remove: Callable[[list[Entry]], int]
 ) -> set[str]:
     """Remove our own copies of removed values. Return the files of checkpoints, which `remove` does not get."""
     if not found.rewritten:
         return set()
     last = found.rewritten[-1]
     expired = time.time() - retention.total_seconds()
-    copies = [f for f in live.files.values() if kept.is_set_aside(f.path) and last.may_be_in(f.path)]
+    copies = [f for f in plan.files.values() if kept.is_set_aside(f.path) and last.may_be_in(f.path)]
     copies = [f for f in copies if f.arrived <= expired]
     if copies:
         Permit(job).require()
     kept.close_repairs(job.table, copies)
     remove(copies)
-    return set() if job.erasure and job.erasure.busy else kept.remove_checkpoints(job, live, last)
+    return set() if job.erasure and job.erasure.busy else kept.remove_checkpoints(job, plan, last)
 
 
-def settle(job: Job[CleanupRequest], live: Liveness, found: Ledger, removed: set[str], why: Kept) -> list[Message]:
+def settle(job: Job[CleanupRequest], plan: Plan, found: Ledger, removed: set[str], why: Kept) -> list[Message]:
     """Strike the removals that are erased, and name what keeps the others. The master gets the time of the oldest."""
-    found.advance(job.table, live.ds.version)  # a restore during the cleanup would have kept old files alive
-    remnants = Remnants(job, live, removed, why, found.copies)
+    found.advance(job.table, plan.ds.version)  # a restore during the cleanup would have kept old files alive
+    remnants = Remnants(job, plan, removed, why, found.copies)
     notices: list[Message] = []
     judged = found.last_free
-    waiting = found.rewritten_by(live.ds.version)
+    waiting = found.rewritten_by(plan.ds.version)
     while waiting and (named := remnants.of(waiting[-1])):  # what blocks a removal also blocks the later ones
         notices = notices or named
         waiting.pop()

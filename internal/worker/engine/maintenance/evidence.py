@@ -1,75 +1,55 @@
-"""Keeps the history while a late delete needs it; see lancelib/late.py. internal/lance/liveness/late.go predicts it.
-
-Such a delete is followed through all versions since its compaction, and it is rare. So none goes at all.
-"""
+"""Says why the plan keeps the whole history for a late delete; see internal/lance/liveness/late.go."""
 
 from __future__ import annotations
 
 import contextlib
-import math
-import re
-import time
+from collections.abc import Iterator
 from dataclasses import replace
+from typing import Any
 
 from engine.damage.versions import History, Roots
 from engine.integrity.trail import Trail
 from engine.job import Job
-from engine.lancelib.late import APPLIED, GIVEN_UP, PENDING, Delete, Finder
-from engine.lancelib.references import References
+from engine.lancelib.late import APPLIED, PENDING, Delete, Finder
+from engine.lancelib.manifest import ManifestFile
+from engine.lancelib.transactions import Operation
 from engine.message import TABLE, Message, Reason, lancemaster, note
 from engine.outcome import Failure
 from engine.safety import owner
-from engine.safety.liveness import Liveness
-
-AWAITED = 86_400  # seconds for which the writer of a deletion file may still commit it
-DELETION_FILE = re.compile(r"_deletions/(\d+)-(\d+)-\d+\.(?:arrow|bin)")
+from engine.safety.plan import Plan
 
 
 class Evidence:
-    def __init__(self, job: Job, live: Liveness, references: References, finder: Finder) -> None:
+    def __init__(self, job: Job, plan: Plan) -> None:
         self._job = job
-        self._live = live
-        self._references = references
-        self._finder = finder
-        self._deletes: list[Delete] = []
+        self._plan = plan
+        self._open: list[dict[str, Any]] = []
         self._awaited: list[str] = []
         self.notices: list[Message] = []
         self.undeleted: list[tuple[float, Message]] = []  # for an erasure
 
     def keep(self) -> None:
         """Keep all versions and the ignored deletion files, if a late delete is open or on its way."""
-        live = self._live
-        found = self._finder.ignored(self._lacks)
-        self._deletes = [one for one in found if not {one.mark(APPLIED), one.mark(GIVEN_UP)} & live.files.keys()]
-        self._awaited = self._find_awaited()
-        live.keep_files(path for delete in self._deletes for path in delete.deletion_files())
-        if self._deletes or self._awaited:
-            live.keep(set(live.going))
+        found = self._plan.ask("evidence")["evidence"]
+        self._open = found["open"]
+        self._awaited = found["awaited"]
 
-    def _lacks(self, version: int, fragment: int) -> bool:
-        is_there = version in self._live.manifests and version not in self._live.retired_earlier
-        return is_there and not self._references.has_fragment(version, fragment)
-
-    def _find_awaited(self) -> list[str]:
-        """Return the uncommitted deletion files that a compaction has overtaken. A retry would have committed."""
-        compactions = self._finder.replaced_since_last_delete()
-        if not compactions:
-            return []
-        committed = self._references.dates().committed
-        replaced = {fragment: committed.get(version, math.inf) for fragment, version in compactions.items()}
-        orphan_age = self._job.request.orphan_age_ms
-        young = time.time() - (AWAITED if orphan_age is None else min(AWAITED, orphan_age / 1000))
-        found = []
-        for file in self._live.files.values():
-            name = DELETION_FILE.fullmatch(file.path)
-            is_overtaken = name and file.arrived > young and file.modified <= replaced.get(int(name[1]), 0)
-            if name and is_overtaken and not self._finder.has_changed(int(name[1]), since=int(name[2])):
-                found.append(file.path)
-        return sorted(set(found).difference(self._references.paths(sorted(self._live.manifests)))) if found else []
+    def _deletes(self) -> Iterator[Delete]:
+        """Read the ignored part of each open delete."""
+        plan = self._plan
+        lacking = {(late["version"], fragment) for late in self._open for fragment in late["masked"]}
+        lacking |= {(late["version"] - 1, fragment) for late in self._open for fragment in late["removed"]}
+        finder = Finder(plan.table.files)
+        for late in self._open:
+            if content := plan.table.files.content(plan.location(late["version"])):
+                finder.see(ManifestFile(content))
+        last_restore = max(plan.versions_of(Operation.RESTORE), default=0)
+        for delete in finder.ignored(lambda version, fragment: (version, fragment) in lacking):
+            yield replace(delete, last_restore=last_restore)
 
     def judge(self) -> None:
         """Say why the versions have stayed. A delete whose rows are gone anyway holds no later cleanup back."""
-        for delete in self._deletes:
+        for delete in self._deletes():
             history = History(Roots(self._job.table))
             found = Trail(history, delete).follow(max(history.whole))
             what = f"kept all versions for the late delete of version {delete.version}"
@@ -94,4 +74,4 @@ class Evidence:
 
     def versions(self) -> dict[int, Message]:
         """Return the versions that stay, each with the reason."""
-        return dict.fromkeys(self._live.manifests, self.notices[0]) if self.notices else {}
+        return dict.fromkeys(self._plan.manifests, self.notices[0]) if self.notices else {}

@@ -1,8 +1,7 @@
 """Keeps empty files in the table whose names say what only the versions that a cleanup removes would show.
 
 Without the Lance of its oldest reader, a master with another journal would take the table for a current one.
-internal/lance/inspect/history.go reads that, and internal/lance/liveness/witnesses.go reads when the columns
-were replaced.
+internal/lance/inspect/history.go reads that, and the plan of the next cleanup reads when the columns were replaced.
 """
 
 from __future__ import annotations
@@ -16,12 +15,6 @@ from engine.safety import compatibility
 
 OLDEST_READER = "_lancemaster/oldest-reader/"
 COLUMNS_REPLACED = "_lancemaster/columns-replaced/"
-
-
-def columns_replaced(files: Collection[str]) -> int:
-    """Return the Unix time of the marker, or 0."""
-    names = [path.removeprefix(COLUMNS_REPLACED) for path in files if path.startswith(COLUMNS_REPLACED)]
-    return max((int(name) for name in names if name.isdecimal()), default=0)
 
 
 @contextlib.contextmanager

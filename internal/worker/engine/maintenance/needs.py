@@ -12,7 +12,8 @@ from engine.lancelib import managed, manifest, protobuf
 from engine.lancelib.conflicts import fragment_id
 from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.staging import Staged
-from engine.safety.liveness import Liveness, unit
+from engine.safety.plan import Plan
+from engine.safety.units import unit
 
 BLOB_COLUMN = b"lance.blob.v2"  # in the schema of a manifest
 
@@ -20,12 +21,12 @@ BLOB_COLUMN = b"lance.blob.v2"  # in the schema of a manifest
 class Needs:
     """Compares retired versions with the files that the table has now. Those in other bases are not its to lose."""
 
-    def __init__(self, live: Liveness, whole: Collection[int]) -> None:
+    def __init__(self, plan: Plan, whole: Collection[int]) -> None:
         """The `whole` versions were in the table when its files were first listed, so only a loss since then counts."""
-        self._live = live
+        self._plan = plan
         self._whole = whole
-        self._there = with_segments(live.table.files.inventory(live.ds))
-        self._lost = with_segments(live.files) - self._there
+        self._there = with_segments(plan.table.files.inventory(plan.ds))
+        self._lost = with_segments(plan.files) - self._there
         self._blobs: dict[tuple[str, ...], list[str]] = {}  # by the data files of a fragment
 
     def are_met(self, version: int, stored: ManifestFile) -> bool:
@@ -41,7 +42,7 @@ class Needs:
 
     def _has_blob_files(self, stored: ManifestFile) -> bool:
         """No manifest lists them, so the rows are read."""
-        table = self._live.table
+        table = self._plan.table
         keys = {fragment_id(fragment): tuple(manifest.paths_of(fragment)) for fragment in stored.fragments()}
         if unread := [number for number, key in keys.items() if key not in self._blobs]:
             history = History(Roots(table))
@@ -56,11 +57,11 @@ class Needs:
         return all(self._there.issuperset(self._blobs[key]) for key in keys.values())
 
     def _has_managed_blobs(self, version: int) -> bool:
-        live = self._live
-        if live.ds.base_paths():  # the name of such a blob does not tell its base
+        plan = self._plan
+        if plan.ds.base_paths():  # the name of such a blob does not tell its base
             return True
-        blobs = managed.BlobReferences(live.table, live.files)
-        blobs.add([live.location(version)])
+        blobs = managed.BlobReferences(plan.table, plan.files)
+        blobs.add([plan.location(version)])
         return blobs.are_among(self._there)
 
 

@@ -167,7 +167,7 @@ class Activity:
         return seconds if seconds < 1 or self.is_original(write) else 0
 
     def replaced_by(self, rewrite: Write) -> set[int]:
-        return conflicts.of_rewrite(rewrite.indexes, is_barrier=False).rewritten
+        return conflicts.rewritten_by(rewrite.indexes)
 
     def _versions(self) -> set[int]:
         return {manifest.version_of(file.path) for file in self.under("_versions") if MANIFEST.fullmatch(file.path)}

@@ -5,11 +5,9 @@ Lance runs it within every n-th commit, whoever makes it, and pylance has no way
 
 from __future__ import annotations
 
-import functools
 import json
 import re
 import time
-from collections.abc import Callable
 from datetime import datetime, timedelta
 from typing import cast
 
@@ -17,14 +15,14 @@ from lance import LanceDataset, LanceOperation
 
 from engine.job import Job
 from engine.lancelib import errors, history, manifest, refs
-from engine.lancelib.clocks import Dates
+from engine.lancelib.files import Entry
 from engine.lancelib.references import MANIFEST
 from engine.lancelib.refs import Ref
 from engine.message import Reason
 from engine.outcome import Refusal
 from engine.request import RepairRequest
-from engine.safety import links, liveness, orphans
-from engine.safety.liveness import Liveness
+from engine.safety import links, orphans, units
+from engine.safety.plan import Plan
 
 PREFIX = "lance.auto_cleanup."
 SECONDS = {"s": 1, "sec": 1, "second": 1, "m": 60, "min": 60, "minute": 60, "h": 3600, "hour": 3600}
@@ -83,10 +81,9 @@ def check_files(job: Job, ds: LanceDataset, commits: int, operation: LanceOperat
     found = settings_after(ds, operation)
     if not due(found, ds.version, commits):
         return
-    files = job.table.files.inventory(ds)
     tags = [ref for ref in refs.read_all(job.table.files) if ref.kind == "tag"]
     try:
-        doomed = [candidate.file for candidate in liveness.candidates(ds, files, least_age(found), None)]
+        doomed = candidates(job, ds, least_age(found))
     except (OSError, ValueError) as error:
         misses_tag = errors.says(error, errors.NO_FILE) and not all(tag.name.isascii() for tag in tags)
         if misses_tag or errors.says(error, errors.UNDECODABLE):  # Lance's cleanup stops there as well
@@ -96,18 +93,33 @@ def check_files(job: Job, ds: LanceDataset, commits: int, operation: LanceOperat
     if not doomed:
         return
     manifests = {file.path for file in doomed if MANIFEST.fullmatch(file.path)}
-    live = Liveness(job, files, set(map(manifest.version_of, manifests)))
-    links.check(job, live, doomed)
-    released, unnamed = live.dead()
-    dead = {*released, *orphans.expired(job, live, unnamed, timedelta(0))}
+    plan = Plan(job, job.table.open(), by_lance=True, only=list(map(manifest.version_of, manifests)))
+    links.check(job, plan, doomed)
+    dead = plan.dead()
+    may_go = manifests.union(file.path for file in (*dead.released, *orphans.expired(plan, dead.unnamed)))
     for file in doomed:
-        if file not in dead and file.path not in manifests:
+        if file.path in plan.files and file.path not in may_go:
             raise Refusal(
                 Reason.AUTO_CLEANUP,
                 f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which deletes "
                 f"{file.path}, although a branch, a write or another program may need it",
                 SWITCH_OFF,
             )
+
+
+def candidates(job: Job, ds: LanceDataset, age: timedelta) -> list[Entry]:
+    """Ask Lance which files its own cleanup would delete."""
+    files = job.table.files.inventory(ds)
+    explained = ds.explain_cleanup_old_versions(
+        age, error_if_tagged_old_versions=False, include_files=True, max_files=2**31
+    )
+    found = []
+    for candidate in explained.candidate_files:
+        parts = candidate.path.split("/")  # from the root of the store
+        ends = ("/".join(parts[start:]) for start in range(len(parts)))
+        if path := next((end for end in ends if end in files), None):
+            found.append(files[path])
+    return found
 
 
 def check_tags(ds: LanceDataset, tags: list[Ref], age: timedelta) -> None:
@@ -138,31 +150,21 @@ def check(job: Job, ds: LanceDataset, commits: int, operation: LanceOperation.Ba
     keeps_all = repairs and job.request.keep_since_ms == KEEP_ALL
     until = expired if idle or keeps_all else expired - min(age, OVERDUE).total_seconds()
     versions = ds.versions()
-    kept = liveness.pinned_versions(job.table)
+    kept = {ref.on_main for ref in units.roots(job.table)}
     if (retained := number(found.get("retain_versions", "")) - ahead) > 0:
         kept.update(v["version"] for v in versions[-retained:])
     if ahead == 1:  # Lance spares the version that a commit is based on
         kept.add(ds.version)
     stamps = {v["version"]: cast(datetime, v["timestamp"]).timestamp() for v in versions}  # Lance goes by these
-    committed = Dates(stamps, arrivals(job, ds), time.time()).committed
-    if count := sum(since <= committed[version] and stamps[version] < until for version in stamps.keys() - kept):
+    going = [version for version in stamps.keys() - kept if stamps[version] < until]
+    committed = Plan(job, job.table.open(), by_lance=True, only=[]).committed if going else {}
+    if count := sum(since <= committed[version] for version in going if version in committed):
         raise Refusal(
             Reason.AUTO_CLEANUP,
             f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which removes {count:,} "
             "versions that its rule or an open handle still needs",
             SWITCH_OFF,
         )
-
-
-def arrivals(job: Job, ds: LanceDataset) -> Callable[[int], float]:
-    """Return a function that tells the time of a version's file. Few tables need the listing for that."""
-
-    @functools.cache
-    def listed() -> dict[int, float]:
-        files = (file for file in job.table.files.listing(ds, "_versions/*") if MANIFEST.fullmatch(file.path))
-        return {manifest.version_of(file.path): file.arrived for file in files}
-
-    return lambda version: listed().get(version, 0)
 
 
 def duration(text: str) -> timedelta:

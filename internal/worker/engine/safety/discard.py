@@ -14,7 +14,7 @@ from collections.abc import Collection
 from engine.lancelib import manifest
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome, Refusal
-from engine.safety.liveness import stored_units, unit
+from engine.safety.units import stored_units, unit
 
 NEVER_OFFERED = manifest.LAST_VERSION  # in place of a version: only the newest one is read
 READS = 3

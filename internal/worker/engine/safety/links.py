@@ -6,15 +6,13 @@ import time
 from collections.abc import Iterable
 from pathlib import Path
 
-from lance import LanceDataset
-
 from engine.job import Job
 from engine.lancelib import disk
 from engine.lancelib.files import Entry, birth_time
 from engine.message import Reason
 from engine.outcome import Refusal
 from engine.safety import writers
-from engine.safety.liveness import Liveness
+from engine.safety.plan import Plan
 
 FOLDERS = ("data", "_deletions", "_indices", "_blobs")
 
@@ -26,11 +24,11 @@ def linked(job: Job) -> list[Path]:
     return [link for link in links if not link.resolve().is_relative_to(link.parent.resolve())]
 
 
-def check(job: Job, live: Liveness, going: Iterable[Entry]) -> None:
+def check(job: Job, plan: Plan, going: Iterable[Entry]) -> None:
     """Refuse to delete files through a link, if there is a sign of another table. The master looks for that table."""
     folders = {file.path.partition("/")[0] for file in going}
     for link in linked(job):
-        if link.name in folders and (sign := copied(link, live) or foreign_file(link, live)):
+        if link.name in folders and (sign := copied(link, plan) or foreign_file(link, plan)):
             raise Refusal(
                 Reason.FOREIGN_FILES,
                 f"nothing was removed: {link} is a link to {link.resolve()}, which another table may use too, since "
@@ -39,31 +37,31 @@ def check(job: Job, live: Liveness, going: Iterable[Entry]) -> None:
             )
 
 
-def check_all(job: Job, ds: LanceDataset) -> None:
+def check_all(job: Job) -> None:
     if linked(job):
-        files = job.table.files.inventory(ds)
-        check(job, Liveness(job, files, ()), files.values())
+        plan = Plan(job, job.table.open(), by_lance=True, only=[])
+        check(job, plan, plan.files.values())
 
 
-def copied(link: Path, live: Liveness) -> str:
+def copied(link: Path, plan: Plan) -> str:
     """A table's folder is made before any of its files, unless it is a copy."""
     table = link.parent
     born = birth_time(table)
     if not born:
         return "the file system does not tell whether this table is a copy"
-    for path in live.files:
+    for path in plan.files:
         if path.startswith(f"{link.name}/") and 0 < birth_time(table / path) < born:
             return f"{path} is older than this table's folder"
     return ""
 
 
-def foreign_file(link: Path, live: Liveness) -> str:
+def foreign_file(link: Path, plan: Plan) -> str:
     def unnamed() -> list[Entry]:
-        return [file for file in live.dead()[1] if file.path.startswith(f"{link.name}/")]
+        return [file for file in plan.dead().unnamed if file.path.startswith(f"{link.name}/")]
 
     if any(file.arrived > time.time() - writers.PATIENCE for file in unnamed()):  # an ordinary write is about to commit
         time.sleep(writers.PATIENCE)
-        live.catch_up()
+        plan.catch_up()
     complete = [file.path for file in unnamed() if file.path.endswith((".lance", ".idx"))]
     there = [path for path in complete if (link.parent / path).exists()]
     return f"no version of this table names {there[0]}" if there else ""

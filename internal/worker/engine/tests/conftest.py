@@ -17,7 +17,7 @@ from engine.lancelib import rehearsal
 from engine.message import Message, Severity
 from engine.quality import options, timing, truth, vectors
 from engine.quality.vectors import FEW
-from engine.tests import training
+from engine.tests import planner, training
 
 ROWS = 600
 COMMIT = lance.LanceDataset.commit
@@ -36,6 +36,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "long: it is slow, or its subject is Lance's own random training")
     config.addinivalue_line("markers", "sampled: its cases are slow and alike, so most of them count as long")
     config.addinivalue_line("markers", "sandboxed: it decodes in a process of its own, as a worker does")
+    planner.install()
     os.environ["OPENBLAS_NUM_THREADS"] = "1"  # as in a worker; the processes of pytest-xdist inherit it
     if is_seeded(config):
         # Several threads insert into a graph in a random order. The tests themselves fill the processors.

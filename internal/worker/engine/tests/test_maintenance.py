@@ -13,14 +13,12 @@ from lance.fragment import write_fragments
 from lance.optimize import Compaction
 
 from engine import operations
-from engine.lancelib import errors
+from engine.lancelib import errors, manifest
 from engine.lancelib.optimizing import Optimized
-from engine.lancelib.references import References
 from engine.lancelib.table import Table
 from engine.maintenance import tiers
 from engine.outcome import Outcome, size
 from engine.protocol import Supervisor
-from engine.safety import formats
 from engine.tests.conftest import ROWS, rows
 from engine.tests.test_engine import append, coverage, request, run
 
@@ -166,12 +164,11 @@ def test_cleanup_keeps_what_jobs_need(uri, monkeypatch):
 def test_cleanup_keeps_what_was_the_newest_within_the_time(uri, monkeypatch):
     for _ in range(3):
         append(uri)
-    read = References(Table(uri, None), {}, formats.check_manifest)
-    read.read(lance.dataset(uri))
-    written, expired = read.stamps, read.dates().replaced_before
-    assert expired(written[3]) == {1, 2}
-    assert expired(written[3] - 1e-6) == {1}
-    assert expired(written[1] - 86_400) == set()
+    written = {version: manifest.stored(Table(uri, None), version)[1].committed for version in versions(uri)}
+    for at, left in ((written[1] - 86_400, [1, 2, 3, 4]), (written[2] - 1e-5, [1, 2, 3, 4])):
+        monkeypatch.setattr(time, "time", lambda at=at: at + WEEK)
+        keep(uri, "CLEANUP", older_than_ms=1000 * WEEK)
+        assert versions(uri) == left
     monkeypatch.setattr(time, "time", lambda: written[2] + WEEK + 1e-5)
     assert keep(uri, "CLEANUP", older_than_ms=1000 * WEEK)["outcome"] == Outcome.DONE
     assert versions(uri) == [2, 3, 4]

@@ -7,14 +7,12 @@ import shutil
 import subprocess
 import time
 from collections.abc import Iterable
-from dataclasses import replace
 from pathlib import Path
 
 import lance
 import pytest
 from lance.fragment import write_fragments
 
-from engine.lancelib.files import LocalStore
 from engine.outcome import Outcome
 from engine.tests.conftest import rows
 from engine.tests.test_engine import append
@@ -30,14 +28,10 @@ def files(uri: str) -> set[Path]:
 
 @pytest.fixture(autouse=True)
 def settled(monkeypatch):
-    """Let the files have arrived when they were written. No call moves the time of their arrival."""
-    described = LocalStore._described
-
-    def on_arrival(store, paths):
-        return (replace(file, arrived=file.modified) for file in described(store, paths))
-
+    """Work a month ahead, where a file has arrived when its time says. No call moves an arrival into the past."""
+    now = time.time
     with monkeypatch.context() as patch:
-        patch.setattr(LocalStore, "_described", on_arrival)
+        patch.setattr(time, "time", lambda: now() + 30 * DAY)
         yield patch
 
 

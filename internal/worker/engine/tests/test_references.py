@@ -1,11 +1,11 @@
-"""The engine's own reading of a table's history gives what Lance's does, and decodes nothing twice."""
+"""The worker's plans and the engine's own reading of a table's history give what Lance's does."""
 
 from __future__ import annotations
 
 import contextlib
 import random
 import shutil
-from collections import Counter, defaultdict
+from collections import defaultdict
 from pathlib import Path
 
 import lance
@@ -14,42 +14,63 @@ import pytest
 from lance import LanceOperation
 from lance.fragment import write_fragments
 
+from engine.job import Job
 from engine.lancelib import manifest, protobuf
-from engine.lancelib.files import LocalStore
 from engine.lancelib.references import References
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
-from engine.safety import formats
-from engine.safety.liveness import unit
+from engine.protocol import Supervisor
+from engine.request import decode
+from engine.safety.plan import Plan
+from engine.safety.units import unit
 from engine.tests.conftest import rows
-from engine.tests.test_engine import append
+from engine.tests.opinion import files
+from engine.tests.test_engine import append, request
 from engine.tests.test_maintenance import keep, versions
 
 FIXTURES = Path(__file__).parents[4] / "testdata" / "lance"
 LAST_TIME = 2**63 / 1e9  # pylance shows any later one as the beginning of 1970
+WORKER = Supervisor()
 
 
-def ours(uri: str) -> dict[int, tuple]:
+def plan_of(uri: str, going: list[int]) -> Plan:
+    job = Job(decode(request(uri, "CLEANUP", older_than_ms=0)), WORKER)
+    return Plan(job, job.table.open(), by_lance=True, only=going)
+
+
+def planned(uri: str, version: int) -> set[str]:
+    """Return the files that the worker keeps for one version and the newest, without a second opinion."""
+    plan = plan_of(uri, [other for other in range(1, lance.dataset(uri).version) if other != version])
+    return set(plan.ask("named", paths=list(plan.files)).get("paths", ()))
+
+
+def referenced(uri: str, version: int) -> set[str]:
+    """Return the same, as the engine reads it."""
     table = Table(uri, None)
     ds = table.open()
-    read = References(table, table.files.inventory(ds), formats.check_manifest)
-    read.read(ds)
-    found = {}
-    for version, time in read.stamps.items():
-        # Lance lists the files of an index, and the fixtures lack some.
-        paths = [path for path in read.paths([version]) if not path.startswith("_indices/") or Path(uri, path).exists()]
-        found[version] = time if time < LAST_TIME else 0, set(map(unit, paths))
-    return found
+    read = References(table, table.files.inventory(ds))
+    read.read_versions([ref["version"] for ref in ds.version_refs()])
+    return files_of(uri, set(map(unit, read.paths(sorted({version, ds.version})))))
 
 
-def of_lance(uri: str) -> dict[int, tuple]:
+def of_lance(uri: str) -> dict[int, set[str]]:
+    """Return the same for each version."""
     ds = Table(uri, None).open()
     units = defaultdict(set)
     for row in ds.tracked_files().read_all().to_pylist():
         units[row["version"]].add(unit(row["path"] if "/" in row["path"] else f"data/{row['path']}"))
-    return {
-        v["version"]: (pytest.approx(v["timestamp"].timestamp(), abs=1e-5), units[v["version"]]) for v in ds.versions()
-    }
+    return {v["version"]: files_of(uri, units[v["version"]] | units[ds.version]) for v in ds.versions()}
+
+
+def files_of(uri: str, units: set[str]) -> set[str]:
+    return {path for path in files(Path(uri)) if unit(path) in units and not path.endswith(".manifest")}
+
+
+def check_history(uri: str) -> None:
+    for version, named in of_lance(uri).items():
+        assert planned(uri, version) == referenced(uri, version) == named, version
+    times = {v["version"]: v["timestamp"].timestamp() for v in lance.dataset(uri).versions()}
+    assert plan_of(uri, []).committed == pytest.approx(times, rel=0, abs=1e-5)
 
 
 def play(uri: str, seed: int, **layout) -> None:
@@ -88,16 +109,16 @@ def play(uri: str, seed: int, **layout) -> None:
 def test_each_version_has_the_time_and_the_files_that_lance_gives(tmp_path, seed, layout):
     uri = str(tmp_path / "table")
     play(uri, seed, **layout)
-    assert ours(uri) == of_lance(uri)
+    check_history(uri)
     for version in random.Random(seed).sample(versions(uri)[:-1], 5):
         Path(uri, manifest.stored(Table(uri, None), version)[0]).unlink()
-    assert ours(uri) == of_lance(uri)
+    check_history(uri)
 
 
 @pytest.mark.parametrize("name", ["behind", "deferred", "indexed", "nested", "v1names"])
 def test_so_it_is_for_other_writers(tmp_path, name):
     uri = str(shutil.copytree(FIXTURES / f"{name}.lance", tmp_path / "table"))
-    assert ours(uri) == of_lance(uri)
+    check_history(uri)
 
 
 @pytest.mark.parametrize("name", ["a b", "é%20#"])
@@ -106,11 +127,12 @@ def test_so_it_is_for_files_that_the_application_has_named(uri, name):
     Path(uri, "data", fragment.files[0].path).rename(Path(uri, "data", f"{name}.lance"))
     fragment.files[0]._path = f"{name}.lance"
     lance.LanceDataset.commit(uri, LanceOperation.Append([fragment]), read_version=1)
-    assert ours(uri) == of_lance(uri)
+    check_history(uri)
 
 
 @pytest.mark.long
-def test_a_flipped_bit_is_noticed_or_misleads_no_more_than_it_does_lance(tmp_path):
+@pytest.mark.parametrize("read", [planned, referenced])
+def test_a_flipped_bit_is_noticed_or_misleads_no_more_than_it_does_lance(tmp_path, read):
     uri = str(tmp_path / "table")
     ds = lance.write_dataset(pa.table({"id": [1, 2]}), uri)
     ds.create_scalar_index("id", "BTREE")
@@ -118,17 +140,18 @@ def test_a_flipped_bit_is_noticed_or_misleads_no_more_than_it_does_lance(tmp_pat
     for _ in range(2):
         ds.insert(pa.table({"id": [3]}))
     path, stored = manifest.stored(Table(uri, None), 4)
-    whole = of_lance(uri)
+    whole = of_lance(uri)[4]
     for at, byte in enumerate(stored.content):
         Path(uri, path).write_bytes(stored.content[:at] + bytes([byte ^ 1 << at % 8]) + stored.content[at + 1 :])
         try:
-            found = ours(uri)
+            found = read(uri, 4)
         except Failure:
             continue
         try:
-            assert found == of_lance(uri), at
-        except (OSError, ValueError):  # Lance checks more of an index than tells which files it has
-            assert (at < len(stored.index_section()) + manifest.LENGTH, found) == (True, whole), at
+            assert found == of_lance(uri)[4], at
+        except (OSError, ValueError):  # Lance checks more than tells which files a version has
+            assert found == whole, at
+            assert read is planned or at < len(stored.index_section()) + manifest.LENGTH, at
 
 
 @pytest.mark.parametrize("nanos", [5, 70_000, 100_000_000, 727_261_000])
@@ -140,7 +163,9 @@ def test_so_it_is_for_each_bit_of_a_timestamp(uri, nanos):
         flipped = (int.from_bytes(whole, "little") ^ 1 << bit).to_bytes(len(whole), "little")
         Path(uri, path).write_bytes(stored.with_fields({manifest.TIMESTAMP: flipped}).content)
         with contextlib.suppress(Failure):
-            assert ours(uri) == of_lance(uri), bit
+            found = plan_of(uri, []).committed[1]
+            written = lance.dataset(uri).versions()[0]["timestamp"].timestamp()
+            assert found == pytest.approx(written, rel=0, abs=1e-5) or found >= LAST_TIME, bit
 
 
 def test_a_damaged_manifest_stops_a_cleanup(uri):
@@ -153,18 +178,3 @@ def test_a_damaged_manifest_stops_a_cleanup(uri):
         True,
         3,
     )
-
-
-def test_a_cleanup_reads_each_manifest_and_decodes_each_fragment_once(tmp_path, monkeypatch):
-    uri = str(tmp_path / "table")
-    for i in range(20):
-        lance.write_dataset(rows(2, 2 * i), uri, mode="append")
-    reads, decoded = Counter(), Counter()
-    read, paths_of = LocalStore.read, manifest.paths_of
-    monkeypatch.setattr(LocalStore, "read", lambda store, path, *more: reads.update([path]) or read(store, path, *more))
-    monkeypatch.setattr(manifest, "paths_of", lambda fragment: decoded.update([fragment]) or paths_of(fragment))
-    monkeypatch.setattr(lance.LanceDataset, "versions", None)
-    monkeypatch.setattr("engine.safety.uncommitted.ABANDONED", -1)  # the versions are too old for a running statement
-    assert keep(uri, "CLEANUP")["outcome"] == Outcome.DONE
-    assert {reads[manifest.paths_for(version)[0]] for version in range(2, 20)} == {1}
-    assert list(decoded.values()) == [1] * 20

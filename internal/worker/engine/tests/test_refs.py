@@ -8,9 +8,11 @@ from pathlib import Path
 import lance
 import pytest
 
+from engine.lancelib import refs
 from engine.lancelib.files import LocalStore
+from engine.lancelib.table import Table
 from engine.message import Reason
-from engine.outcome import Outcome
+from engine.outcome import Failure, Outcome
 from engine.tests import damages
 from engine.tests.bucket import serving
 from engine.tests.conftest import ROWS, rows
@@ -89,12 +91,24 @@ def test_a_damaged_tag_stops_a_cleanup(uri, content):
     assert (keep(uri, "CLEANUP")["outcome"], versions(uri)) == (Outcome.DAMAGED, [1, 2, 3])
 
 
-def test_a_tag_that_is_listed_and_not_found_is_not_taken_for_deleted(uri, monkeypatch):
+@pytest.mark.parametrize("link", ["_refs", "_refs/tags", "_refs/tags/*"])
+def test_a_tag_behind_a_link_counts_and_one_that_leads_nowhere_stops_a_cleanup(uri, tmp_path, link):
     tag(uri, "main")
     overwrite(uri)
+    (path,) = Path(uri).glob(link)
+    path.rename(tmp_path / "unmounted")
+    path.symlink_to(tmp_path / "mounted")
+    assert (keep(uri, "CLEANUP")["outcome"], versions(uri)) == (Outcome.UNREACHABLE, [1, 2, 3])
+    (tmp_path / "unmounted").rename(tmp_path / "mounted")
+    assert (keep(uri, "CLEANUP")["outcome"], versions(uri)) == (Outcome.DONE, [1, 3])
+
+
+def test_a_tag_that_is_listed_and_not_found_is_not_taken_for_deleted(uri, monkeypatch):
+    tag(uri, "main")
     content = LocalStore.content
     monkeypatch.setattr(LocalStore, "content", lambda at, path: None if "_refs" in path else content(at, path))
-    assert (keep(uri, "CLEANUP")["outcome"], versions(uri)) == (Outcome.FAILED, [1, 2, 3])
+    with pytest.raises(Failure, match="is listed, but was not found"):
+        refs.read_all(Table(uri, None).files)
 
 
 @pytest.mark.parametrize("kind", ["main", "escaped"])

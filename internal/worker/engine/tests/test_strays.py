@@ -11,7 +11,7 @@ import pytest
 
 from engine.lancelib.table import Table
 from engine.outcome import Outcome
-from engine.safety import orphans, readers
+from engine.safety import readers
 from engine.tests.damages import append, content, digests, found, job, manifests, plain, repair, run, undo, verify
 
 SYNCTHING = "{}.sync-conflict-20270105-120000-ABCDEFG.manifest"
@@ -174,11 +174,10 @@ def test_a_table_that_does_not_open_is_never_whole(uri: str, monkeypatch: pytest
 
 
 @pytest.mark.parametrize("name", ["{} (1).manifest", "{}.manifest.conflict1", "{}.manifest~HEAD"])
-def test_a_cleanup_keeps_the_files_that_a_copy_names(uri: str, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(orphans, "AGE", orphans.AGE * 0)
+def test_a_cleanup_keeps_the_files_that_a_copy_names(uri: str, name: str) -> None:
     copy, written = conflict(uri, name)
     Path(uri, "_versions/3.manifest.partial").write_bytes(b"unfinished")
-    cleanup = job(uri, "CLEANUP", older_than_ms=0, admitted_dataset_version=2)
+    cleanup = job(uri, "CLEANUP", older_than_ms=0, orphan_age_ms=0, admitted_dataset_version=2)
 
     assert run(cleanup)["outcome"] == Outcome.DONE
     assert written.exists()

@@ -15,7 +15,6 @@ from engine.job import Job
 from engine.lancelib import conflicts, history, manifest, protobuf, transactions
 from engine.lancelib.files import LocalStore
 from engine.lancelib.table import Table
-from engine.maintenance import witnesses
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
 from engine.request import decode
@@ -27,6 +26,7 @@ from engine.tests.test_maintenance import keep, versions
 from engine.tests.test_replay import check_restored
 from engine.tests.test_writers import BETWEEN_FRAGMENTS, backfill
 
+MOST = 8  # witnesses that stay
 OTHER_COLUMNS = pa.table({"other": [1.5]})
 PLACE = dict.fromkeys((manifest.VERSION, manifest.TIMESTAMP))
 
@@ -297,11 +297,11 @@ def test_a_change_of_metadata_is_a_witness_and_one_of_settings_is_none(uri):
 
 def test_with_a_primary_key_the_last_append_stands_for_all(uri):
     schema = pa.schema([pa.field("id", pa.int64(), False, {"lance-schema:unenforced-primary-key": "true"})])
-    for number in range(witnesses.MOST + 3):
+    for number in range(MOST + 3):
         lance.write_dataset(pa.table({"id": [number]}, schema), f"{uri}.keyed", mode="append")
     lance.dataset(f"{uri}.keyed").delete("id = 100")
     keep(f"{uri}.keyed", "CLEANUP")
-    assert versions(f"{uri}.keyed") == [witnesses.MOST + 3, witnesses.MOST + 4]
+    assert versions(f"{uri}.keyed") == [MOST + 3, MOST + 4]
 
 
 @pytest.mark.parametrize(
@@ -314,7 +314,7 @@ def test_an_overwrite_with_other_columns_stays_for_a_month(uri, monkeypatch, new
     compact(uri)
     keep(uri, "CLEANUP")
     assert (2 in versions(uri)) == stays
-    later = time.time() + witnesses.NEW_COLUMNS + 1
+    later = time.time() + 31 * 86_400 + 1
     monkeypatch.setattr(time, "time", lambda: later)
     keep(uri, "CLEANUP")
     assert (2 in versions(uri), list(Path(uri).glob("_lancemaster/*/*"))) == (False, [])
