@@ -159,6 +159,28 @@ ds.update_config({"lance.auto_cleanup.interval": "20", "lance.auto_cleanup.older
 	}
 }
 
+func TestNoCloneHoldsUpALosslessRepairFromACopy(t *testing.T) {
+	c, root := newCluster(t), t.TempDir()
+	table, clone := filepath.Join(root, "items.lance"), filepath.Join(root, "clone.lance")
+	pylance.Run(t, "-c", `import sys, lance, pyarrow
+ds = lance.write_dataset(pyarrow.table({"id": [1]}), sys.argv[1], enable_v2_manifest_paths=False)
+ds.shallow_clone(sys.argv[2], 1)
+ds.update_config({"lance.auto_cleanup.interval": "20", "lance.auto_cleanup.older_than": "1h"})`, table, clone)
+	emptyManifests(t, table, 1)
+	c.cloned = &refuse.Refusal{Code: refuse.CodeInUse, Message: "a clone uses it"}
+	repair := repairOf(table)
+	repair.Integrity = integrity.Options{Copy: clone, Accept: "0123456789abcdef"}
+	if _, err := c.service.Submit(t.Context(), repair); !refuse.Is(err, refuse.CodeInUse) {
+		t.Fatalf("with a loss: %v", err)
+	}
+
+	repair.Integrity.Accept = integrity.Lossless
+
+	if out, err := c.service.Submit(t.Context(), repair); err != nil || out.Job.Spec.KeepSince != job.KeepAll {
+		t.Errorf("it does not keep all versions: %+v, %v", out.Job, err)
+	}
+}
+
 func TestNoCommitSetsOffAutoCleanupWhileDeletionsAreHeld(t *testing.T) {
 	c, table := newCluster(t), filepath.Join(t.TempDir(), "items.lance")
 	pylance.Run(t, "-c", `import sys, lance, pyarrow

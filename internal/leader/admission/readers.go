@@ -128,9 +128,10 @@ func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, d *lance.Datase
 		p.spec.KeepSince = job.KeepAll
 	}
 	err := s.clones.CheckCommit(ctx, p.target, p.spec.Mutation != mutation.Create)
-	// Nobody can tag a version of a table that does not open. A repair that brings all of it back, and sets off no cleanup, leaves a
-	// clone as safe as it was before the damage.
-	restores := d == nil && p.spec.Mutation == mutation.Repair && p.spec.Integrity.Accept == integrity.Lossless
+	// Nobody can tag a version of a table that does not open, or one whose manifest has to come from a copy. A repair that brings
+	// all of it back, and sets off no cleanup, leaves a clone as safe as it was before the damage.
+	untaggable := d == nil || p.spec.Integrity.Copy != ""
+	restores := untaggable && p.spec.Mutation == mutation.Repair && p.spec.Integrity.Accept == integrity.Lossless
 	if refuse.Is(err, refuse.CodeInUse) && restores {
 		p.spec.KeepSince = job.KeepAll
 		return nil
