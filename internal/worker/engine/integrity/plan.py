@@ -15,6 +15,7 @@ from engine.integrity import crash, rebuild, replacements, steps
 from engine.integrity.late import LateDeletes
 from engine.integrity.manifests import Manifests
 from engine.integrity.orphans import SLACK
+from engine.integrity.relatives import CLONE
 from engine.integrity.rows import TAKE_BACK, Rows, Way
 from engine.integrity.steps import Step, versions
 from engine.integrity.strays import Strays
@@ -25,7 +26,7 @@ from engine.lancelib.manifest import HINT
 from engine.lancelib.transactions import is_clone
 from engine.message import Message, Reason, Severity, lines, note
 from engine.report import MOST, Loss, counted, some
-from engine.safety import compatibility
+from engine.safety import autocleanup, compatibility
 from engine.safety.readers import foreign_indexes
 
 CURRENT, HISTORY, RECORDED = "current", "history", "recorded"
@@ -68,6 +69,10 @@ class Plan:
         if survey.options.late_deletes:  # a rule's job, which may do nothing else
             self.steps = self.late.steps
             self.obstacles = self.late.obstacles()
+            self.replacements = {}
+            return
+        if origins := self._exposed_origins():  # no step at all, since the others would build on those versions
+            self.obstacles.append(exposed_clone(origins))
             self.replacements = {}
             return
         for history in survey.histories:
@@ -121,6 +126,19 @@ class Plan:
             newer = damage.decoded and self.survey.newer_writer and file.kind != "manifest"
             if (newer or not damage.proven) and file not in self.replacements and not self.survey.is_miscopied(file):
                 raise unchecked(self.survey.roots.name(file), damage.detail)
+
+    def _exposed_origins(self) -> list[int]:
+        """Return the versions that clones need and that would get no manifest, if the table cleans itself.
+
+        Lance's cleanup stops at a damaged manifest. Without that file, an ordinary write deletes the clone's files.
+        """
+        main = self.survey.histories[0]
+        head = self.survey.heads.get(main)
+        if not head:
+            return []
+        new = self.survey.manifests[main]
+        origins = [number for number in new.vacated if CLONE in new.related.forks_at(main, number)]
+        return origins if origins and autocleanup.interval(autocleanup.settings(head.ds)) else []
 
     def _restores(self) -> list[Step]:
         found = []
@@ -378,6 +396,15 @@ class Plan:
 
 def obstacle(detail: str, action: str) -> Message:
     return Message(Reason.TABLE_DAMAGED, detail, action, severity=Severity.FAILURE)
+
+
+def exposed_clone(origins: list[int]) -> Message:
+    return obstacle(
+        f"{CLONE} needs {versions(origins)}, which cannot be made again; once that is set aside, any write can set off "
+        "the table's own cleanup (lance.auto_cleanup), which deletes the clone's files",
+        "give that clone to --from, whose first manifest restores the version. Otherwise copy its rows into a table of "
+        f"their own and remove it, or {autocleanup.SWITCH_OFF}",
+    )
 
 
 def without_manifest(history: History) -> Message:

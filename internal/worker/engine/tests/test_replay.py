@@ -16,6 +16,7 @@ from engine.tests.damages import (
     accepted,
     actions,
     content,
+    digests,
     found,
     harm,
     job,
@@ -288,6 +289,33 @@ def test_a_number_that_a_clone_refers_to_gets_its_own_content_or_none(uri, tmp_p
     assert undo(ended)["outcome"] == Outcome.DONE
     assert run(accepted(uri, copy=clone) | known)["outcome"] == Outcome.DONE
     assert content(uri, fork) == content(uri) == whole
+
+
+@pytest.mark.parametrize("cure", ["from", "switch off", "remove the clone"])
+def test_a_table_that_cleans_itself_keeps_the_damaged_manifest_that_a_clone_needs(uri, tmp_path, cure):
+    ds = create(uri)
+    ds.optimize.enable_auto_cleanup({"interval": 20, "older_than_seconds": 3600})
+    fork, clone = ds.version, str(tmp_path / "clone.lance")
+    ds.shallow_clone(clone, fork)
+    lance.write_dataset(rows(2000, 5), uri, mode="overwrite")
+    lose(manifest_of(uri, fork))
+    before = digests(uri)
+
+    def confirmed(cloned: list[int], **options: str) -> dict:
+        report = run(job(uri, "VERIFY", integrity_json=json.dumps(options), keep_versions=cloned))["integrity"]
+        options["accept"] = report["plan"]["id"]
+        return run(job(uri, "REPAIR", integrity_json=json.dumps(options), keep_versions=cloned))
+
+    refused = confirmed([fork])
+    assert (refused["outcome"], digests(uri)) == (Outcome.DAMAGED, before)
+    assert all(advice in refused["message"] for advice in ("--from", "disable_auto_cleanup"))
+
+    if cure == "switch off":
+        lance.dataset(uri).optimize.disable_auto_cleanup()
+    ended = confirmed([] if cure == "remove the clone" else [fork], **({"copy": clone} if cure == "from" else {}))
+    assert (ended["outcome"], found(verify(uri))) == (Outcome.DONE, [])
+    if cure == "from":
+        assert content(uri, fork) == content(clone)
 
 
 def test_a_branch_without_its_first_manifest_keeps_the_number_empty(uri):
