@@ -181,10 +181,58 @@ func reclaimedTables(out *output.Page, res *flow.ReclaimResult, line func(*flow.
 			out.Step(t.Step)
 		}
 	}
-	out.More("", len(notable)-len(shown))
+	if hidden := notable[len(shown):]; len(hidden) > 0 {
+		out.Printf("and %d more%s, which -o wide shows\n", len(hidden), exceptions(hidden))
+	}
 	if len(shown) > 0 {
 		out.Blank()
 	}
+}
+
+// exceptions counts the tables that have failed, are protected or are skipped, in parentheses. They free little, and so come
+// last in a list.
+func exceptions(tables []*flow.ReclaimedTable) string {
+	const failed, protected, skipped = "failed", "protected by a rule", "skipped"
+	counts := map[string]int{}
+	for _, t := range tables {
+		switch {
+		case t.State == flow.ReclaimFailed:
+			counts[failed]++
+		case t.Protected:
+			counts[protected]++
+		case t.State == flow.ReclaimSkipped:
+			counts[skipped]++
+		}
+	}
+	var list []string
+	for _, kind := range []string{failed, protected, skipped} {
+		if counts[kind] > 0 {
+			list = append(list, fmt.Sprintf("%d %s", counts[kind], kind))
+		}
+	}
+	if len(list) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(list, ", ") + ")"
+}
+
+// protectedTables names those of which a rule has held something back, whether or not the list has room for them.
+func protectedTables(out *output.Page, res *flow.ReclaimResult) {
+	var names []string
+	for _, t := range res.Tables {
+		if t.Protected {
+			names = append(names, t.Table)
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	listed := report.FirstNames(names)
+	if out.Wide {
+		listed = strings.Join(names, ", ")
+	}
+	out.Printf("Rules protect all or part of %s: %s\n", text.Counted(len(names), "table"), listed)
+	out.Line("To override the rules this once, add --ignore-rules.")
 }
 
 func (r *Reclaim) plan(out *output.Page, res *flow.ReclaimResult) {
@@ -215,9 +263,7 @@ func (r *Reclaim) plan(out *output.Page, res *flow.ReclaimResult) {
 	default:
 		out.Printf(handlesBreak + orKeepHandles + "\n")
 	}
-	if slices.ContainsFunc(res.Tables, func(t *flow.ReclaimedTable) bool { return t.Protected }) {
-		out.Line("To override the rules this once, add --ignore-rules.")
-	}
+	protectedTables(out, res)
 	if slices.ContainsFunc(res.Tables, func(t *flow.ReclaimedTable) bool { return flow.Matters(t.Space().RecentOrphans, t.Space().Stored) }) {
 		out.Printf("Uncommitted files go once none was written for %s. If no write or build is in flight, add --orphan-age 1s.\n", r.Options.OrphanAge.InDays())
 	}
