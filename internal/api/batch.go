@@ -98,7 +98,10 @@ type batchEntry struct {
 }
 
 func (s *Server) submitBatch(ctx context.Context, in *submitBatch) (out BatchAnswer, _ error) {
-	wait := min(time.Duration(in.Wait.V), MaxWait)
+	wait := time.Duration(in.Wait.V)
+	if wait < 0 || wait > MaxWait {
+		return out, misspelled(fmt.Errorf("query.wait: expected a duration from 0s to %v, not %v", times.Duration(MaxWait), in.Wait.V))
+	}
 	b := &batchCall{Server: s, Batch: in.Body, admitUntil: time.Now().Add(max(wait, admitTime))}
 	if len(in.Body.Jobs) == 0 { // null passes the schema
 		return out, problem(refuse.CodeInvalid, "the batch has no jobs", "give at least one submission in jobs")

@@ -247,3 +247,17 @@ func TestTheDryRunOfAReclaimSaysWhatIsProtected(t *testing.T) {
 		})
 	}
 }
+
+func TestABatchRefusesAWaitOutsideItsRange(t *testing.T) {
+	url := "http://" + apitest.New(t).Serve(t) + api.Prefix + "/jobs/batch?wait="
+	const body = `{"jobs":[{"mutation":"CLEANUP","table":"lake/absent","dry_run":true}]}`
+	for wait, refused := range map[string]bool{
+		"0s": false, "30s": false, "1m": false, "1+min": false,
+		"-1s": true, "61s": true, "1h": true, "forever": true, "30": true, "soon": true,
+	} {
+		status, text := ask(t, http.MethodPost, url+wait, body, "Content-Type", "application/json")
+		if refused && (status != http.StatusUnprocessableEntity || !strings.Contains(text, "query.wait")) || !refused && status != http.StatusOK {
+			t.Errorf("wait=%s: %d %.200s", wait, status, text)
+		}
+	}
+}
