@@ -4,11 +4,12 @@ import json
 import shutil
 from dataclasses import replace
 
+from engine.lancelib import staging
 from robustness import Failed, reading, require
 from robustness.checks import cleanups, compactions, losses, roots
 from robustness.checks.losses import OUTDATED, UNATTENDED
 from robustness.checks.rows import differences
-from robustness.model import CRASH, Change, Fork, Incident, Model, Result, Root, Rows, Undoable
+from robustness.model import CLONE, CRASH, Change, Fork, Incident, Model, Result, Root, Rows, Undoable
 from robustness.steps import Trait, jobs, only_if, only_with, step, writes
 from robustness.table import Table, of_kind, tag_file
 from robustness.values import rows_of
@@ -26,6 +27,10 @@ def repair(table: Table, mode: str) -> None:
         mode = "confirmed"
     options = options_of(table, mode)
     report = jobs.examine(table, **options)
+    if mode == "copy" and (clones := clones_of_placeholders(table, incident, report)):
+        for clone in clones:  # as the obstacle advises; the copy must then repair the table
+            table.drop(clone)
+        report = jobs.examine(table, **options)
     plan = report.get("plan")
     require(mode != "automatic" or (plan and plan["automatic"]), "a repair needs a person", plan)
     if not plan:  # then the table must pass the checks of a whole one
@@ -41,6 +46,18 @@ def repair(table: Table, mode: str) -> None:
         options["accept"] = plan["id"]
     options["suspects"] = jobs.damaged_files(report)
     carry_out(table, incident, mode, plan, options)
+
+
+def clones_of_placeholders(table: Table, incident: Incident, report: Result) -> list[Fork]:
+    """Return the clones that hold up a repair because no copy can prove their origin, which a repair has made."""
+    if "lance.auto_cleanup" not in report.get("plan", {}).get("obstacle", ""):
+        return []
+    found = []
+    for clone in table.model.forks_of(CLONE):
+        lost = incident.originals.get(table.model.versions[clone.origin].manifest, b"")
+        if staging.placeholder_id(clone.origin).encode() in lost:
+            found.append(clone)
+    return found
 
 
 def options_of(table: Table, mode: str) -> dict[str, object]:
