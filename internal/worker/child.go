@@ -202,7 +202,7 @@ func (c *child) read(out io.Reader) {
 	lines.Buffer(nil, maxQuestion)
 	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
 		taken, line, err := bufio.ScanLines(data, atEOF)
-		if cmp.Or(taken, len(data)) > maxEvent && !bytes.HasPrefix(data, []byte(`{"event": "plan"`)) {
+		if cmp.Or(taken, len(data)) > maxEvent && !isQuestion(data) {
 			return 0, nil, bufio.ErrTooLong
 		}
 		return taken, line, err
@@ -211,6 +211,8 @@ func (c *child) read(out io.Reader) {
 		var e event
 		if json.Unmarshal(lines.Bytes(), &e) == nil {
 			c.events <- e
+		} else if isQuestion(lines.Bytes()) { // the child waits for an answer, which says that this is no question
+			c.events <- event{Event: "plan"}
 		}
 	}
 	if lines.Err() != nil { // no engine of ours writes such lines
@@ -218,6 +220,8 @@ func (c *child) read(out io.Reader) {
 	}
 	close(c.events)
 }
+
+func isQuestion(line []byte) bool { return bytes.HasPrefix(line, []byte(`{"event": "plan"`)) }
 
 // killOrphans kills what the process leaves behind, which would keep its output open.
 func (c *child) killOrphans() {

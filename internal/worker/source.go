@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/application"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/lance/tiers"
 )
 
 //go:embed engine/*.py engine/damage/*.py engine/erasure/*.py engine/indexes/*.py engine/integrity/*.py engine/keys/*.py
@@ -25,6 +26,7 @@ func unpack(dir string, compiled bytecode) error {
 	write("engine/safety/compatibility.json", []byte(readers.CompatibilityJSON))
 	write("engine/safety/formats.json", []byte(readers.FormatsJSON))
 	write("engine/safety/applications.json", []byte(application.FactsJSON))
+	write("engine/maintenance/tiers.json", []byte(tiers.LimitsJSON))
 	for path, content := range compiled {
 		write(path, content)
 	}

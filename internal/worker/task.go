@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
+	"github.com/lancemaster/lancemaster/internal/lance/tiers"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 	"github.com/lancemaster/lancemaster/internal/worker/keyring"
 	"github.com/lancemaster/lancemaster/internal/worker/plans"
@@ -203,7 +204,7 @@ func (t *task) follow(c *child) event {
 	}
 	c.jobs++
 	c.send(&request)
-	var planner plans.Planner
+	planner := plans.Planner{Limits: tiers.Default}
 	for e := range t.watch(c) {
 		switch e.Event {
 		case "progress":

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/tiers"
 )
 
 // From these numbers on, a table needs care. An uncovered fragment costs every query about one read, and a segment costs
@@ -18,9 +19,7 @@ import (
 const (
 	UncoveredShare     = 0.05 // of the rows are not in an index
 	UncoveredFragments = 4
-	SmallFragments     = 50
-	DeletedShare       = 0.10 // of the rows of one fragment
-	Segments           = 10   // of one index
+	SmallFragments     = 2 * tiers.Crowd
 	UnusedBytes        = 1e9
 	UnindexedVectors   = 100_000 // in a column without any index
 
@@ -34,6 +33,12 @@ const (
 	leastDimension = 8
 	// FewRows are too few to train a vector index, and are searched as fast without one.
 	FewRows = 256
+)
+
+// Those that a worker goes by as well.
+var (
+	DeletedShare = tiers.Default.DeletedShare // of the rows of one fragment
+	Segments     = tiers.Default.MaxSegments  // of one index
 )
 
 // Report is the health of a table.
@@ -102,7 +107,7 @@ func Of(d *lance.Dataset) Report {
 			t.DeletedBytes += int64(float64(f.Bytes) * float64(f.Deleted) / float64(f.Rows))
 		}
 	}
-	t.Tiered = t.SmallFragments >= SmallFragments && NextCompaction(d, Policy{}).Saves < crowd
+	t.Tiered = t.SmallFragments >= SmallFragments && NextCompaction(d, Policy{}).Saves < tiers.Crowd
 	segments := map[string][]lance.Index{}
 	for _, x := range d.Indexes {
 		t.LiveBytes = sum(t.LiveBytes, x.Bytes)

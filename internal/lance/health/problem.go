@@ -115,7 +115,7 @@ func (t Report) indexProblems(x IndexHealth) (list problems) {
 		why := reason.TableDamaged.With("two different indexes have the name " + x.Name)
 		list.add(math.Inf(1), NoCure, why.Then(remedy.Do("drop it and create them again")))
 	}
-	list.add(float64(x.Segments-1)/Segments, Optimize, reason.IndexStale.Withf("index %s has %d segments", x.Name, x.Segments))
+	list.add(float64(x.Segments-1)/float64(Segments), Optimize, reason.IndexStale.Withf("index %s has %d segments", x.Name, x.Segments))
 	if c == nil {
 		list.add(1, NoCure, t.unknownCoverage(x))
 		return list

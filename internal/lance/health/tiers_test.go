@@ -33,7 +33,6 @@ func datasetOf(runs []equalFragments) *lance.Dataset {
 	return d
 }
 
-// The engine's test_tiers.py has the same cases.
 func TestNextCompaction(t *testing.T) {
 	var cases []struct {
 		Compaction
@@ -93,7 +92,7 @@ func TestSegmentsToMerge(t *testing.T) {
 
 func readCases(t *testing.T, name string, cases any) {
 	t.Helper()
-	text, err := os.ReadFile("../../../testdata/" + name)
+	text, err := os.ReadFile("testdata/" + name)
 	if err == nil {
 		err = json.Unmarshal(text, cases)
 	}

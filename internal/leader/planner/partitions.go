@@ -7,6 +7,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/lance/tiers"
 )
 
 // Narrow partitions save a search with an empty cache most of its bytes, and fail a filter that keeps few rows. So an index gets
@@ -28,7 +29,7 @@ func (p *planner) noFilters(q IndexQuality, st job.IndexStatus) indextype.Unfilt
 }
 
 func (p *planner) isNarrow(st job.IndexStatus) bool {
-	return p.report.Rows < health.NarrowRows*int64(st.Quality.Partitions())
+	return p.report.Rows < tiers.Default.NarrowRows*int64(st.Quality.Partitions())
 }
 
 // expectsFilters says why an index that has given up its recall under filters must get that back, or nothing. A watch that has

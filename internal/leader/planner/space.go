@@ -89,7 +89,7 @@ func (t *table) roomToMerge() float64 {
 
 // mergeFloor returns the size below which pieces are merged eagerly, or 0. One job may merge in each of its indexes.
 func (t *table) mergeFloor() int64 {
-	return int64(min(t.roomToMerge()/float64(max(floorParts, 2*len(t.report.Indexes))), health.HighestFloor))
+	return int64(min(t.roomToMerge()/float64(max(floorParts, 2*len(t.report.Indexes))), float64(health.HighestFloor)))
 }
 
 // growth is by what factor the unindexed rows enlarge an index. It is bounded, as one that covers few rows is small.

@@ -25,6 +25,7 @@ var floors = [][]string{
 var rooms = map[string][]string{
 	"lance/datafile": {},
 	"lance/planlog":  {},
+	"lance/tiers":    {},
 	"lance":          {"lance/datafile"},
 	"lance/rest":     {"lance"},
 	"lance/tablefs":  {"lance"},
@@ -32,7 +33,7 @@ var rooms = map[string][]string{
 	"lance/inspect":  {"lance", "lance/datafile", "lance/tablefs"},
 	"lance/discover": {"lance", "lance/datafile", "lance/tablefs", "lance/inspect"},
 	"lance/liveness": {"lance", "lance/tablefs", "lance/inspect", "lance/discover"},
-	"lance/health":   {"lance", "lance/inspect", "lance/liveness"},
+	"lance/health":   {"lance", "lance/inspect", "lance/liveness", "lance/tiers"},
 
 	"lance/source":           {"lance", "lance/inspect", "lance/discover"},
 	"lance/source/folder":    {"lance", "lance/discover", "lance/source"},

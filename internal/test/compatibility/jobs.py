@@ -59,7 +59,7 @@ def maintain(table: Path, job: str, split: bool) -> None:
     unsafe = {d.name: finding for d in lance.dataset(table).describe_indices()} if job == UNINDEXED else {}
     with (
         mock.patch.object(readers, "unreadable", return_value=unsafe),
-        mock.patch.object(tiers, "cheap_tail", return_value=0),
+        mock.patch.object(tiers.LIMITS, "overhead", 1e18),
         contextlib.nullcontext() if split else mock.patch.object(Index, "segmented", return_value=False),
     ):
         result = operations.run(asked, Supervisor())

@@ -11,6 +11,7 @@ import (
 	"os"
 
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
+	"github.com/lancemaster/lancemaster/internal/lance/tiers"
 	"github.com/lancemaster/lancemaster/internal/worker/plans"
 )
 
@@ -22,10 +23,12 @@ func main() {
 		var line struct {
 			Table    string
 			Options  map[string]string
+			Limits   tiers.Limits // a test may have smaller ones
 			Question plans.Question
 		}
 		err := in.Decode(&line)
 		if err == nil {
+			planner.Limits = line.Limits
 			err = out.Encode(planner.Answer(context.Background(), &files, line.Table, line.Options, line.Question))
 		}
 		if errors.Is(err, io.EOF) {

@@ -27,6 +27,9 @@ import pyarrow as pa  # noqa: E402
 from engine import operations  # noqa: E402
 from engine.outcome import Outcome  # noqa: E402
 from engine.protocol import Supervisor  # noqa: E402
+from engine.tests import planner  # noqa: E402
+
+planner.install()
 
 DIMENSION, CLUSTERS, LATENT = 256, 1000, 24
 VOCABULARY, WORDS = 50_000, 20

@@ -6,7 +6,7 @@ When it closes, the worker is gone, and this process ends at once. Each line of 
 committed so far), "ready" (asks to commit), "again" (nothing was committed, the job restarts), "object_version" (asks
 for a download, and gets a line in answer), "create_object" (the same for an upload), "noncurrent" (the same for a
 listing of object versions), "permit" (the same for the leader's permit), "clones" (the same for the versions that
-clones need), "plan" (the same for a step of a cleanup's plan), "drafts" (the same, once the worker has noted them), and
+clones need), "plan" (the same for what to delete or to merge), "drafts" (the same, once the worker has noted them), and
 at last "result".
 """
 
@@ -184,8 +184,8 @@ class Supervisor:
         return {"error": "no leader can search for clones"}
 
     def plan(self, request: Request, question: dict[str, object]) -> dict[str, Any]:
-        """Answer a question about the plan of a cleanup; see safety/plan.py."""
-        return {"failure": {"kind": "failed", "path": "", "detail": "only a worker makes the plan of a cleanup"}}
+        """Say what to delete or to merge; see safety/plan.py and maintenance/tiers.py."""
+        return {"failure": {"kind": "failed", "path": "", "detail": "only a worker makes plans"}}
 
     def object_version(self, uri: str, skip: int, to: str) -> Download:
         """Download an earlier version of an object, after skipping so many newer ones. pylance cannot."""

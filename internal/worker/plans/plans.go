@@ -1,5 +1,5 @@
-// Package plans answers the questions of a job's engine about the plan of a cleanup; see package liveness. The other end is
-// engine/safety/plan.py.
+// Package plans answers the questions of a job's engine with the code that the leader plans by: what a cleanup deletes (package
+// liveness, asked by engine/safety/plan.py), and what is merged (package tiers, asked by engine/maintenance/tiers.py).
 package plans
 
 import (
@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
+	"github.com/lancemaster/lancemaster/internal/lance/tiers"
 )
 
 // Question is one step of a plan.
@@ -26,6 +27,7 @@ type Question struct {
 	Retired       []int64        // of "witnesses"
 	WithoutValues []int64        `json:"without_values"` // of "witnesses"
 	Paths         []string       // of "returned", "named" and "orphans"
+	Merge         Merge          // of "groups" and "tails"
 }
 
 // Answer has the fields that belong to its question, or only a failure.
@@ -55,6 +57,9 @@ type Answer struct {
 	Checkpoints []string `json:"checkpoints,omitzero"` // unnamed too
 
 	Paths []string `json:"paths,omitzero"` // of "named" and "orphans"
+
+	Groups [][]uint64 `json:"groups,omitzero"`
+	Tails  *tails     `json:"tails,omitzero"`
 }
 
 // MarshalJSON writes an empty list as one, and not as null.
@@ -82,13 +87,21 @@ type (
 
 func seconds(t time.Time) float64 { return float64(t.Unix()) + float64(t.Nanosecond())/1e9 }
 
-// Planner holds the plans of one attempt at a job. The zero value is ready for use, by one goroutine.
+// Planner holds the plans of one attempt at a job. It is for one goroutine.
 type Planner struct {
+	Limits tiers.Limits
+
 	own, byLance *liveness.Plan
 }
 
 // Answer answers a question about a table. A question that fails ends its plan, which may be incomplete then.
 func (p *Planner) Answer(ctx context.Context, files *tablefs.FS, locator string, options map[string]string, q Question) Answer {
+	switch q.Ask {
+	case "groups":
+		return Answer{Groups: q.Merge.groups(p.Limits)}
+	case "tails":
+		return Answer{Tails: q.Merge.tails(p.Limits)}
+	}
 	slot := &p.own
 	if q.ByLance {
 		slot = &p.byLance

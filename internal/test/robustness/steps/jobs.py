@@ -80,7 +80,7 @@ def add_segment(table: Table) -> None:
 def merge(table: Table) -> None:
     """Merge the small fragments and no others, as a rule does between two compactions. No command asks for that."""
     only_if(not table.driver.master)
-    orderly(table, table.driver.job(table, "COMPACT", merge_only=True, merge_floor_bytes=tiers.FLOOR))
+    orderly(table, table.driver.job(table, "COMPACT", merge_only=True, merge_floor_bytes=tiers.LIMITS.floor))
 
 
 @step(ANY_TIME)

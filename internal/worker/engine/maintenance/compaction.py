@@ -64,23 +64,20 @@ Finish = Callable[[RewriteResult], RewriteResult]  # may change the new files be
 def what_pays(job: Job[MergeRequest], ds: LanceDataset, fragments: list[tiers.Fragment]) -> list[tiers.Group]:
     """Choose by the size tiers, and add the fragments that hide rows. For a person, add those with many dead bytes."""
     merging = job.request.merging
-    floor = merging.merge_floor_bytes if merging.budgeted else tiers.FLOOR
+    floor = merging.merge_floor_bytes if merging.budgeted else tiers.LIMITS.floor
     if room := merging.merge_room_bytes:
-        group = tiers.bulk(fragments)
-        fits = group and tiers.written([group]) <= room and (floor or not group[0].segments)
-        return [group] if fits else []
-    if merging.merge_only:
-        tiered = tiers.below_floor(fragments, floor)
-    else:
-        tiered = tiers.compaction(fragments, floor, all_worn=merging.all_worn)
-    groups = [part for group in tiered for part in tiers.bounded(group)]
+        bulk = tiers.groups(job, fragments, "bulk")
+        return [group for group in bulk if sum(f.size for f in group) <= room and (floor or not group[0].segments)]
+    choice = "below_floor" if merging.merge_only else "compaction"
+    groups = tiers.groups(job, fragments, choice, floor=floor, all_worn=merging.all_worn)
     hiding = MovedRows(job, ds).hidden_in({f.id for f in fragments if not f.placed} - tiers.ids(groups))
     groups += [[f] for f in fragments if f.id in hiding]
     if not removes_waste(job):
         return groups
     others = {f.id for f in fragments if not f.placed} - tiers.ids(groups)
-    share = waste.LEAST_SHARE if job.request.reclaim else tiers.DELETED_SHARE
-    return groups + waste.groups(fragments, waste.Scale(job.table, ds).worth_rewriting(others, share))
+    share = waste.LEAST_SHARE if job.request.reclaim else tiers.LIMITS.deleted_share
+    wasteful = waste.Scale(job.table, ds).worth_rewriting(others, share)
+    return groups + tiers.groups(job, fragments, "chosen", chosen=sorted(wasteful)) if wasteful else groups
 
 
 def removes_waste(job: Job[MergeRequest]) -> bool:
@@ -355,7 +352,7 @@ class Run:
         return {
             "defer_index_remap": False,
             "compaction_mode": "try_binary_copy" if copying.pays(self.job.table, ds, fragments) else "reencode",
-            "max_bytes_per_file": 2 * tiers.FULL_BYTES,
+            "max_bytes_per_file": 2 * tiers.LIMITS.full_bytes,
             "batch_size": budget.current().rows(self.row_bytes(ds, fragments)),
             "io_buffer_size": budget.current().read_ahead,
             "data_cache_bytes": budget.current().write_buffer(sum(map(len, map(leaves, ds.lance_schema.fields())))),
@@ -388,7 +385,7 @@ class Run:
             ids |= more
             data += size
             hurried = self.tally.busy or time.monotonic() - began > CHECKPOINT
-            worth_a_commit = not affected.segments(ids) and (self.tally.caution or data >= tiers.FLOOR)
+            worth_a_commit = not affected.segments(ids) and (self.tally.caution or data >= tiers.LIMITS.floor)
             if worth_a_commit or (hurried and affected.outweighed(ids, data)):
                 return
 
@@ -494,7 +491,7 @@ def describe(ds: LanceDataset, blobs: Blobs, bases: set[int]) -> list[tiers.Frag
     """Describe the fragments for tiers.py. Where an old writer noted no file sizes, rows stand in for bytes."""
     covering: dict[int, dict[str, float]] = defaultdict(dict)  # the weight of each segment
     for index in ds.describe_indices():
-        cost = tiers.GRAPH_COST if "HNSW" in index.index_type else 1
+        cost = tiers.LIMITS.graph_cost if "HNSW" in index.index_type else 1
         for segment in index.segments:
             for fragment in segment.fragment_ids:
                 covering[fragment][segment.uuid] = cost * (segment.size_bytes or math.inf)

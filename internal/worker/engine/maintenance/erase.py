@@ -147,7 +147,7 @@ class Erasure:
             places = [at for at, number in enumerate(ids) if is_new and number in left]
             between = ids[places[0] : places[-1]] if places else []
             chosen.update(number for number in between if not data_files({number: stored[number]}) & proofs)
-        return waste.groups(fragments, chosen)
+        return tiers.groups(self.job, fragments, "chosen", chosen=sorted(chosen))
 
     def rewrite(self, hidden: Hidden) -> None:
         if self.left(self.job.table.open()):

@@ -45,7 +45,7 @@ class MovedRows:
         half = rows // 2
         if not (self._at_risk and half and self._ds.describe_indices() and self._live.overlap_with_earlier(ids)):
             return task
-        is_sparse = any(f.num_deletions > tiers.DELETED_SHARE * f.physical_rows for f in task.fragments)
+        is_sparse = any(f.num_deletions > tiers.LIMITS.deleted_share * f.physical_rows for f in task.fragments)
         if len(ids) <= rows // half and not is_sparse and ids.isdisjoint(required):
             return None
         plan = json.loads(task.json())

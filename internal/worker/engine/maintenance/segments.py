@@ -92,7 +92,7 @@ class Index:
                 self.optimize(None)
                 self.merge(len(self.segments))  # a split that fails leaves an empty one
         elif self.new_rows and self.overgrown():
-            if len(self.segments) >= tiers.MAX_SEGMENTS:
+            if len(self.segments) >= tiers.LIMITS.max_segments:
                 self.merge(len(self.segments))
             self.optimize(None)
             self.merge(self.worth_merging())  # without a split, Lance has only added a segment
@@ -102,31 +102,35 @@ class Index:
     def worth_merging(self) -> int:
         """Return how many of the newest segments to merge, as far as the job's memory and the space budget allow."""
         merging = merging_of(self.job.request)
-        floor = merging.merge_floor_bytes if merging.budgeted else tiers.FLOOR
+        floor = merging.merge_floor_bytes if merging.budgeted else tiers.LIMITS.floor
         room = math.inf if merging.merge_room_bytes is None else merging.merge_room_bytes
         if not floor and 0 < sum(s.size for s in self.segments) <= room < math.inf:
             floor = tiers.PLAIN_TIERS  # no cleanup frees what it replaces, but the index is small enough for that
         new_bytes = sum(file.file_size_bytes or 0 for f in self.unindexed for file in f.data_files())
-        if not self.description.type_url.endswith("VectorIndexDetails"):
-            return tiers.segments_to_merge(self.segments, self.new_rows, floor, new_bytes)
-        partitions = functools.cache(lambda: max(map(len, self.partition_sizes())))
-        graph = "HNSW" in self.description.index_type
-        cost = tiers.GRAPH_COST if graph else 1
-        counts = [tiers.segments_to_merge(self.segments, self.new_rows, math.ceil(floor / cost), new_bytes // cost)]
         idle = merging.merge_only and not self.new_rows  # only then does such a job get room
-        narrow = ((self.description.details or {}).get("target_partition_size") or math.inf) < tiers.NARROW_ROWS
-        pays = not graph and tiers.pays_as_one(self.segments, self.new_rows, room, idle, narrow)
-        if pays and (partitions() > ALWAYS_PROBED if narrow else partitions() <= ALWAYS_PROBED):
+        is_vector = self.description.type_url.endswith("VectorIndexDetails")
+        target = (self.description.details or {}).get("target_partition_size") if is_vector else None
+        narrow = (target or math.inf) < tiers.LIMITS.narrow_rows
+        tails = tiers.tails(self.job, self.described(new_bytes), room, floor=floor, is_idle=idle, is_narrow=narrow)
+        if not is_vector:
+            return tails.merged
+        partitions = functools.cache(lambda: max(map(len, self.partition_sizes())))
+        counts = [tails.merged]
+        if tails.as_one and (partitions() > ALWAYS_PROBED if narrow else partitions() <= ALWAYS_PROBED):
             counts.insert(0, len(self.segments))
         for count in counts:
             memory = COPIES * sum(s.size for s in self.segments[len(self.segments) - count :])
             if memory <= budget.current().room or memory <= budget.current().room * partitions():
                 return count
-        return tiers.segments_to_merge(self.segments, self.new_rows, 0)
+        return tails.forced
+
+    def described(self, new_bytes: int = 0) -> dict[str, object]:
+        is_graph = "HNSW" in self.description.index_type
+        return {"segments": self.segments, "new_rows": self.new_rows, "new_bytes": new_bytes, "is_graph": is_graph}
 
     def recurring(self) -> int:
         """Return the bytes that the next optimize rewrites, however few rows are new."""
-        count = tiers.cheap_tail(self.segments) if self.segmented() else len(self.segments)
+        count = tiers.tails(self.job, self.described()).cheap if self.segmented() else len(self.segments)
         return sum(s.size for s in self.segments[len(self.segments) - count :])
 
     def segmented(self) -> bool:
@@ -191,8 +195,8 @@ class Index:
             if not errors.says(error, errors.TRAINED_APART):
                 raise
             if self.new_rows:  # segments that were trained apart can still grow
-                self.optimize(int(len(self.segments) >= tiers.MAX_SEGMENTS or not self.segmented()))
-            elif len(self.segments) > tiers.MAX_SEGMENTS or not self.segmented():
+                self.optimize(int(len(self.segments) >= tiers.LIMITS.max_segments or not self.segmented()))
+            elif len(self.segments) > tiers.LIMITS.max_segments or not self.segmented():
                 raise Refusal(
                     Reason.REBUILD_NEEDED,
                     f"the segments of {self.name} were trained apart and cannot merge",

@@ -1,11 +1,9 @@
 """Finds the dead bytes in data files: deleted rows, and columns that were dropped or rewritten.
 
-The master predicts this in internal/lance/inspect/waste.go.
+It takes Lance to weigh rows and blobs, so the master only estimates them, in internal/lance/inspect/waste.go.
 """
 
 from __future__ import annotations
-
-from itertools import groupby
 
 import pyarrow as pa
 import pyarrow.compute as pc
@@ -15,9 +13,7 @@ from lance.fragment import DataFile, FragmentMetadata, LanceFragment
 from engine.lancelib import fields
 from engine.lancelib.deletions import deleted_offsets
 from engine.lancelib.table import Table
-from engine.maintenance import tiers
 from engine.maintenance.blobs import folder_of
-from engine.maintenance.tiers import Fragment, Group
 
 LEAST_SHARE = 0.02  # of a fragment, for which a reclaim rewrites it
 REPLACED = -2  # the id that a field has in its old file, once it is rewritten
@@ -41,12 +37,6 @@ def wasteful(ds: LanceDataset) -> dict[int, FragmentMetadata]:
     return {
         f.id: f for f in stored if f.deletion_file or f.overlays or any(dead_fields(file, current) for file in f.files)
     }
-
-
-def groups(fragments: list[Fragment], chosen: set[int]) -> list[Group]:
-    """Return the chosen fragments that may move. Neighbours in the same segments are merged."""
-    runs = groupby(fragments, lambda f: (f.id in chosen and not f.placed, f.kin))
-    return [part for (moves, _), run in runs if moves for part in tiers.cut(list(run))]
 
 
 class Scale:

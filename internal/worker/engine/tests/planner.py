@@ -7,11 +7,13 @@ import functools
 import json
 import subprocess
 import weakref
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
 from engine.lancelib import disk
 from engine.lancelib.table import plain
+from engine.maintenance import tiers
 from engine.protocol import Supervisor
 from engine.request import Request
 
@@ -39,8 +41,8 @@ def plan(supervisor: Supervisor, request: Request, question: dict[str, object]) 
     assert process.stdout
     folder = disk.local(request.dataset_uri)
     table = folder.absolute().as_uri() if folder else plain(request.dataset_uri)
-    line = {"table": table, "options": request.storage_options, "question": question}
-    print(json.dumps(line), file=process.stdin, flush=True)
+    line = {"table": table, "options": request.storage_options, "limits": tiers.LIMITS, "question": question}
+    print(json.dumps(line, default=asdict), file=process.stdin, flush=True)
     return dict(json.loads(process.stdout.readline()))
 
 

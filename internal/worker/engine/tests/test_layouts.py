@@ -45,7 +45,7 @@ def test_blobs_count_for_tiers_and_figures(tmp_path, nested):
 
 
 def test_fragments_that_their_blobs_fill_are_not_merged(tmp_path, monkeypatch):
-    monkeypatch.setattr(tiers, "FULL_BYTES", BLOB)
+    monkeypatch.setattr(tiers.LIMITS, "full_bytes", BLOB)
     for _ in range(3):
         add_blobs(tmp_path, 1)
     assert keep(str(tmp_path), "COMPACT")["outcome"] == Outcome.NOTHING_TO_DO

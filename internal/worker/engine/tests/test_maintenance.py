@@ -68,7 +68,7 @@ def test_optimize_indexes_new_rows_in_one_index_or_all(uri):
 
 def test_optimize_merges_many_segments(uri):
     build(uri)
-    for _ in range(tiers.MAX_SEGMENTS):
+    for _ in range(tiers.LIMITS.max_segments):
         append(uri)
         lance.dataset(uri).optimize.optimize_indices(num_indices_to_merge=0)
     ended = keep(uri, "OPTIMIZE", index_name="vectors", merge_floor_bytes=0)

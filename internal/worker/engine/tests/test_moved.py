@@ -17,7 +17,7 @@ from engine.tests.test_maintenance import keep
 from engine.tests.test_rowids import hidden
 
 OLD = "7.0.0"
-MERGE = {"merge_only": True, "merge_floor_bytes": tiers.FLOOR}
+MERGE = {"merge_only": True, "merge_floor_bytes": tiers.LIMITS.floor}
 
 
 def upserted(folder: Path, keys: range = range(1, 90, 6), indexed: bool = True) -> str:

@@ -119,7 +119,7 @@ def test_rows_of_two_pages_are_read_together(path, monkeypatch):
     before = values(path)
     monkeypatch.setattr("engine.budget.Budget.write_buffer", lambda *_: 2048)
     monkeypatch.setattr("engine.budget.Budget.rows", lambda *_: 3)
-    monkeypatch.setattr("engine.maintenance.tiers.compaction", lambda fragments, *_, **__: [fragments])
+    monkeypatch.setattr("engine.maintenance.tiers.groups", lambda _, fragments, *__, **___: [fragments])
     assert "the copy cannot be read" in keep(path, "COMPACT")["message"]
     assert values(path) == before
 

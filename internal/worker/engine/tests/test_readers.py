@@ -259,7 +259,7 @@ def test_a_compaction_gives_up_fragments_that_get_an_unsafe_index_meanwhile(uri,
 
 @pytest.mark.parametrize("compacted", [False, True])
 def test_an_optimize_for_an_old_reader_leaves_no_vector_that_a_partial_upsert_replaced(uri, compacted, monkeypatch):
-    monkeypatch.setattr(tiers, "cheap_tail", lambda _: 0)  # as in a large index
+    monkeypatch.setattr(tiers.LIMITS, "overhead", 1e18)  # as in a large index
     ds = lance.dataset(uri)
     ds.create_index("vector", "IVF_FLAT", num_partitions=1)
     ds.create_scalar_index("id", "BTREE")  # so that the upsert rewrites the column in place

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import json
-import math
 import random
 import shutil
 from pathlib import Path
@@ -20,41 +18,9 @@ from engine.tests.conftest import ROWS, rows
 from engine.tests.test_engine import append
 from engine.tests.test_maintenance import build, keep
 
-CASES = json.loads((Path(__file__).parents[4] / "testdata/tiers.json").read_text())
-BULK_CASES = json.loads((Path(__file__).parents[4] / "testdata/bulk.json").read_text())
-SEGMENT_CASES = json.loads((Path(__file__).parents[4] / "testdata/segments.json").read_text())
-
 
 def segments(uri: str) -> dict[str, list[str]]:
     return {d.name: [s.uuid for s in d.segments] for d in lance.dataset(uri).describe_indices()}
-
-
-@pytest.mark.parametrize("case", CASES, ids=lambda case: case["name"])
-def test_compaction_is_what_the_master_predicts(case):
-    runs = [
-        {"deleted": 0, "segment": "", "segment_bytes": 0} | run for run in case["runs"] for _ in range(run["count"])
-    ]
-    fragments = []
-    for i, r in enumerate(runs):
-        size = r["bytes"] * (100 - r["deleted"]) // 100
-        weight = max(size, r["segment_bytes"])
-        fragments.append(tiers.Fragment(i, 100, r["deleted"], size, frozenset(r["segment"]), weight=weight))
-    groups = (tiers.below_floor if case.get("only") else tiers.compaction)(fragments, case.get("floor", 0))
-    remapped = sum(runs[group[0].id]["segment_bytes"] for group in groups)
-    assert tiers.written(groups) + remapped == case["bytes"]
-
-
-@pytest.mark.parametrize("case", BULK_CASES, ids=lambda case: case["name"])
-def test_a_bulk_merge_is_what_the_master_predicts(case):
-    fragments = []
-    for number, run in enumerate(case["runs"]):
-        segment = run.get("segment_bytes", 0)
-        covering = frozenset([str(number)] if segment else [])
-        weight = math.inf if segment < 0 else max(run["bytes"], segment)
-        for _ in range(run["count"]):
-            fragments.append(tiers.Fragment(len(fragments), 100, 0, run["bytes"], covering, weight=weight))
-    group = tiers.bulk(fragments)
-    assert (len(group), tiers.written([group])) == (case["fragments"], case["bytes"])
 
 
 def test_a_bulk_merge_keeps_to_its_room_and_needs_a_floor_to_rewrite_an_index(tmp_path, monkeypatch):
@@ -62,8 +28,7 @@ def test_a_bulk_merge_keeps_to_its_room_and_needs_a_floor_to_rewrite_an_index(tm
         keep(uri, "COMPACT", oldest_reader="15.0.0", merge_only=True, merge_floor_bytes=floor, merge_room_bytes=room)
         return [f.count_rows() for f in lance.dataset(uri).get_fragments()]
 
-    monkeypatch.setattr(tiers, "FLOOR", 1000)
-    monkeypatch.setattr(tiers, "BATCH", 100)
+    monkeypatch.setattr(tiers.LIMITS, "floor", 1000)
     uri = str(tmp_path / "table")
     lance.write_dataset(rows(4000), uri, max_rows_per_file=500)
     build(uri)
@@ -78,17 +43,11 @@ def test_a_bulk_merge_keeps_to_its_room_and_needs_a_floor_to_rewrite_an_index(tm
     assert found == wanted
 
 
-@pytest.mark.parametrize("case", SEGMENT_CASES, ids=lambda case: case["name"])
-def test_a_merge_of_segments_is_what_the_master_predicts(case):
-    index = [tiers.Segment(*segment) for segment in case["segments"]]
-    assert tiers.segments_to_merge(index, 0, case["floor"]) == case["merged"]
-
-
 def test_a_compaction_leaves_fragments_at_which_a_build_can_resume(uri, monkeypatch):
     for _ in range(6):
         lance.write_dataset(rows(200), uri, mode="append")
     size = lance.dataset(uri).get_fragments()[0].data_files()[0].file_size_bytes
-    monkeypatch.setattr(tiers, "FULL_BYTES", 5 * size // 2)
+    monkeypatch.setattr(tiers.LIMITS, "full_bytes", 5 * size // 2)
     assert keep(uri, "COMPACT")["message"] == "rewrote 9 fragments into 3"
 
 
@@ -96,7 +55,7 @@ def test_a_compaction_leaves_fragments_at_which_a_build_can_resume(uri, monkeypa
 @pytest.mark.long
 def test_dropping_deleted_rows_writes_no_huge_fragment(tmp_path, monkeypatch, fragments, every, stable):
     monkeypatch.setenv(budget.VARIABLE, f"{400 * budget.MB} 1 0")
-    monkeypatch.setattr(tiers, "FULL_BYTES", 5_000_000)
+    monkeypatch.setattr(tiers.LIMITS, "full_bytes", 5_000_000)
     table = pa.table({"id": range(6000), "value": [random.Random(i).randbytes(10_000) for i in range(6000)]})
     ds = lance.write_dataset(table, tmp_path, max_rows_per_file=6000 // fragments, enable_stable_row_ids=stable)
     ds.create_scalar_index("id", "BTREE")
@@ -107,37 +66,12 @@ def test_dropping_deleted_rows_writes_no_huge_fragment(tmp_path, monkeypatch, fr
     assert after.to_table(filter="id >= 0").sort_by("id") == ds.to_table()
 
 
-@pytest.mark.sampled
-@pytest.mark.parametrize("spread", [0.5, 1, 2, 4])
-def test_one_compaction_leaves_no_crowd_of_uneven_fragments(spread):
-    for seed in range(50):
-        dice = random.Random(seed)
-        sizes = [1000 * dice.lognormvariate(0, spread) for _ in range(392)]
-        groups = tiers.compaction([tiers.Fragment(i, 10, 0, size, frozenset()) for i, size in enumerate(sizes)])
-        assert len(sizes) - tiers.saved(groups) < 2 * tiers.CROWD
-
-
-@pytest.mark.parametrize(
-    ("overhead", "floor", "most", "rewrites"),
-    [(0, 0, tiers.MAX_SEGMENTS, 5), (400_000, 0, 3, 5), (0, 1, 9, 8), (0, 500_000, 3, 2 * tiers.EAGERNESS)],
-)
-def test_segments_stay_few_and_are_rarely_rewritten(overhead, floor, most, rewrites):
-    index, written = [tiers.Segment(100_000, overhead + 2_400_000)], 0
-    for _ in range(500):
-        kept = len(index) - tiers.segments_to_merge(index, 20, floor)
-        merged = 20 + sum(s.rows for s in index[kept:])
-        index[kept:] = [tiers.Segment(merged, overhead + 24 * merged)]
-        written += index[-1].size
-        assert 0 < kept < most
-    assert written < 500 * (1.5 * overhead + rewrites * 24 * 20)
-
-
 @pytest.mark.parametrize(
     ("partitions", "new", "room", "left", "idle"),
     [(1, 400, 10**6, 1, 1), (1, 400, 1000, 2, 2), (1, 200, 10**6, 2, 1), (8, 400, 10**6, 2, 2)],
 )
 def test_an_index_that_is_probed_whole_stays_one_segment(tmp_path, monkeypatch, partitions, new, room, left, idle):
-    monkeypatch.setattr(tiers, "MANY_PROBED", 1000)
+    monkeypatch.setattr(tiers.LIMITS, "many_probed", 1000)
     ds = lance.write_dataset(rows(3000), tmp_path)
     ds.create_index("vector", "IVF_FLAT", name="idx", num_partitions=partitions, target_partition_size=3000)
     lance.write_dataset(rows(new, 3000), ds.uri, mode="append")
