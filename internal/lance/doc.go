@@ -5,7 +5,7 @@
 // An [Outline] is what any manifest says of its commit and its files.
 //
 // The packages in this folder do the reading, each on top of those before it: tablefs has the files of a table, inspect reads
-// one table, discover finds tables, and liveness says what holds their files.
+// one table, discover finds tables, and liveness says what a cleanup removes. tiers says what is merged.
 //
 // # What it promises
 //

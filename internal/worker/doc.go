@@ -14,6 +14,8 @@
 // the report says so. From then on only the table knows. If the process dies then, the outcome is reported
 // as unknown, and a dispatch with "settle" finds it out.
 //
+// What a job deletes or merges is decided here and not in the process; see package plans.
+//
 // Memory and CPU are limited by cgroup v2. Where this process may not use that, it polls the memory of each job.
 //
 // When the worker dies, its processes die: Linux kills them, and elsewhere they see their standard input close.

@@ -11,7 +11,7 @@ import (
 // Expiry is what a cleanup would remove.
 type Expiry struct {
 	Versions int64 `json:"versions"`
-	Bytes    int64 `json:"bytes" doc:"an estimate if there are more than 500 versions"`
+	Bytes    int64 `json:"bytes" doc:"an estimate for a long history"`
 	Spared   int64 `json:"spared_versions,omitzero" doc:"old enough, but needed by a tag, a branch, a clone, a job or an open handle"`
 }
 
