@@ -200,6 +200,8 @@ def version_of(path: str) -> int:
 
 def hinted(store: Store, prefix: str = "") -> int:
     """Return the version that the hint of a table or a branch names, or 0."""
+    if not store.contains(prefix + HINT):  # most object stores have none, and pylance tries a failing read four times
+        return 0
     try:
         return int(json.loads(store.content(prefix + HINT) or b"")["version"])
     except (FileNotFoundError, KeyError, TypeError, json.JSONDecodeError, UnicodeDecodeError):
