@@ -37,7 +37,7 @@ from engine.lancelib.manifest import Flags, ManifestFile, StoredSegment
 from engine.lancelib.private import encoded_bitmap, serialized_manifest
 from engine.lancelib.protobuf import delimited, repeated
 from engine.lancelib.sources import Sources, fragments_in, handle_with, rows_in
-from engine.lancelib.staging import Staged, last_fragment
+from engine.lancelib.staging import Staged, last_fragment, reserving
 from engine.lancelib.successors import Successor
 from engine.lancelib.table import Table
 from engine.lancelib.transactions import Operation
@@ -115,6 +115,13 @@ class Rehearsal:
             for group in repeated(operation, GROUPS)
         ]
         return cls(sources, made, groups_in(made, ids), repeated(operation, REWRITTEN_INDEXES))
+
+    def reserved_in(self, head: ManifestFile) -> ManifestFile:
+        """Return `head` with the ids of the new fragments taken, for a commit that no reservation has preceded."""
+        first = last_fragment(head) + 1
+        if self.new != set(range(first, first + len(self.new))):  # others have added fragments, or reserved ids
+            raise OutdatedError(set())  # only the rehearsal is
+        return reserving(head, len(self.new))
 
     def on(self, head: ManifestFile, uid: str, *, carrying: bool) -> Successor:
         """Return the version in which the new fragments replace their sources as `head` has them."""
@@ -196,7 +203,7 @@ def segment_id(rewritten: bytes, field: int) -> str:
 def in_memory(table: Table, ds: LanceDataset, sources: Sources, results: list[RewriteResult]) -> Rehearsal | None:
     """Rehearse a commit that changes no index, on the version that it has read. Return None for any other.
 
-    That needs no files. It holds if the table then reserves the ids that the clone has given to the new fragments.
+    That needs no files. It holds as long as the ids that the clone has given to the new fragments are the next ones.
     """
     old = {f.id for result in results for f in result.original_fragments}
     if sources.rows_of != ds.version or any(segment.fragments & old for segment in sources.planned.segments()):

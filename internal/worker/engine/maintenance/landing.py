@@ -16,7 +16,18 @@ from lance.optimize import RewriteResult
 from engine import budget, commit, figures
 from engine.commit import Change, Race
 from engine.job import ROUNDS, Job
-from engine.lancelib import derived, manifest, partitions, references, rehearsal, remap, rowids, staging, successors
+from engine.lancelib import (
+    derived,
+    disk,
+    manifest,
+    partitions,
+    references,
+    rehearsal,
+    remap,
+    rowids,
+    staging,
+    successors,
+)
 from engine.lancelib.derived import ObstacleError
 from engine.lancelib.errors import is_conflict
 from engine.lancelib.manifest import ManifestFile
@@ -73,7 +84,7 @@ class Landing:
         self.sources = Sources(job.table, ds, rows_of)
         self.results: list[RewriteResult] = []  # that no version can name yet
         self.drafts = Drafts(job)
-        self._first_id = 0  # of those that are reserved
+        self._first_id = 0  # of those that are reserved; 0: the commit itself takes them
 
     def add(self, result: RewriteResult, width: int) -> None:
         """Take a result whose rows have about so many bytes, or raise WrongRowsError."""
@@ -148,10 +159,12 @@ class Landing:
         made = None
         if not self._first_id and newest.version == self.sources.rows_of:
             made = rehearsal.in_memory(job.table, self.ds, self.sources, self._for_reader())
-        self._first_id = self._first_id or self._reserve()
+        # In an object store the reservation also tests the worker's own put, while Lance can still commit instead.
+        if not (made and disk.local(job.table.uri)):
+            self._first_id = self._first_id or self._reserve()
         job.supervisor.progress("updating indexes")
         plan = Plan(self.ds, self.sources, newest, self._first_id)
-        if not made or min(made.new) != self._first_id:  # others have added fragments
+        if not made or self._first_id not in (0, min(made.new)):  # others have added fragments
             made = self._rehearse_on_disk(plan)
         race = Race(job, lambda ds: self._guard(ds, plan, made), self._new_files(made), self.drafts.claim)
         self._offer(newest)
@@ -219,6 +232,8 @@ class Landing:
         return [*data, *(f"_indices/{s.id}/{name}" for s in made.remapped.values() for name in s.files)]
 
     def _successor(self, made: Rehearsal, head: ManifestFile) -> Successor:
+        if not self._first_id:
+            head = made.reserved_in(head)
         successor = made.on(head, self.drafts.transaction_id(), carrying=not self.tally.caution)
         self.job.supervisor.progress("committing")
         return successor

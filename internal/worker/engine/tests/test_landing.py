@@ -12,9 +12,10 @@ import pyarrow as pa
 import pytest
 
 from engine import commit, operations
-from engine.lancelib import files, manifest, recommit, rehearsal
+from engine.lancelib import files, manifest, recommit, rehearsal, staging, successors, transactions
 from engine.lancelib.files import LocalStore, Store
 from engine.lancelib.table import Table
+from engine.lancelib.transactions import Operation
 from engine.outcome import Failure, Outcome
 from engine.protocol import Supervisor
 from engine.safety import statements
@@ -42,7 +43,7 @@ class Others(Supervisor):
             self.rows = rows(self.uri)
 
     def permit(self) -> None:
-        """The first one is that of the reservation."""
+        """The first one is that of the reservation, if there is one."""
         if self.writes.get("permit"):
             self.progress("permit")
 
@@ -158,7 +159,7 @@ def test_a_compaction_that_remaps_nothing_is_rehearsed_in_memory_unless_fragment
 @pytest.mark.sampled
 @pytest.mark.parametrize("kind", sorted(commits.COMMITS.keys() - {"deferred compaction", "data replacement"}))
 def test_a_rehearsal_in_memory_undoes_no_kind_of_commit(appended, kind):
-    """The others commit before the reservation in one layout, and after it in the other."""
+    """The others commit right before the put in one layout, and before the guards in the other."""
     theirs, stage = [], "permit" if lance.dataset(appended).has_stable_row_ids else "updating indexes"
     others = Others(appended, {stage: [lambda ds: (commits.COMMITS[kind](ds), theirs.append(lance.dataset(appended)))]})
     ended = others.compact(**UNINDEXED)
@@ -168,6 +169,73 @@ def test_a_rehearsal_in_memory_undoes_no_kind_of_commit(appended, kind):
     assert ds.schema.equals(theirs[0].schema, check_metadata=True)
     assert (ds.config(), ds.metadata) == (theirs[0].config(), theirs[0].metadata)
     check_indexes(appended)
+
+
+def operations_since(uri: str, version: int) -> list[int]:
+    table = Table(uri, None)
+    later = (manifest.stored(table, n)[1] for n in range(version + 1, lance.dataset(uri).version + 1))
+    return [transactions.operation_of(manifest.transaction(table.files, stored))[0] for stored in later]
+
+
+def test_a_compaction_that_remaps_nothing_is_one_commit_as_lance_would_make_it(appended, tmp_path):
+    stale, table = lance.dataset(appended), Table(appended, None)
+    _, before = manifest.stored(table, stale.version)
+    others = Others(appended, {})
+    others.compact(**UNINDEXED)
+    assert (operations_since(appended, before.version), others.leftovers()) == ([Operation.REWRITE], set())
+    path, ours = manifest.stored(table, before.version + 1)
+    theirs = recommit.recommitted(before, ours.inline_transaction(), None, 15, False)
+    labels = {manifest.VERSION: ours.version, manifest.TRANSACTION_FILE: ours.transaction_file.encode()}
+    (tmp_path / "theirs").write_bytes(theirs.with_fields(labels).content)
+    assert not commits.differences(commits.described(Path(appended, path)), commits.described(tmp_path / "theirs"))
+    stale.insert(commits.rows(330, 5))
+    first = staging.last_fragment(before) + 1
+    assert [f.fragment_id for f in lance.dataset(appended).get_fragments()][-2:] == [first, first + 1]
+    check_indexes(appended)
+
+
+@pytest.mark.parametrize(
+    ("write", "expected"),
+    [
+        (delete("id = 305"), [Operation.DELETE, Operation.REWRITE]),
+        (commits.COMMITS["append"], [Operation.APPEND, Operation.RESERVE_FRAGMENTS, Operation.REWRITE]),
+    ],
+    ids=["delete", "append"],
+)
+def test_ids_are_reserved_once_others_have_taken_those_of_the_rehearsal(appended, write, expected):
+    version, others = lance.dataset(appended).version, Others(appended, {"committing": [write]})
+    assert others.compact(**UNINDEXED)["figures"]["fragments_rewritten"] == 30
+    assert operations_since(appended, version) == expected
+    assert (rows(appended), others.leftovers()) == (others.rows, set())
+    check_indexes(appended)
+
+
+def test_ids_that_another_compaction_has_reserved_are_not_taken(appended):
+    def reserve(ds):
+        table = Table(appended, None)
+        path, head = manifest.stored(table, ds.version)
+        made = successors.reservation(head, 1, "")
+        for name, content in (made.files() | {manifest.path_like(path, ds.version + 1): made.stored.content}).items():
+            table.files.write(name, content)
+
+    theirs = lance.dataset(appended).get_fragments()[-1].fragment_id + 1
+    Others(appended, {"permit": [reserve]}).compact(**UNINDEXED)
+    assert lance.dataset(appended).get_fragments()[-1].fragment_id == theirs + 1
+    check_indexes(appended)
+
+
+def test_a_single_commit_lands_on_no_table_that_was_created_again(tmp_path):
+    def create(first: int) -> str:
+        return lance.write_dataset(commits.rows(first, 30), tmp_path / "t", max_rows_per_file=1).uri
+
+    uri = create(0)
+    others = Others(uri, {"permit": [lambda _: (shutil.rmtree(uri), create(100))]})
+    assert (others.compact()["outcome"], rows(uri), lance.dataset(uri).version) == (Outcome.CONFLICT, others.rows, 1)
+
+
+def test_a_missing_hint_is_not_read(tmp_path, monkeypatch):
+    monkeypatch.setattr(Store, "read", lambda *_: pytest.fail("pylance would try that four times"))
+    assert manifest.hinted(Store(str(tmp_path), None)) == 0
 
 
 def test_no_reservation_lands_on_a_table_that_was_created_again_up_to_the_same_version(tmp_path):
