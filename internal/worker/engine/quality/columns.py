@@ -37,8 +37,13 @@ def part(fragments: Sequence[LanceFragment], rows: int) -> list[LanceFragment]:
     return list(fragments[::-step])[::-1]
 
 
-def sample(ds: LanceDataset, expression: str, count: int, fragments: Sequence[LanceFragment] | None = None) -> pa.Table:
-    """Read random rows, as `value` and `id`, without the NULLs. The same table gives the same rows."""
+def sample(
+    ds: LanceDataset, expression: str, count: int, fragments: Sequence[LanceFragment] | None = None, width: int = 0
+) -> pa.Table:
+    """Read random rows, as `value` and `id`, without the NULLs. The same table gives the same rows.
+
+    Unless the `width` of a row is given, a few are read first to measure it.
+    """
     wanted = None if fragments is None else {fragment.fragment_id for fragment in fragments}
     starts, sizes, start = [], [], 0
     for fragment in ds.get_fragments():
@@ -51,8 +56,11 @@ def sample(ds: LanceDataset, expression: str, count: int, fragments: Sequence[La
     if not sizes:
         return pa.table({"value": pa.nulls(0), "id": pa.array([], pa.uint64())})
     positions = drawn(starts, sizes, count)
-    probe = ds.take(sorted(positions[:PROBE]), columns)
-    fitting = max(PROBE, SAMPLE_BYTES * probe.num_rows // max(1, probe.nbytes))
+    if width:
+        fitting = max(PROBE, SAMPLE_BYTES // width)
+    else:
+        probe = ds.take(sorted(positions[:PROBE]), columns)
+        fitting = max(PROBE, SAMPLE_BYTES * probe.num_rows // max(1, probe.nbytes))
     rows = ds.take(sorted(positions[:fitting]), columns)
     rows = rows.filter(rows["value"].is_valid())
     if rows.num_rows < min(PROBE, sum(sizes)) and len(positions) < sum(sizes):  # a column of nearly only NULLs

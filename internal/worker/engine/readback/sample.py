@@ -67,7 +67,9 @@ class IndexChange:
 
     def sample(self, expression: str) -> pa.Table:
         """Read the `value` and the `id` of some gained rows, and of some others. It has no NULLs."""
-        parts = [columns.sample(self.after, expression, ROWS, some) for some in (self.gained, self.others)]
+        column = self.new.field_names[0]
+        width = widths.fixed(self.after, column) if expression == fieldpaths.quoted(column) else 0
+        parts = [columns.sample(self.after, expression, ROWS, some, width) for some in (self.gained, self.others)]
         return pa.concat_tables(parts, promote_options="default").combine_chunks()
 
     def changed(self, expression: str) -> pa.Table | None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 import json
-from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -72,14 +71,22 @@ def reader(request: Request) -> Version:
     return version(request.oldest_reader or pin.PYLANCE)
 
 
-def findings(request: Request, job: str, index_type: str) -> Iterator[Finding]:
-    """Yield those that can hit the application, which may run any Lance from its oldest reader on."""
+def findings(request: Request, job: str, index_type: str) -> tuple[Finding, ...]:
+    """Return those that can hit the application, which may run any Lance from its oldest reader on."""
+    return findings_since(reader(request), job, index_type)
+
+
+@functools.lru_cache(maxsize=256)
+def findings_since(oldest: Version, job: str, index_type: str) -> tuple[Finding, ...]:
+    """The guards of each commit ask again, and the table has hundreds."""
+    found = []
     for entry in table()["findings"]:
         if entry["job"] == job and entry["type"] == index_type:
             finding = Finding(**entry)
             fixed = finding.fixed_in()
-            if not fixed or reader(request) < version(fixed["lance"]):
-                yield finding
+            if not fixed or oldest < version(fixed["lance"]):
+                found.append(finding)
+    return tuple(found)
 
 
 def possible_releases(request: Request) -> list[dict[str, Any]]:

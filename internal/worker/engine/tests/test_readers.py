@@ -31,6 +31,7 @@ def findings(monkeypatch) -> list[dict]:
     """Replace the measured findings by a list that the test fills."""
     table = compatibility.table() | {"findings": []}
     monkeypatch.setattr(compatibility, "table", lambda: table)
+    monkeypatch.setattr(compatibility, "findings_since", compatibility.findings_since.__wrapped__)
     return table["findings"]
 
 
