@@ -207,3 +207,28 @@ func TestACatchUpWarnsOfAPoorIndexAndOfAMissingColumn(t *testing.T) {
 		}
 	})
 }
+
+func TestAMasterOnDemandPollsManyTablesNoMoreThanFew(t *testing.T) {
+	const tables, span = 500, 10 * time.Minute
+	play(t, func(w *world) {
+		w.onDemand = true
+		w.restart()
+		for i := range tables {
+			w.write(fmt.Sprint("t", i), 10)
+		}
+		w.keep(rule.Rule{Tables: "lake/**", Lag: times.Duration(time.Minute)})
+		w.expectRun("s3://lake", map[string]int{})
+		w.wait(tables * pausePerTable)
+		w.locked(func() { w.probes = 0 })
+		w.wait(span)
+		const requestsPerPoll = 2
+		w.locked(func() {
+			if most := requestsPerPoll * int(span/pausePerTable+tables); w.probes == 0 || w.probes > most {
+				t.Errorf("%d requests in %v, and at most %d are expected", w.probes, span, most)
+			}
+		})
+		w.write("t0", 1000)
+		w.keep(indexing("lake/t0", "id"))
+		w.expectRun("s3://lake", map[string]int{"create t0": 1})
+	})
+}

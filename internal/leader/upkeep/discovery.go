@@ -68,7 +68,7 @@ func (r *run) discover(now time.Time) (next time.Time) {
 			}
 		case busy[folder.Catalog] < listsAtOnce:
 			busy[folder.Catalog]++
-			l.busy, l.at = true, now.Add(listPause(folder.Locator))
+			l.busy, l.at = true, now.Add(r.sparing(listPause(folder.Locator)))
 			l.began = now
 			r.running.Go(func() { r.list(folder, l) })
 		}

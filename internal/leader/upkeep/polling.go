@@ -28,6 +28,8 @@ const (
 	atOnce = 32
 	// absentPolls is how often a table that has vanished is looked for, since it may be about to be created again.
 	absentPolls = 5
+	// pausePerTable is what each table adds to the least time between two polls or listings by a master on demand.
+	pausePerTable = 200 * time.Millisecond
 )
 
 // never is later than any poll.
@@ -156,7 +158,7 @@ func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 			t.Outlook.Revision = v.revision
 			t.ready = planner.Candidates(plan.Tasks, v.read)
 		}
-		pause := t.pace(r.places.settings, now)
+		pause := r.sparing(t.pace(r.places.settings, now))
 		if first { // spread the tables that were found together
 			pause -= pause / 2000 * time.Duration(crc32.ChecksumIEEE([]byte(t.Locator))%1000)
 		}
@@ -251,4 +253,13 @@ func (t *table) pace(s settings.Settings, now time.Time) time.Duration {
 		pause = max(pause, min(watched/quietParts, s.UpkeepInterval/2, most/2))
 	}
 	return min(max(pause, soonestPoll), most)
+}
+
+// sparing lengthens the pause before a routine poll or listing by a master on demand. A run takes longer with each table, so
+// at a fixed pace those would cost quadratic time. A catch-up, a task that becomes due and the end of a job do not wait for them.
+func (r *run) sparing(pause time.Duration) time.Duration {
+	if !r.cfg.OnDemand {
+		return pause
+	}
+	return max(pause, time.Duration(len(r.tables))*pausePerTable)
 }
