@@ -10,7 +10,7 @@ import (
 
 // When a warm process is replaced or ended.
 const (
-	warmJobs   = 500
+	warmJobs   = 5000             // a start costs as much CPU as twenty small jobs
 	warmMemory = 256 << 20        // bytes after a job, as memoryOf counts them
 	warmIdle   = 15 * time.Second // a new one starts in a fraction of a second
 )
