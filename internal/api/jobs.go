@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -25,6 +26,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -193,6 +195,9 @@ func (s *Server) submitted(ctx context.Context, outcome intake.SubmissionOutcome
 				out.Detail = err.Error()
 				if n := lance.NoveltyOf(err); n.Code != "" { // of an old version or a branch
 					out.Notices = append(out.Notices, n.As(reason.Failure))
+				}
+				if damage, is := errors.AsType[*liveness.DamageError](err); is { // likewise
+					out.Notices = append(out.Notices, reason.TableDamaged.With(damage.Error()).For(j.Target.DisplayName()).As(reason.Failure))
 				}
 			}
 		}

@@ -22,14 +22,16 @@ type Version struct {
 }
 
 // shape gives the wire types of a message's known fields. A damaged manifest may still parse, and then names other files than
-// it did. Lance refuses such a manifest if a field has the wrong type, so a cleanup must not trust it either.
+// it did. Lance refuses such a manifest if a field is missing or has the wrong type, so a cleanup must not trust it either.
 type shape map[int32]fieldShape
 
 type fieldShape struct {
-	typ     protowire.Type
-	isText  bool
-	isList  bool  // of numbers, packed or not
-	message shape // if that is checked, too
+	required bool
+	below    uint64 // the bound of an enum; 0: none
+	typ      protowire.Type
+	isText   bool
+	isList   bool  // of numbers, packed or not
+	message  shape // if that is checked, too
 }
 
 var (
@@ -39,11 +41,12 @@ var (
 	aList   = fieldShape{isList: true}
 
 	// The numbers are those of the fields in Lance's table.proto.
-	dataFileShape = aMessage(shape{1: aText, 2: aList, 3: aList, 4: aNumber, 5: aNumber, 6: aNumber, 7: aNumber})
+	externalShape = aMessage(shape{1: aText, 2: aNumber, 3: aNumber})
+	dataFileShape = aMessage(shape{1: required(aText), 2: aList, 3: aList, 4: aNumber, 5: aNumber, 6: aNumber, 7: aNumber})
 	fragmentShape = shape{
-		1: aNumber, 2: dataFileShape, 4: aNumber, 5: aBlob, 6: aBlob, 7: aBlob, 8: aBlob, 9: aBlob, 10: aBlob,
-		3:  aMessage(shape{1: aNumber, 2: aNumber, 3: aNumber, 4: aNumber, 5: aText, 7: aNumber}),
-		11: aMessage(shape{1: dataFileShape}),
+		1: aNumber, 2: dataFileShape, 4: aNumber, 5: aBlob, 6: externalShape, 7: aBlob, 8: externalShape, 9: aBlob, 10: externalShape,
+		3:  aMessage(shape{1: {typ: protowire.VarintType, below: 2}, 2: aNumber, 3: aNumber, 4: aNumber, 5: aText, 7: aNumber}),
+		11: aMessage(shape{1: required(dataFileShape)}),
 	}
 	manifestShape = shape{
 		1: aBlob, 2: aBlob, 3: aNumber, 4: aNumber, 5: aBlob, 6: aNumber, 8: aText, 9: aNumber, 10: aNumber, 11: aNumber,
@@ -52,12 +55,31 @@ var (
 		13: aMessage(shape{1: aText, 2: aText}),
 		15: aMessage(shape{1: aText, 2: aText}),
 	}
-	indexesShape = shape{1: aMessage(shape{1: aMessage(shape{1: aBlob}), 2: aList, 3: aText, 4: aNumber, 5: aBlob, 6: aBlob})}
+	indexesShape = shape{1: aMessage(shape{1: required(aMessage(shape{1: required(aBlob)})), 2: aList, 3: aText, 4: aNumber, 5: aBlob, 6: aBlob})}
 )
 
 func aMessage(s shape) fieldShape { return fieldShape{typ: protowire.BytesType, message: s} }
 
-func (s shape) check(message []byte) error { return walkMessage(message, s.checkField) }
+func required(f fieldShape) fieldShape {
+	f.required = true
+	return f
+}
+
+func (s shape) check(message []byte) error {
+	var present uint64 // a bit for each of the first fields
+	err := walkMessage(message, func(field int32, v value) error {
+		if field < 64 && len(v.bytes) > 0 {
+			present |= 1 << field
+		}
+		return s.checkField(field, v)
+	})
+	for field, want := range s {
+		if err == nil && want.required && present&(1<<field) == 0 {
+			return fmt.Errorf("field %d is missing", field)
+		}
+	}
+	return err
+}
 
 func (s shape) checkField(field int32, v value) error {
 	want, known := s[field]
@@ -69,6 +91,8 @@ func (s shape) checkField(field int32, v value) error {
 		return err
 	case v.typ != want.typ:
 		return fmt.Errorf("field %d has wire type %d", field, v.typ)
+	case want.below > 0 && v.number >= want.below:
+		return fmt.Errorf("field %d has the unknown value %d", field, v.number)
 	case want.isText && !utf8.Valid(v.bytes):
 		return fmt.Errorf("field %d is not valid UTF-8", field)
 	case want.message != nil:

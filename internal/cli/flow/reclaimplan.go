@@ -198,6 +198,10 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 		t.Protected = true
 		return nil
 	}
+	if at := slices.IndexFunc(answer.Notices, func(n reason.Notice) bool { return n.Code == reason.TableDamaged }); at >= 0 && answer.Space == nil {
+		t.fail(&exit.Error{Status: exit.NotCommitted, Why: r.Locate(answer.Notices[at].Reason, plan.Name, plan.Locator)})
+		return nil
+	}
 	space, err := spaceOf(answer)
 	if err != nil {
 		return err

@@ -1,11 +1,35 @@
 package liveness
 
 import (
+	"context"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 )
+
+// Dates returns when each version of a table was committed, at the latest. It reads nothing but their manifests.
+func Dates(ctx context.Context, in tablefs.Folder, now time.Time) (map[int64]time.Time, error) {
+	files, err := listFiles(ctx, in, nil, lance.VersionsDir+"/")
+	if err != nil {
+		return nil, err
+	}
+	list, _ := manifestsAmong(files)
+	p := &Plan{terms: Terms{At: now, Opened: math.MaxInt64, besideCleanup: true}}
+	p.index(files)
+	p.inTable = versionsOf(list)
+	err = p.read(ctx, in, list, nil)
+	dates := map[int64]time.Time{}
+	for _, v := range p.versions {
+		if v.wasRead {
+			dates[v.Number] = v.Committed
+		}
+	}
+	return dates, err
+}
 
 // date works out when each version was committed, at the latest.
 //

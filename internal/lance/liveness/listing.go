@@ -34,10 +34,16 @@ func (e *LinkError) Error() string {
 	return fmt.Sprintf("%s links to %s, which is not there", safetext.WithoutControls(e.Link), safetext.WithoutControls(e.Target))
 }
 
-// mayHideRoots matches the paths behind which there may be manifests, tags or branches.
-var mayHideRoots = regexp.MustCompile(`^(_versions|_refs(/tags|/branches|/.+\.json)?|tree(/[^.]+)?|.+\.manifest)$`)
+var (
+	// mayHideRoots matches the paths behind which there may be manifests, tags or branches, unless ofRows does too.
+	mayHideRoots = regexp.MustCompile(`^(_versions|_refs(/tags|/branches|/.+\.json)?|tree(/.+)?|.+\.manifest)$`)
+	ofRows       = regexp.MustCompile(`/(data|_deletions|_indices|_transactions|_blobs)/`)
+	// ownFolder matches those that Lance makes.
+	ownFolder = regexp.MustCompile(`^((_versions|_refs|tree)(/.+)?|data|_deletions|_indices|_transactions|_blobs)$`)
+)
 
-func listFiles(ctx context.Context, in tablefs.Folder, subs ...string) (files []tablefs.Entry, _ error) {
+// listFiles follows the links to folders whose paths follows accepts, or all if that is nil.
+func listFiles(ctx context.Context, in tablefs.Folder, follows func(path string) bool, subs ...string) (files []tablefs.Entry, _ error) {
 	add := func(f tablefs.Entry) bool {
 		if !strings.HasSuffix(f.Path, "/") && utf8.ValidString(f.Path) { // Lance cannot name the others
 			files = append(files, f)
@@ -47,37 +53,48 @@ func listFiles(ctx context.Context, in tablefs.Folder, subs ...string) (files []
 	dangling := func(path string) error {
 		local, _ := in.(tablefs.Dir)
 		link := filepath.Join(string(local), path)
-		if target, err := os.Readlink(link); err == nil && mayHideRoots.MatchString(path) {
+		if target, err := os.Readlink(link); err == nil && mayHideRoots.MatchString(path) && !ofRows.MatchString(path) {
 			return &LinkError{link, target}
 		}
 		return nil
 	}
 	for _, sub := range subs {
-		if err := tablefs.WalkLinked(ctx, in, sub, add, dangling); err != nil {
+		if err := tablefs.WalkLinked(ctx, in, sub, add, tablefs.Links{Follows: follows, Dangling: dangling}); err != nil {
 			return nil, err
 		}
 	}
 	return files, nil
 }
 
-func (l *listing) list(ctx context.Context, in tablefs.Folder) (err error) {
+// list lists all files. A link may lead to a clone, so a cleanup follows each. It may also lead to a user's photos, which a
+// preview must neither wait for nor count.
+func (l *listing) list(ctx context.Context, in tablefs.Folder, isPreview bool) error {
 	if local, onDisk := in.(tablefs.Dir); onDisk {
 		l.linked = local.OutsideLinks()
 	}
-	l.Files, err = listFiles(ctx, in, "")
+	var follows func(string) bool
+	if isPreview {
+		follows = ownFolder.MatchString
+	}
+	files, err := listFiles(ctx, in, follows, "")
+	l.index(files)
+	return err
+}
+
+func (l *listing) index(files []tablefs.Entry) {
+	l.Files = files
 	l.byPath = make(map[string]tablefs.Entry, len(l.Files))
 	for _, f := range l.Files {
 		l.byPath[f.Path] = f
 	}
-	return err
 }
 
 // listRoots lists at least the manifests, the tags and the branches that the table has now.
 func (l *listing) listRoots(ctx context.Context, in tablefs.Folder) ([]tablefs.Entry, error) {
 	if _, onDisk := in.(tablefs.Dir); !onDisk && len(l.Files) <= onePage {
-		return listFiles(ctx, in, "")
+		return listFiles(ctx, in, nil, "")
 	}
-	return listFiles(ctx, in, lance.VersionsDir+"/", lance.BranchesDir, lance.RefsDir)
+	return listFiles(ctx, in, nil, lance.VersionsDir+"/", lance.BranchesDir, lance.RefsDir)
 }
 
 // Listed returns those of some files that the listing has.

@@ -34,7 +34,8 @@ type Terms struct {
 	Erases          bool `json:"erases"`
 	ThroughDynamoDB bool `json:"through_dynamodb"`
 
-	sample int // a preview reads about twice as many manifests of a long history; 0: all are read
+	sample        int  // a preview reads about twice as many manifests of a long history; 0: all are read
+	besideCleanup bool // nothing is deleted by this plan, so a manifest that has gone counts as not read
 }
 
 // ErrChanged says that a table was replaced, or that another cleanup has removed versions, while a plan relied on them.
@@ -68,7 +69,7 @@ type Plan struct {
 // [Plan.KeepWitnesses] complete the plan of a cleanup.
 func Make(ctx context.Context, in tablefs.Folder, terms Terms) (*Plan, error) {
 	p := &Plan{terms: terms, kept: map[string]Keeper{}}
-	if err := p.list(ctx, in); err != nil {
+	if err := p.list(ctx, in, terms.sample > 0); err != nil {
 		return nil, err
 	}
 	var unreadRefs, err error

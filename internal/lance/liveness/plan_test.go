@@ -108,6 +108,27 @@ func TestAPlanEndsWithItsTable(t *testing.T) {
 	}
 }
 
+func TestAPreviewCountsNothingBehindAUsersLink(t *testing.T) {
+	table, photos := overwritten(t, "3"), t.TempDir()
+	terms := Terms{At: time.Now(), sample: previewSample}
+	_, want, err := preview(t.Context(), table, terms)
+	err = errors.Join(err, os.WriteFile(photos+"/one.jpg", []byte("pixels"), 0o644),
+		os.Symlink(photos, string(table)+"/photos"), os.Symlink(".", string(table)+"/current"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	_, got, err1 := preview(t.Context(), table, terms)
+	p, err2 := Make(t.Context(), table, Terms{At: terms.At})
+
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatal(err)
+	}
+	if got.Stored != want.Stored || got.Expired != want.Expired || len(p.Roots()) > 0 {
+		t.Errorf("it counts %+v and not %+v, and the plan has the roots %v", got, want, p.Roots())
+	}
+}
+
 func TestAPlanKeepsAFileWhoseNameAStoreHasEscaped(t *testing.T) {
 	table := filepath.Join(t.TempDir(), "items.lance")
 	pylance.Run(t, "-c", `

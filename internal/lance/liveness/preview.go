@@ -12,6 +12,7 @@ import (
 
 // preview makes the plan of a cleanup without an engine, and counts each file for what keeps it.
 func preview(ctx context.Context, in tablefs.Folder, terms Terms) (*Plan, Space, error) {
+	terms.besideCleanup = true
 	p, err := Make(ctx, in, terms)
 	if err != nil {
 		return nil, Space{}, err

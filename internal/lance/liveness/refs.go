@@ -92,7 +92,7 @@ func referenced(ctx context.Context, in tablefs.Folder, folder string) ([]int64,
 }
 
 func listReferences(ctx context.Context, in tablefs.Folder, folder string) ([]reference, error) {
-	files, err := listFiles(ctx, in, folder)
+	files, err := listFiles(ctx, in, nil, folder)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func readReferences(ctx context.Context, in tablefs.Folder, folder string, files
 		return refs, nil
 	}
 	tablefs.ListAfresh(ctx)
-	files, err := listFiles(ctx, in, folder)
+	files, err := listFiles(ctx, in, nil, folder)
 	if err != nil {
 		return nil, err
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 )
 
-// These bound the manifests that are held at once.
-const batchSize, batchBytes = 256, 64 << 20
+// These bound the manifests that are held at once. A worker makes a plan for each of its short jobs.
+const batchSize, batchBytes = 256, 16 << 20
 
 // readVersions reads the versions among the listed files. A retired manifest counts unless the table has that version.
 func (p *Plan) readVersions(ctx context.Context, in tablefs.Folder) error {
@@ -78,7 +78,7 @@ func withoutFalseGaps(ctx context.Context, in tablefs.Folder, list []inspect.Man
 	if last-known == int64(len(list)-first) {
 		return list, nil
 	}
-	files, err := listFiles(ctx, in, lance.VersionsDir+"/")
+	files, err := listFiles(ctx, in, nil, lance.VersionsDir+"/")
 	again, _ := manifestsAmong(files)
 	again = slices.DeleteFunc(again, func(m inspect.Manifest) bool { return m.Version > last })
 	if err == nil && (len(again) == 0 || again[len(again)-1].Version != last) {
@@ -111,7 +111,7 @@ func (p *Plan) read(ctx context.Context, in tablefs.Folder, list []inspect.Manif
 			if wanted == nil || wanted[list[i].Version] {
 				batch[i], err = p.decode(ctx, in, list[i])
 			}
-			if errors.Is(err, ErrChanged) && p.terms.sample > 0 && i < len(list)-1 { // a preview may run beside a cleanup
+			if errors.Is(err, ErrChanged) && p.terms.besideCleanup && i < len(list)-1 {
 				return nil
 			}
 			return err

@@ -22,27 +22,33 @@ func (d Dir) Walk(ctx context.Context, sub string, visit func(Entry) bool) error
 	return (&walker{visit: visit}).start(ctx, d, sub)
 }
 
-// WalkLinked is Walk as Lance sees a table: on a disk it follows all links, and visits only regular files. dangling gets the
-// path of each link that leads nowhere, and its error ends the walk.
-func WalkLinked(ctx context.Context, in Folder, sub string, visit func(Entry) bool, dangling func(path string) error) error {
+// Links says what a walk does with the symbolic links on a disk. Each function gets the path of one.
+type Links struct {
+	Follows  func(path string) bool  // is asked about those to folders; nil: all are followed
+	Dangling func(path string) error // it leads nowhere; an error ends the walk
+}
+
+// WalkLinked is Walk as Lance sees a table: on a disk it follows links, and visits only regular files.
+func WalkLinked(ctx context.Context, in Folder, sub string, visit func(Entry) bool, links Links) error {
 	d, onDisk := in.(Dir)
 	if !onDisk {
 		return in.Walk(ctx, sub, visit)
 	}
+	w := &walker{visit: visit, links: &links, linked: make([]unix.Stat_t, 1)}
 	path := filepath.Join(string(d), sub)
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+	if err := unix.Stat(path, &w.linked[0]); errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Lstat(path); err == nil {
-			return dangling(strings.TrimSuffix(sub, "/"))
+			return links.Dangling(strings.TrimSuffix(sub, "/"))
 		}
 	}
-	return (&walker{visit: visit, dangling: dangling}).start(ctx, d, sub)
+	return w.start(ctx, d, sub)
 }
 
 // walker names each file relative to its open folder, which takes half the time of filepath.WalkDir.
 type walker struct {
-	visit    func(Entry) bool
-	dangling func(path string) error // nil: links are not followed
-	linked   []unix.Stat_t           // the folders that links have led to, on the way to the present one
+	visit  func(Entry) bool
+	links  *Links        // nil: none is followed
+	linked []unix.Stat_t // the first folder, and those that links have led to on the way to the present one
 }
 
 func (w *walker) start(ctx context.Context, d Dir, sub string) error {
@@ -79,7 +85,7 @@ func (w *walker) folder(ctx context.Context, parent int, name string, flags int,
 			err = unlessGone(err)
 		case info.Mode&unix.S_IFMT == unix.S_IFDIR:
 			err = w.folder(ctx, folder, name, unix.O_NOFOLLOW, prefix+name+"/")
-		case info.Mode&unix.S_IFMT == unix.S_IFLNK && w.dangling != nil:
+		case info.Mode&unix.S_IFMT == unix.S_IFLNK && w.links != nil:
 			err = w.link(ctx, folder, name, prefix+name)
 		default:
 			err = w.file(ctx, prefix+name, &info)
@@ -96,11 +102,13 @@ func (w *walker) link(ctx context.Context, folder int, name, path string) error 
 	err := uninterrupted(func() error { return unix.Fstatat(folder, name, &target, 0) })
 	switch {
 	case errors.Is(err, unix.ENOENT), errors.Is(err, unix.ENOTDIR), errors.Is(err, unix.ELOOP):
-		return w.dangling(path)
+		return w.links.Dangling(path)
 	case err != nil:
 		return unlisted(err)
 	case target.Mode&unix.S_IFMT != unix.S_IFDIR:
 		return w.file(ctx, path, &target)
+	case w.links.Follows != nil && !w.links.Follows(path):
+		return nil
 	case slices.ContainsFunc(w.linked, func(above unix.Stat_t) bool { return above.Dev == target.Dev && above.Ino == target.Ino }):
 		return nil // it leads in a circle
 	}
@@ -110,7 +118,7 @@ func (w *walker) link(ctx context.Context, folder int, name, path string) error 
 }
 
 func (w *walker) file(ctx context.Context, path string, info *unix.Stat_t) error {
-	isSkipped := w.dangling != nil && info.Mode&unix.S_IFMT != unix.S_IFREG
+	isSkipped := w.links != nil && info.Mode&unix.S_IFMT != unix.S_IFREG
 	if !isSkipped && !w.visit(localEntry(path, info)) {
 		return fs.SkipAll
 	}

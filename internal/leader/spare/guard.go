@@ -8,6 +8,7 @@ package spare
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"time"
 
@@ -75,7 +76,11 @@ func (g *Guard) Forecaster() Forecast {
 		if err != nil {
 			return liveness.Expiry{}, err
 		}
-		return g.tables.Expiring(ctx, table, at, time.Duration(cleanup.OlderThan), spared)
+		expiry, err := g.tables.Expiring(ctx, table, at, time.Duration(cleanup.OlderThan), spared)
+		if _, isDamage := errors.AsType[*liveness.DamageError](err); isDamage {
+			err = fmt.Errorf("%w; no cleanup runs until you have run lancemaster repair on the table", err)
+		}
+		return expiry, err
 	}
 }
 

@@ -185,6 +185,21 @@ func TestReclaimPlansNothingThatALostTagHolds(t *testing.T) {
 	}
 }
 
+func TestReclaimLeavesATableWhoseCleanupWouldMeetDamage(t *testing.T) {
+	t.Parallel()
+	d, table := disk{t: t}, t.TempDir()+"/items.lance"
+	d.lance("fragmented", table)
+	must(t, os.Truncate(table+"/_versions/18446744073709551614.manifest", 0)) // of the first version
+	before := sizeOf(t, table)
+
+	d.says(3, "TABLE_DAMAGED", "reclaim", table, "--dry-run")
+	d.says(3, "next: lancemaster repair "+table, "reclaim", table, "--yes")
+
+	if after := sizeOf(t, table); after != before {
+		t.Errorf("it had %d bytes, and has %d", before, after)
+	}
+}
+
 func TestReclaimPlansNoCompactionUnderAForeignIndex(t *testing.T) {
 	t.Parallel()
 	d, table := disk{t: t}, t.TempDir()+"/items.lance"

@@ -4,6 +4,7 @@ package plans
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
 	"fmt"
@@ -37,7 +38,7 @@ type Answer struct {
 	// Of each question that can change the plan.
 	Going []int64 `json:"going,omitzero"`
 
-	// Of "make" and "recheck". They list only the versions and roots that are new.
+	// Of "make" and "recheck". They list only the versions and roots that are new. "dates" has only numbers and times.
 	Versions []version `json:"versions,omitzero"`
 	Roots    []string  `json:"roots,omitzero"`
 	InTable  []int64   `json:"in_table,omitzero"` // of the versions that go
@@ -65,7 +66,7 @@ type Answer struct {
 // MarshalJSON writes an empty list as one, and not as null.
 func (a Answer) MarshalJSON() ([]byte, error) {
 	type plain Answer
-	return json.Marshal(plain(a))
+	return json.Marshal(plain(a), jsontext.AllowInvalidUTF8(true))
 }
 
 // All times are in seconds since 1970, as Python has them.
@@ -136,6 +137,9 @@ type step struct {
 }
 
 func (s *step) answer(ctx context.Context, in tablefs.Folder) (a Answer, err error) {
+	if s.Ask == "dates" {
+		return s.dates(ctx, in)
+	}
 	if s.Ask != "make" {
 		if s.plan == nil {
 			return a, errors.New("there is no plan")
@@ -189,6 +193,14 @@ func (s *step) make(ctx context.Context, in tablefs.Folder) (a Answer, err error
 		a.Dropped[f.Path] = seconds(f.Repaired)
 	}
 	return a, nil
+}
+
+func (s *step) dates(ctx context.Context, in tablefs.Folder) (a Answer, _ error) {
+	dates, err := liveness.Dates(ctx, in, s.now)
+	for number, at := range dates {
+		a.Versions = append(a.Versions, version{Number: number, Committed: seconds(at)})
+	}
+	return a, err
 }
 
 // news lists the versions and the roots after the known ones.

@@ -22,7 +22,7 @@ from engine.message import Reason
 from engine.outcome import Refusal
 from engine.request import RepairRequest
 from engine.safety import links, orphans, units
-from engine.safety.plan import Plan
+from engine.safety.plan import Plan, dates
 
 PREFIX = "lance.auto_cleanup."
 SECONDS = {"s": 1, "sec": 1, "second": 1, "m": 60, "min": 60, "minute": 60, "h": 3600, "hour": 3600}
@@ -157,7 +157,7 @@ def check(job: Job, ds: LanceDataset, commits: int, operation: LanceOperation.Ba
         kept.add(ds.version)
     stamps = {v["version"]: cast(datetime, v["timestamp"]).timestamp() for v in versions}  # Lance goes by these
     going = [version for version in stamps.keys() - kept if stamps[version] < until]
-    committed = Plan(job, job.table.open(), by_lance=True, only=[]).committed if going else {}
+    committed = dates(job) if going else {}
     if count := sum(since <= committed[version] for version in going if version in committed):
         raise Refusal(
             Reason.AUTO_CLEANUP,

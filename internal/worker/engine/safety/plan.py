@@ -65,11 +65,7 @@ class Plan:
 
     def ask(self, question: str, **details: object) -> dict[str, Any]:
         """Ask the worker, and take in which versions still go."""
-        details |= {"ask": question, "by_lance": self._by_lance, "branch": self.table.branch_name}
-        details |= {"now_ns": int(time.time() * 1e9), "keep": self._unsent}
-        answer = self._job.supervisor.plan(self._job.request, details)
-        if failure := answer.get("failure"):
-            raise failure_of(self.table, **failure)
+        answer = ask(self._job, question, by_lance=self._by_lance, keep=self._unsent, **details)
         if "going" in answer:
             self.keep(self.going.difference(answer["going"]))
         self._unsent = []
@@ -167,6 +163,19 @@ class Plan:
             unnamed=[self.files[p] for p in unnamed if p not in of_going_rows and not self._may_be_needed(p)],
             checkpoints=set(checkpoints),
         )
+
+
+def ask(job: Job, question: str, **details: object) -> dict[str, Any]:
+    details |= {"ask": question, "branch": job.table.branch_name, "now_ns": int(time.time() * 1e9)}
+    answer = job.supervisor.plan(job.request, details)
+    if failure := answer.get("failure"):
+        raise failure_of(job.table, **failure)
+    return answer
+
+
+def dates(job: Job) -> dict[int, float]:
+    """Return when each version was committed, at the latest. Unlike a plan, this needs no branch to be whole."""
+    return {version["number"]: version["committed"] for version in ask(job, "dates", by_lance=True).get("versions", ())}
 
 
 def tracked_units(ds: LanceDataset) -> set[str]:

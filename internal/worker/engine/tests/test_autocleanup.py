@@ -61,6 +61,14 @@ def test_versions_that_nobody_keeps_may_go(uri, protection):
     assert 1 not in versions(uri)
 
 
+def test_a_damaged_branch_stops_no_commit_to_the_table(uri):
+    lance.dataset(uri).create_branch("dev")
+    clean_at(uri, 1)
+    next(Path(uri).glob("tree/dev/_versions/*.manifest")).write_bytes(b"")
+    ended = JOBS["create"](uri, keep_since_ms=int(1000 * time.time()) + 86_400_000)
+    assert ended["outcome"] == Outcome.DONE, ended
+
+
 @pytest.mark.parametrize(
     ("work", "since", "outcome"),
     [

@@ -137,21 +137,27 @@ def test_a_flipped_bit_is_noticed_or_misleads_no_more_than_it_does_lance(tmp_pat
     ds = lance.write_dataset(pa.table({"id": [1, 2]}), uri)
     ds.create_scalar_index("id", "BTREE")
     ds.delete("id = 1")
-    for _ in range(2):
-        ds.insert(pa.table({"id": [3]}))
+    ds.insert(pa.table({"id": [3]}))
+    ds.insert(pa.table({"id": [4]}), mode="overwrite")  # so that the newest version keeps none of those files
     path, stored = manifest.stored(Table(uri, None), 4)
     whole = of_lance(uri)[4]
-    for at, byte in enumerate(stored.content):
-        Path(uri, path).write_bytes(stored.content[:at] + bytes([byte ^ 1 << at % 8]) + stored.content[at + 1 :])
+
+    def check_flip(at: int) -> None:
         try:
             found = read(uri, 4)
         except Failure:
-            continue
+            return
         try:
             assert found == of_lance(uri)[4], at
         except (OSError, ValueError):  # Lance checks more than tells which files a version has
-            assert found == whole, at
+            assert found == whole, (at, whole - found)
             assert read is planned or at < len(stored.index_section()) + manifest.LENGTH, at
+
+    for at, byte in enumerate(stored.content):
+        for bit in range(8) if read is planned else [at % 8]:  # the plan deletes, and Lance decodes nothing for it
+            flipped = stored.content[:at] + bytes([byte ^ 1 << bit]) + stored.content[at + 1 :]
+            Path(uri, path).write_bytes(flipped)
+            check_flip(at)
 
 
 @pytest.mark.parametrize("nanos", [5, 70_000, 100_000_000, 727_261_000])
