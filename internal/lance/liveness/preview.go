@@ -10,14 +10,17 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 )
 
+// account is a Space while it is added up.
+type account struct{ Space }
+
 // preview makes the plan of a cleanup without an engine, and counts each file for what keeps it.
-func preview(ctx context.Context, in tablefs.Folder, terms Terms) (*Plan, Space, error) {
+func preview(ctx context.Context, in tablefs.Folder, terms Terms) (*Plan, *account, error) {
 	terms.besideCleanup = true
 	p, err := Make(ctx, in, terms)
 	if err != nil {
-		return nil, Space{}, err
+		return nil, nil, err
 	}
-	var s Space
+	s := new(account)
 	s.RecoverableFiles = p.guessReturned(ctx, in)
 	p.KeepReturned(s.RecoverableFiles)
 	p.KeepEvidence()
@@ -61,7 +64,7 @@ func measured(files []tablefs.Entry) (found []tablefs.Entry) {
 }
 
 // add counts a file. Without a counter, it counts for its strongest keeper, or as one that no cleanup removes.
-func (s *Space) add(p *Plan, f tablefs.Entry, counter *int64) {
+func (s *account) add(p *Plan, f tablefs.Entry, counter *int64) {
 	s.Stored += f.Size
 	if counter != nil {
 		*counter += f.Size
@@ -81,7 +84,7 @@ func (s *Space) add(p *Plan, f tablefs.Entry, counter *int64) {
 	}
 }
 
-func (s *Space) counterOf(keeper Keeper) *int64 {
+func (s *account) counterOf(keeper Keeper) *int64 {
 	switch keeper.strongest() {
 	case newest:
 		return &s.Live

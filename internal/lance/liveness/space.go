@@ -101,7 +101,7 @@ func Measure(ctx context.Context, r *inspect.Reader, locator string, options map
 			return Space{}, err
 		}
 		space.addBorrowed(head)
-		return space, nil
+		return space.Space, nil
 	})
 }
 
@@ -135,7 +135,7 @@ func Stored(ctx context.Context, files *tablefs.FS, locator string, options map[
 
 // addBorrowed counts the files that a compaction would copy from the source of a clone. One without a noted size
 // may outweigh any saving.
-func (s *Space) addBorrowed(head *lance.Outline) {
+func (s *account) addBorrowed(head *lance.Outline) {
 	for _, r := range head.Refs {
 		if r.Borrowed && head.Bases[r.Base].Dataset && lance.Rewritable(r.Path) {
 			s.Pinned += cmp.Or(r.Size, s.Stored+1)
@@ -146,7 +146,7 @@ func (s *Space) addBorrowed(head *lance.Outline) {
 // columnOverhead is the least that a column adds to each data file, in metadata and padding.
 const columnOverhead = 150
 
-func (s *Space) addFragments(ctx context.Context, in tablefs.Folder, d *lance.Dataset) {
+func (s *account) addFragments(ctx context.Context, in tablefs.Folder, d *lance.Dataset) {
 	waste := inspect.Weigh(ctx, in, d, s.Live/int64(max(len(d.Fragments), 1)))
 	s.DeadColumns = min(waste.DeadColumns, s.Live)
 	s.DeletedRows = min(waste.DeletedRows, s.Live-s.DeadColumns)

@@ -69,8 +69,7 @@ class Run:
         self.job = job
         self.retention = timedelta(milliseconds=job.request.older_than_ms)
         self.ds = job.table.open()
-        only = sorted(earlier.without_room) if earlier else [] if job.request.files_only else None
-        self.plan = plan_of(job, self.ds, only)
+        self.plan = plan_of(job, self.ds, sorted(earlier.without_room) if earlier else None)
         self.expired = {version for version in self.plan.manifests if version < self.plan.retained}
         self.postponed: Message | None = None  # why the witnesses stay, or the versions of a running statement
         self.plan.keep(self.being_read())
@@ -82,9 +81,7 @@ class Run:
         self.retirement.resume(self.expired)
         self.witnesses = Witnesses(job, self.plan)
         self.ledger: Ledger | None = earlier.ledger if earlier else None
-        self.without_room: set[int] = (
-            earlier.without_room if earlier else set()
-        )  # the witnesses whose barrier did not fit
+        self.without_room: set[int] = earlier.without_room if earlier else set()  # witnesses whose barrier did not fit
         self.waiting = 0  # retired versions whose files stay until the next cleanup
         self.removed: set[str] = set()  # paths
         self.versions: int = earlier.versions if earlier else 0  # that are gone
@@ -288,12 +285,12 @@ class Run:
 
 
 def plan_of(job: Job[CleanupRequest], ds: LanceDataset, only: list[int] | None) -> Plan:
-    """Have the worker make it. The master has named the versions that open handles, jobs and clones need."""
+    """Have the worker make it. If `only` names versions, those go in place of the expired ones."""
     major, minor = compatibility.reader(job.request)
     return Plan(
         job,
         ds,
-        only=only,
+        only=[] if job.request.files_only else only,
         retention_ns=job.request.older_than_ms * 10**6,
         jobs_from=max(min(job.request.keep_from_version, ds.version), 1),
         oldest_reader=f"lance-{major}.{minor}",
