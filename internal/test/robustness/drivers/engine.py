@@ -6,6 +6,7 @@ import os
 import subprocess
 from pathlib import Path
 
+from engine.tests import planner
 from robustness.checks import cleanups
 from robustness.client import CallFailed, Client
 from robustness.drivers import requests
@@ -27,6 +28,7 @@ class Engine:
         if revision:
             archive = subprocess.check_output(["git", "archive", revision, "internal/worker", "internal/job"], cwd=ROOT)
             subprocess.run(["tar", "-x"], input=archive, cwd=folder, check=True)
+        planner.program()
         path = f"{folder if revision else ROOT}/internal/worker{os.pathsep}{ROOT}/internal/test"
         port = str(self.stages.server_address[1])
         client = Client(PYTHON, "-m", "robustness.drivers.staged", PYTHONPATH=path, STAGES_PORT=port)

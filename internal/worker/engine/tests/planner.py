@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import fcntl
-import functools
 import json
+import os
 import subprocess
 import weakref
 from dataclasses import asdict
@@ -18,17 +18,20 @@ from engine.protocol import Supervisor
 from engine.request import Request
 
 ROOT = Path(__file__).resolve().parents[4]
+BUILT = "ENGINE_TESTS_PLANNER"  # the variable that names the program, once it is up to date
 PLANNERS: weakref.WeakKeyDictionary[Supervisor, subprocess.Popen[str]] = weakref.WeakKeyDictionary()
 
 
-@functools.cache
 def program() -> Path:
-    """Build it, unless it is up to date. Other test processes may do so at the same time."""
+    """Build it once for this process and its children. Other test processes may do so at the same time."""
+    if BUILT in os.environ:
+        return Path(os.environ[BUILT])
     path = ROOT / "bin" / "planner"
     path.parent.mkdir(exist_ok=True)
     with path.with_suffix(".lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         subprocess.run(["go", "build", "-buildvcs=false", "-o", path, "./internal/test/planner"], cwd=ROOT, check=True)
+    os.environ[BUILT] = str(path)
     return path
 
 
