@@ -24,7 +24,7 @@ from engine.tests.test_engine import append, request
 from engine.tests.test_erasure import DAY, HIDING, SECRET, clean, forget, having, remnants, rewrite, segments
 from engine.tests.test_maintenance import keep, versions
 
-indexed, no_waiting, settled = test_erasure.indexed, test_erasure.no_waiting, test_orphans.settled
+indexed, no_waiting = test_erasure.indexed, test_erasure.no_waiting
 ERASE = {"erasure_json": "{}"}
 
 
@@ -137,12 +137,16 @@ def test_a_lost_transaction_counts_by_the_version_that_it_has_read(uri, earlier,
 
 
 @pytest.mark.parametrize("long_write", [False, True])
-def test_retries_do_not_keep_old_orphans(uri, long_write):
-    (old,) = test_orphans.orphan(uri, days=2)
+def test_retries_do_not_keep_old_orphans(uri, monkeypatch, long_write):
+    (old,) = test_orphans.orphan(uri, days=0)
     forget(uri)
     retried_update(uri, lambda: rewrite(uri))
     if long_write:
         write_fragments(rows(10), uri)
+    now, two_days = time.time, 2 * DAY / 1000
+    for file in test_orphans.files(uri) - {old}:  # no call moves an arrival into the past, so all else comes later
+        os.utime(file, (file.stat().st_mtime + two_days,) * 2)
+    monkeypatch.setattr(time, "time", lambda: now() + two_days)
     assert (bool(remnants(clean(uri, orphan_age_ms=DAY))), old.exists()) == (long_write, long_write)
 
 
