@@ -4,6 +4,8 @@ import (
 	"errors"
 	"os"
 	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 )
 
 func TestObjectVersionsStayInTheTableAndTheTemporaryFolder(t *testing.T) {
@@ -13,7 +15,7 @@ func TestObjectVersionsStayInTheTableAndTheTemporaryFolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	running := &task{life: t.Context(), access: access{uri: "file:///t.lance"}}
+	running := &task{files: new(tablefs.FS), life: t.Context(), access: access{uri: "file:///t.lance"}}
 	const file = "file:///t.lance/data/x.lance"
 	if reply := running.objectVersion(c, event{URI: file, To: c.temp + "/to"}); reply != (versionReply{}) {
 		t.Errorf("on a disk: %+v", reply)
