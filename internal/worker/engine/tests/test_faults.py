@@ -96,8 +96,8 @@ def test_a_damaged_index_does_not_block_the_others_and_can_be_rebuilt(uri, colum
 def test_a_job_is_not_blamed_on_files_that_it_does_not_read(uri, monkeypatch):
     build(uri)
     harm(next(Path(uri).glob("data/*")), "empty")
-    for listing in ("version_refs", "versions"):
-        monkeypatch.setattr(lance.LanceDataset, listing, lambda _: 1 / 0)
+    for listing in ("version_refs", "versions", "tracked_files"):
+        monkeypatch.setattr(lance.LanceDataset, listing, lambda *_, **__: 1 / 0)
     for asked in (request(uri, "DROP"), request(uri, settle=True), request(uri, "CLEANUP", older_than_ms=0)):
         assert run(asked)["outcome"] == Outcome.FAILED
 

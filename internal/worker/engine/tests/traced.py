@@ -13,6 +13,7 @@ import pyarrow as pa
 
 from engine.lancelib.durability import TRANSIENT, Syncer
 from engine.outcome import Outcome
+from engine.tests import planner
 from engine.tests.conftest import rows
 from engine.tests.test_engine import request, run
 from engine.tests.test_maintenance import keep
@@ -35,6 +36,7 @@ def run_jobs(uri: str) -> None:
         table: pa.Table = rows(600, start).append_column(lance.blob_field("blob"), blobs)
         lance.write_dataset(table, uri, mode="append", max_rows_per_file=200, storage_options={"local_fsync": "true"})
 
+    planner.install()
     append(0)
     ended = [run(request(uri, column=c, kind=kind, index_name=kind)) for c in COLUMNS for kind in COLUMNS[c]]
     append(1000)
