@@ -98,7 +98,7 @@ def check_files(job: Job, ds: LanceDataset, commits: int, operation: LanceOperat
     dead = plan.dead()
     may_go = manifests.union(file.path for file in (*dead.released, *orphans.expired(plan, dead.unnamed)))
     for file in doomed:
-        if file.path in plan.files and file.path not in may_go:
+        if file.path not in may_go and job.table.files.contains(file.path):
             raise Refusal(
                 Reason.AUTO_CLEANUP,
                 f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which deletes "
