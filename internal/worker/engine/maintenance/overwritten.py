@@ -15,15 +15,18 @@ from engine.indexes import overtaken
 from engine.job import Job
 from engine.lancelib import descriptions, errors, transactions
 from engine.maintenance.segments import Index
-from engine.safety import compatibility, formats, readers
+from engine.safety import compatibility, exposure, formats, readers
 from engine.safety.features import Features
 
 TRIES = 3  # of a merge that loses its commit
 
 
 @contextlib.contextmanager
-def caught_up(job: Job) -> Iterator[None]:
-    """Run a job. Its outcome stands whatever happens here, and the next optimize does the rest."""
+def caught_up(job: Job, *, indexes_rows: bool) -> Iterator[None]:
+    """Run a job. Its outcome stands whatever happens here, and the next optimize does the rest.
+
+    Unless the job `indexes_rows` anyway, a merge that would expose more rows to a bug is left out.
+    """
     before = None
     if compatibility.reader(job.request) < overtaken.FIXED_IN:
         with contextlib.suppress(BaseException):  # it may be damaged, and a panic in Lance is no Exception
@@ -33,16 +36,18 @@ def caught_up(job: Job) -> Iterator[None]:
     finally:
         if before is not None and before.has_stable_row_ids:
             with contextlib.suppress(BaseException):
-                catch_up(job, before)
+                catch_up(job, before, indexes_rows=indexes_rows)
 
 
-def catch_up(job: Job, before: LanceDataset) -> None:
+def catch_up(job: Job, before: LanceDataset, *, indexes_rows: bool) -> None:
     after = job.table.open()
     names = outdated(before, after)
     if not names:
         return
     readers.check_maintenance(job, after)  # a repair and an undo have not passed it
     unsafe = descriptions.spoiled(after) | formats.unwritable(after)
+    if not indexes_rows:
+        names -= {index.name for index in after.describe_indices() if exposure.forbids_unasked(job, after, index)}
     for name in sorted(names - unsafe.keys()):
         for _ in range(TRIES):
             if merge(job, name):

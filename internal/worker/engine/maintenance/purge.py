@@ -111,12 +111,12 @@ def why_they_stay(ds: LanceDataset, names: list[str]) -> Message:
 
 
 def drop_entries(index: Index) -> None:
-    """A merge also indexes the new rows. Where that is forbidden, a rebuild leaves them out.
+    """A merge also indexes the new rows. Where that exposes a bug, a rebuild leaves them out.
 
     That of a vector index is trained again, which takes long and changes its results, so no rule does it unasked.
     Nor are old values taken out that way: an older Lance finds the phrases of those fragments only through them.
     """
-    if index.new_rows and exposure.forbids(exposure.of_optimize(index.job, index.ds, index.description)):
+    if index.new_rows and exposure.forbids_unasked(index.job, index.ds, index.description):
         if not index.ds.has_stable_row_ids:
             return
         if descriptions.is_vector(descriptions.type_of(index.description)) and not index.job.request.by_name:

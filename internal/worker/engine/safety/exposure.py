@@ -74,6 +74,12 @@ def forbids(why: Message | None) -> bool:
     return why is not None and why.severity != Severity.NOTE
 
 
+def forbids_unasked(job: Job, ds: LanceDataset, index: IndexDescription) -> bool:
+    """Say whether a compaction must add no rows to an index. Unlike an optimize, it need not cure updated rows."""
+    why = of_optimize(job, ds, index)
+    return forbids(why) or (why is not None and not job.request.accepts_client_bugs)
+
+
 def of_optimize(job: Job, ds: LanceDataset, index: IndexDescription) -> Message | None:
     """Return a warning if the index must not be optimized, or a note if it is despite a bug."""
     index_type = descriptions.type_of(index)
