@@ -57,6 +57,21 @@ func TestAJobThatWouldNotFitReportsItsMemory(t *testing.T) {
 	}
 }
 
+// The engine waits for an answer, so to ignore the line would hang the job.
+func TestAQuestionThatDoesNotParseIsAnswered(t *testing.T) {
+	w, tk := scriptedEngine(t, shared.TLanceIndexMutationType_CLEANUP, `
+echo '{"event": "plan", "plan": {"ask": "make", "keep": "all"}}'
+read answer
+case $answer in
+'{"failure":'*) echo '{"event": "result", "outcome": "failed", "message": "no plan was made"}' ;;
+*) echo '{"event": "result", "outcome": "done"}' ;;
+esac`)
+	tk.dispatch.DatasetURI = t.TempDir()
+	if r := w.perform(tk); r.GetOutcome() != "failed" || !strings.Contains(r.GetSanitizedMessage(), "no plan was made") {
+		t.Errorf("got %v", r)
+	}
+}
+
 func TestLaterProcessesGetTheBytecodeOfTheSelfTest(t *testing.T) {
 	w, tk := scriptedEngine(t, shared.TLanceIndexMutationType_CREATE, `
 cache=engine/__pycache__

@@ -147,6 +147,25 @@ def test_no_job_has_lance_delete_what_is_not_proven_dead(uri, job, user):
     assert (ended["outcome"] in (Outcome.REFUSED, Outcome.CONFLICT), versions(uri)) == (True, before), ended
 
 
+@pytest.mark.parametrize(("is_there", "outcome"), [(True, Outcome.REFUSED), (False, Outcome.DONE)])
+def test_a_file_that_the_plan_has_not_listed_may_go_only_if_it_is_gone(uri, monkeypatch, is_there, outcome):
+    (fragment,) = write_fragments(rows(10), uri)
+    file = Path(uri, "data", fragment.files[0].path)
+    os.utime(file, (0, 0))
+    clean_at(uri, 1)
+    make = autocleanup.Plan
+
+    def overlooking(*args, **terms):
+        aside = file.rename(Path(uri).parent / file.name) if file.exists() else None
+        plan = make(*args, **terms)
+        if aside and is_there:
+            aside.rename(file)
+        return plan
+
+    monkeypatch.setattr(autocleanup, "Plan", overlooking)
+    assert (JOBS["drop"](uri)["outcome"], file.exists()) == (outcome, is_there)
+
+
 def test_a_compaction_keeps_the_version_that_it_starts_from(uri):
     lance.dataset(uri).optimize.enable_auto_cleanup({"interval": 4, "older_than_seconds": 0})
     lance.dataset(uri).cleanup_old_versions(timedelta(0))
