@@ -134,3 +134,25 @@ func TestFragmentsThatCannotBeRewrittenKeepTheirWorkersAdvice(t *testing.T) {
 		}
 	}
 }
+
+func TestACompactionThatWaitedForAnOptimizeComesAgainAfterIt(t *testing.T) {
+	for indexed, wantDue := range map[time.Duration]bool{-48 * time.Hour: false, -2 * time.Hour: true, time.Hour: false} {
+		in := afterSmallWrites()
+		in.Manifest.Fragments[0].Deleted = 20_000
+		in.Manifest.Indexes[0].CreatedAt = in.Now.Add(indexed)
+		in.Record = &job.TableRecord{Newest: []job.LatestJob{{Mutation: mutation.Compact, At: times.MillisOf(in.Now.Add(-24 * time.Hour))}}}
+		in.Status.Compaction = job.CompactionStatus{
+			Settled: job.Fragments{Small: 11, ManyDeleted: 1},
+			Remark:  &reason.Remark{Code: reason.OtherWorkFirst, Parts: reason.Parts{Detail: "fragments stay until the next optimize"}},
+		}
+
+		tasks := For(in).Tasks
+
+		isDue := func(c Task) bool {
+			return c.Mutation == mutation.Compact && !c.Options.Routine.MergeOnly && !c.State.Stopped()
+		}
+		if slices.ContainsFunc(tasks, isDue) != wantDue {
+			t.Errorf("with a segment from %s: %+v", indexed, tasks)
+		}
+	}
+}

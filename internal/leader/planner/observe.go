@@ -8,6 +8,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -187,6 +189,9 @@ func (t *table) observeCompaction(c *job.CompactionStatus) {
 		}
 		c.Ended = 0
 	}
+	if c.Idle().Code == reason.OtherWorkFirst && t.hasIndexedSince(t.last(mutation.Compact)) { // which it has waited for
+		c.Settled = job.Fragments{}
+	}
 	for _, f := range []*job.Fragments{&c.Left, &c.Settled} {
 		f.Small, f.ManyDeleted = min(f.Small, now.Small), min(f.ManyDeleted, now.ManyDeleted)
 	}
@@ -196,6 +201,11 @@ func (t *table) observeCompaction(c *job.CompactionStatus) {
 	case c.NeededSince == 0 && len(t.status.Charges) > 0: // only the space budget asks
 		c.NeededSince = times.MillisOf(t.Now)
 	}
+}
+
+// hasIndexedSince reports whether anybody has written an index segment since then.
+func (t *table) hasIndexedSince(at time.Time) bool {
+	return slices.ContainsFunc(t.report.Indexes, func(x health.IndexHealth) bool { return x.At.After(at) && !x.At.After(t.Now) })
 }
 
 // covered returns the rows in an index. Where that is not known, all count.

@@ -6,15 +6,16 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 import pyarrow as pa
-from lance import LanceDataset
+import pyarrow.compute as pc
+from lance import LanceDataset, LanceFragment
 
 from engine.lancelib import errors
-from engine.lancelib.descriptions import is_vector
+from engine.lancelib.descriptions import is_vector, type_of
 from engine.lancelib.files import open_store
 from engine.lancelib.table import Table
 
 if TYPE_CHECKING:
-    from lance.lance.indices import IndexSegmentDescription
+    from lance.lance.indices import IndexDescription, IndexSegmentDescription
 
 # Where an index has its row ids: the end of the files' names, and the column.
 VECTOR_PLACE = ("auxiliary.idx", "_rowid")
@@ -50,6 +51,24 @@ def row_ids(
         if errors.about_storage(error):
             raise
         raise UnknownFormatError from error
+
+
+def fragments_in(table: Table, ds: LanceDataset, index: IndexDescription, fragments: list[LanceFragment]) -> set[int]:
+    """Return those of some fragments that have a live row which the index has too. Their newer rows are not kept."""
+
+    def indexed(batch_size: int) -> Iterator[pa.Array]:
+        for segment in index.segments:
+            yield from filter(len, row_ids(table, ds, type_of(index), segment, batch_size))
+
+    last = max((pc.max(ids).as_py() for ids in indexed(BATCH)), default=None)
+    if last is None:
+        return set()
+    rows = ds.scanner([], f"_rowid <= {last}", with_row_id=True, with_row_address=True, fragments=fragments).to_table()
+    found: set[int] = set()
+    for ids in indexed(max(BATCH, len(rows))) if len(rows) else ():
+        addresses = rows["_rowaddr"].filter(pc.is_in(rows["_rowid"], ids))
+        found.update((addresses.to_numpy() >> 32).tolist())
+    return found
 
 
 def count(ds: LanceDataset, name: str) -> int:

@@ -25,7 +25,7 @@ TRIES = 3  # of a merge that loses its commit
 def caught_up(job: Job, *, indexes_rows: bool) -> Iterator[None]:
     """Run a job. Its outcome stands whatever happens here, and the next optimize does the rest.
 
-    Unless the job `indexes_rows` anyway, a merge that would expose more rows to a bug is left out.
+    Unless the job `indexes_rows` anyway, it merges no index that it has rebuilt so as to expose no more rows to a bug.
     """
     before = None
     if compatibility.reader(job.request) < overtaken.FIXED_IN:
@@ -47,7 +47,7 @@ def catch_up(job: Job, before: LanceDataset, *, indexes_rows: bool) -> None:
     readers.check_maintenance(job, after)  # a repair and an undo have not passed it
     unsafe = descriptions.spoiled(after) | formats.unwritable(after)
     if not indexes_rows:
-        names -= {index.name for index in after.describe_indices() if exposure.forbids_unasked(job, after, index)}
+        names -= {index.name for index in after.describe_indices() if exposure.prefers_rebuild(job, after, index)}
     for name in sorted(names - unsafe.keys()):
         for _ in range(TRIES):
             if merge(job, name):

@@ -10,7 +10,6 @@ drop deleted rows and keep the version of the oldest input, and those of others 
 
 from __future__ import annotations
 
-import contextlib
 from typing import TYPE_CHECKING
 
 import pyarrow as pa
@@ -116,15 +115,13 @@ def drop_entries(index: Index) -> None:
     That of a vector index is trained again, which takes long and changes its results, so no rule does it unasked.
     Nor are old values taken out that way: an older Lance finds the phrases of those fragments only through them.
     """
-    if index.new_rows and exposure.forbids_unasked(index.job, index.ds, index.description):
-        if not index.ds.has_stable_row_ids:
-            return
-        if descriptions.is_vector(descriptions.type_of(index.description)) and not index.job.request.by_name:
-            return
-        with contextlib.suppress(rebuilds.ObstacleError, rebuilds.OvertakenError):
-            rebuilds.run(index.job, index.name)
-        index.ds.checkout_latest()
-        index.read()
+    job, ds = index.job, index.ds
+    if index.new_rows and exposure.forbids(exposure.of_optimize(job, ds, index.description)):
+        is_vector = descriptions.is_vector(descriptions.type_of(index.description))
+        if ds.has_stable_row_ids and (job.request.by_name or not is_vector):
+            rebuild(index)
+        return
+    if index.new_rows and exposure.prefers_rebuild(job, ds, index.description) and rebuild(index):
         return
     try:
         index.optimize(len(index.segments))
@@ -133,6 +130,19 @@ def drop_entries(index: Index) -> None:
     except OSError as error:
         if not errors.is_conflict(error) and not errors.says(error, errors.TRAINED_APART):
             raise
+
+
+def rebuild(index: Index) -> bool:
+    """Return False if that is impossible."""
+    try:
+        rebuilds.run(index.job, index.name)
+    except rebuilds.ObstacleError:
+        return False
+    except rebuilds.OvertakenError:
+        pass
+    index.ds.checkout_latest()
+    index.read()
+    return True
 
 
 def with_rows_of(table: Table, ds: LanceDataset, earlier: LanceDataset | None) -> tuple[LanceDataset, int]:

@@ -63,14 +63,16 @@ def run(job: Job, name: str, recall: float = 0, *, grows: bool = False) -> int:
     """Rebuild and verify an index, and return the version that has it.
 
     A vector index gets its unindexed rows only if it `grows`: those may have been left out for the sake of its recall.
+    Rows that updates have moved out of an index stay in it, since an older Lance finds their phrases only there.
     With a `recall` to reach, it is trained as in any rebuild: on all rows, and with partitions that follow the table.
     """
     ds = job.table.open()
     commit.check(job, ds, Change())
     build = builder(job, ds, name)
     index = next(index for index in ds.describe_indices() if index.name == name)
-    if not grows and is_vector(index) and index.num_rows_indexed:
-        build.coverage = {number for segment in index.segments for number in segment.fragment_ids}
+    updated = set() if grows else exposure.with_updated_rows(job, ds, index)
+    if updated or (not grows and is_vector(index) and index.num_rows_indexed):
+        build.coverage = updated.union(*(segment.fragment_ids for segment in index.segments))
     if recall:
         build.damaged = set(job.damaged)
         build.request = replace(build.request, goal=replace(job.request.goal, min_recall=recall, no_worse=False))

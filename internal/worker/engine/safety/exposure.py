@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from lance import LanceDataset
 
 from engine.job import Job
-from engine.lancelib import descriptions, fieldpaths, manifest, rowids
+from engine.lancelib import descriptions, entries, fieldpaths, manifest, rowids
 from engine.lancelib.descriptions import Parameters
 from engine.lancelib.kinds import KINDS
 from engine.message import Message, Reason, Severity, note
@@ -74,10 +74,14 @@ def forbids(why: Message | None) -> bool:
     return why is not None and why.severity != Severity.NOTE
 
 
-def forbids_unasked(job: Job, ds: LanceDataset, index: IndexDescription) -> bool:
-    """Say whether a compaction must add no rows to an index. Unlike an optimize, it need not cure updated rows."""
-    why = of_optimize(job, ds, index)
-    return forbids(why) or (why is not None and not job.request.accepts_client_bugs)
+def prefers_rebuild(job: Job, ds: LanceDataset, index: IndexDescription) -> bool:
+    """Say whether a job that is not for new rows should cure updated ones by a rebuild, which adds no others.
+
+    For the readers in question, no vector index may be rebuilt.
+    """
+    if descriptions.type_of(index) != "INVERTED" or not ds.has_stable_row_ids or job.request.accepts_client_bugs:
+        return False
+    return of_optimize(job, ds, index) is not None
 
 
 def of_optimize(job: Job, ds: LanceDataset, index: IndexDescription) -> Message | None:
@@ -97,7 +101,7 @@ def of_optimize(job: Job, ds: LanceDataset, index: IndexDescription) -> Message 
     bugs = within_reach(job, ds, bugs)
     if not bugs:
         return None
-    if job.request.accepts_client_bugs or has_updated_rows(job, ds, index_type, unindexed):
+    if job.request.accepts_client_bugs or with_updated_rows(job, ds, index):
         return note(Reason.EXPOSES_BUG, described(job, index.name, bugs), f"avoid such calls, or {upgrade(bugs)}")
     return refusal(job, index.name, bugs)
 
@@ -134,12 +138,24 @@ def upgrade(bugs: list[Bug]) -> str:
     return f"{readers.UPGRADE} to {compatibility.name(release)}"
 
 
-def has_updated_rows(job: Job, ds: LanceDataset, index_type: str, unindexed: set[int]) -> bool:
-    """With stable row ids, an older Lance can find an updated row by its old values too, which an optimize cures."""
-    fixed = FINDS_UPDATED_TEXT_ONCE if index_type == "INVERTED" else rowids.FINDS_MOVED_ROWS_ONCE
+def with_updated_rows(job: Job, ds: LanceDataset, index: IndexDescription) -> set[int]:
+    """Return the unindexed fragments into which updates have moved rows of an index.
+
+    With stable row ids, an older Lance finds such a row twice, and by its old values too. To index it is the cure.
+    """
+    kind = descriptions.type_of(index)
+    fixed = FINDS_UPDATED_TEXT_ONCE if kind == "INVERTED" else rowids.FINDS_MOVED_ROWS_ONCE
     if not ds.has_stable_row_ids or compatibility.reader(job.request) >= fixed:
-        return False
-    return bool(unindexed) and rowids.LiveIds(ds).overlap_with_earlier(unindexed)
+        return set()
+    covered = {number for segment in index.segments for number in segment.fragment_ids}
+    unindexed = [f for f in ds.get_fragments() if f.fragment_id not in covered]
+    if len(unindexed) in (0, len(ds.get_fragments())):  # Lance ignores an index without fragments
+        return set()
+    try:
+        return entries.fragments_in(job.table, ds, index, unindexed)
+    except entries.UnknownFormatError:
+        numbers = {f.fragment_id for f in unindexed}
+        return numbers if rowids.LiveIds(ds).overlap_with_earlier(numbers) else set()
 
 
 def kept_coverage(job: Job, ds: LanceDataset, name: str, index_type: str) -> set[int] | None:

@@ -86,12 +86,30 @@ def test_segments_of_one_fragment_are_not_merged(tmp_path):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("updated", [range(7, 8), range(39, 40), range(20)], ids=["inner", "last", "a fragment"])
 @pytest.mark.parametrize(("column", "stale", "right"), [("text", "7.0.0", "8.0.0"), ("vector", "9.0.0", "10.0.0")])
-def test_updated_rows_that_are_found_twice_are_indexed(tmp_path, column, stale, right):
+def test_updated_rows_that_are_found_twice_are_indexed(tmp_path, column, stale, right, updated):
     ds = test_own_optimize.table(tmp_path, column, stable=True)
-    ds.merge_insert("id").when_matched_update_all().execute(rows(range(7, 8)))
+    ds.merge_insert("id").when_matched_update_all().execute(rows(updated))
     assert keep(ds.uri, "OPTIMIZE", oldest_reader=right)["reason"] == "EXPOSES_BUG"
     assert keep(ds.uri, "OPTIMIZE", oldest_reader=stale)["outcome"] == Outcome.DONE
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("asked", [{"by_name": True}, {"erasure_json": "{}"}], ids=["compaction", "erasure"])
+def test_a_compaction_keeps_updated_rows_in_a_text_index_and_adds_no_others(tmp_path, asked):
+    ds = test_own_optimize.table(tmp_path, "text", stable=True)
+    ds.merge_insert("id").when_matched_update_all().execute(rows(range(10, 16)))
+    ds.insert(rows(range(40, 50)))
+    assert keep(ds.uri, "COMPACT", oldest_reader="7.0.0", **asked)["outcome"] == Outcome.DONE
+    ds = lance.dataset(ds.uri)
+    (segment,) = ds.describe_indices()[0].segments
+    indexed = ds.scanner(["id"], fragments=[f for f in ds.get_fragments() if f.fragment_id in segment.fragment_ids])
+    assert sorted(indexed.to_table()["id"].to_pylist()) == list(range(40))
+
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader="7.0.0")["reason"] == "EXPOSES_BUG"
+    ds.merge_insert("id").when_matched_update_all().execute(rows(range(20, 21)))
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader="7.0.0")["outcome"] == Outcome.DONE
 
 
 @pytest.mark.long
