@@ -23,6 +23,7 @@ from engine.lancelib.table import Table
 from engine.quality import predicates
 from engine.readback import arrays
 
+ROW_ID = "_rowid"
 SAMPLE = 1024  # rows of copied pages
 TINY_FILE = 4 << 10  # bytes
 SINGLE_ROWS = 12  # of nested columns, that are fetched one by one
@@ -50,8 +51,16 @@ class Rows:
         return sum(fragment.count_rows() for fragment in self.fragments)
 
     def scan(self, columns: Columns) -> Iterator[pa.RecordBatch]:
-        batch = budget.current().rows(self.width)
-        return pages.scan(self.ds, self.fragments, self.width, columns=columns, batch_size=batch, **pages.STREAMED)
+        options = pages.STREAMED | {"batch_size": budget.current().rows(self.width)}
+        if not self._are_whole(columns):
+            return pages.scan(self.ds, self.fragments, self.width, columns=columns, **options)
+        batches = pages.scan(self.ds, self.fragments, self.width, with_row_id=ROW_ID in columns.values(), **options)
+        return (batch.rename_columns(list(columns)) for batch in batches)
+
+    def _are_whole(self, columns: Columns) -> bool:
+        """Say whether rows can be read without a projection, whose planning takes quadratic time in the columns."""
+        whole = list(map(quoted, self.ds.lance_schema.fields()))
+        return list(columns.values()) in (whole, [*whole, ROW_ID])
 
     def take(self, columns: Columns, positions: list[int]) -> Iterator[pa.RecordBatch]:
         """Fetch rows by their positions among these. Lance wants those in the whole table."""
@@ -117,7 +126,7 @@ def projections(fields: list[Any], *, row_ids: bool) -> Iterator[Columns]:
 
     Lance takes the NULLs of a struct from the first field that it reads, so one field can hide the values of another.
     """
-    yield named([*map(quoted, fields), *["_rowid"] * row_ids])
+    yield named([*map(quoted, fields), *[ROW_ID] * row_ids])
     inner = [list(leaves(field, quoted(field))) for field in fields]
     for paths in itertools.zip_longest(*(some for some in inner if len(some) > 1)):
         yield named(filter(None, paths))
