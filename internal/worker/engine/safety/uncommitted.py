@@ -127,6 +127,9 @@ class Uncommitted:
         """Leave out the files that an older version names. That is costly to see, so the newest ones all stay."""
         older = {file.path for file in files if not since < file.modified < now + LEFT_OVER}  # or of a wrong time
         self._look_up(older)
+        if files and self.activity.is_copy:  # those of its old versions are new too
+            with contextlib.suppress(Failure):  # a manifest is damaged or gone, so they still count
+                self._look_up({file.path for file in files} - self._own)
         return [file for file in files if file.path not in self._own]
 
     def _look_up(self, paths: set[str]) -> None:

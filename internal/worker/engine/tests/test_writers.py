@@ -364,6 +364,16 @@ def test_nor_does_the_copied_index_of_an_old_version_whose_commit_is_cleaned_up(
     assert keep(uri, "COMPACT")["outcome"] == Outcome.DONE
 
 
+def test_nor_does_the_copied_deletion_file_that_a_restore_has_taken_back(uri):
+    append(uri)
+    lance.dataset(uri).delete("id = 1")
+    lance.dataset(uri, version=2).restore()
+    for later, folder in enumerate(["_transactions", "_versions", "_deletions"], 1):
+        for file in Path(uri, folder).iterdir():
+            os.utime(file, (time.time() + later,) * 2)
+    assert keep(uri, "COMPACT")["outcome"] == Outcome.DONE
+
+
 @pytest.mark.parametrize("is_copy", [False, True])
 def test_a_running_build_postpones_it_despite_a_damaged_old_manifest(uri, monkeypatch, is_copy):
     for _ in range(3):
