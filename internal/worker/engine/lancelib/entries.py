@@ -54,7 +54,7 @@ def row_ids(
 
 
 def fragments_in(table: Table, ds: LanceDataset, index: IndexDescription, fragments: list[LanceFragment]) -> set[int]:
-    """Return those of some fragments that have a live row which the index has too. Their newer rows are not kept."""
+    """Return those of some fragments that have a live row which the index has too."""
 
     def indexed(batch_size: int) -> Iterator[pa.Array]:
         for segment in index.segments:
@@ -63,6 +63,7 @@ def fragments_in(table: Table, ds: LanceDataset, index: IndexDescription, fragme
     last = max((pc.max(ids).as_py() for ids in indexed(BATCH)), default=None)
     if last is None:
         return set()
+    # Most unindexed rows are newer, and would only fill the memory.
     rows = ds.scanner([], f"_rowid <= {last}", with_row_id=True, with_row_address=True, fragments=fragments).to_table()
     found: set[int] = set()
     for ids in indexed(max(BATCH, len(rows))) if len(rows) else ():

@@ -25,7 +25,7 @@ TRIES = 3  # of a merge that loses its commit
 def caught_up(job: Job, *, indexes_rows: bool) -> Iterator[None]:
     """Run a job. Its outcome stands whatever happens here, and the next optimize does the rest.
 
-    Unless the job `indexes_rows` anyway, it merges no index that it has rebuilt so as to expose no more rows to a bug.
+    A merge adds all new rows. Unless the job `indexes_rows` anyway, it is left out where that would expose a bug.
     """
     before = None
     if compatibility.reader(job.request) < overtaken.FIXED_IN:

@@ -139,13 +139,14 @@ def upgrade(bugs: list[Bug]) -> str:
 
 
 def with_updated_rows(job: Job, ds: LanceDataset, index: IndexDescription) -> set[int]:
-    """Return the unindexed fragments into which updates have moved rows of an index.
+    """Return the unindexed fragments into which updates have moved rows of a search index.
 
     With stable row ids, an older Lance finds such a row twice, and by its old values too. To index it is the cure.
     """
     kind = descriptions.type_of(index)
     fixed = FINDS_UPDATED_TEXT_ONCE if kind == "INVERTED" else rowids.FINDS_MOVED_ROWS_ONCE
-    if not ds.has_stable_row_ids or compatibility.reader(job.request) >= fixed:
+    is_search = kind == "INVERTED" or descriptions.is_vector(kind)
+    if not is_search or not ds.has_stable_row_ids or compatibility.reader(job.request) >= fixed:
         return set()
     covered = {number for segment in index.segments for number in segment.fragment_ids}
     unindexed = [f for f in ds.get_fragments() if f.fragment_id not in covered]

@@ -6,9 +6,13 @@ import lance
 import pyarrow as pa
 import pytest
 
+from engine.job import Job
 from engine.outcome import Outcome
-from engine.safety import partial_upserts
+from engine.protocol import Supervisor
+from engine.request import decode
+from engine.safety import exposure, partial_upserts
 from engine.tests import test_own_optimize
+from engine.tests.test_engine import request
 from engine.tests.test_maintenance import keep
 from engine.tests.test_partial_upserts import FIXED, OLD, covered, patch, rows, table
 
@@ -110,6 +114,16 @@ def test_a_compaction_keeps_updated_rows_in_a_text_index_and_adds_no_others(tmp_
     assert keep(ds.uri, "OPTIMIZE", oldest_reader="7.0.0")["reason"] == "EXPOSES_BUG"
     ds.merge_insert("id").when_matched_update_all().execute(rows(range(20, 21)))
     assert keep(ds.uri, "OPTIMIZE", oldest_reader="7.0.0")["outcome"] == Outcome.DONE
+
+
+@pytest.mark.long
+def test_updated_rows_do_not_narrow_the_rebuild_of_a_scalar_index(tmp_path):
+    ds = lance.write_dataset(rows(range(40)), tmp_path, enable_stable_row_ids=True)
+    ds.create_scalar_index("id", "BTREE")
+    ds.merge_insert("id").when_matched_update_all().execute(rows(range(10, 16)))
+    ds.insert(rows(range(40, 50)))
+    job = Job(decode(request(ds.uri, "COMPACT", oldest_reader="7.0.0")), Supervisor())
+    assert exposure.with_updated_rows(job, ds, ds.describe_indices()[0]) == set()
 
 
 @pytest.mark.long
