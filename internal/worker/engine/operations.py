@@ -35,15 +35,14 @@ class Operation:
     read_only: bool = False  # so it needs no precautions
     on_damage: bool = False  # it works on a table that does not open
     waits_for_holds: bool = False
-    indexes_rows: bool = False  # that were unindexed
 
 
 # By the names in request.KINDS.
 OPERATIONS = {
-    "CREATE": Operation("indexes.create:create", indexes_rows=True),
-    "REPLACE": Operation("indexes.create:create", indexes_rows=True),
+    "CREATE": Operation("indexes.create:create"),
+    "REPLACE": Operation("indexes.create:create"),
     "DROP": Operation("indexes.drop:drop", reads_data=False, frees_space=True),
-    "OPTIMIZE": Operation("maintenance.optimize:optimize", idempotent=True, indexes_rows=True),
+    "OPTIMIZE": Operation("maintenance.optimize:optimize", idempotent=True),
     "COMPACT": Operation("maintenance.erase:compact", idempotent=True, waits_for_holds=True),
     "CLEANUP": Operation(
         "maintenance.cleanup:cleanup",
@@ -131,7 +130,7 @@ def change(job: Job, operation: Operation, work: Run) -> Result:
     if operation.waits_for_holds:
         writers.of(job).check_holds()
     if operation.on_damage:
-        with caught_up(job, indexes_rows=operation.indexes_rows):
+        with caught_up(job):
             return work(job)
     if operation.idempotent:
         job.table.cache()
@@ -145,7 +144,7 @@ def change(job: Job, operation: Operation, work: Run) -> Result:
     with contextlib.ExitStack() as precautions:
         if not operation.frees_space:
             precautions.enter_context(diskwatch.watched(job.table.uri, job.admitted))
-            precautions.enter_context(caught_up(job, indexes_rows=operation.indexes_rows))
+            precautions.enter_context(caught_up(job, is_compaction=operation is OPERATIONS["COMPACT"]))
         return work(job)
 
 

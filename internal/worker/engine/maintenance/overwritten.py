@@ -22,10 +22,10 @@ TRIES = 3  # of a merge that loses its commit
 
 
 @contextlib.contextmanager
-def caught_up(job: Job, *, indexes_rows: bool) -> Iterator[None]:
+def caught_up(job: Job, *, is_compaction: bool = False) -> Iterator[None]:
     """Run a job. Its outcome stands whatever happens here, and the next optimize does the rest.
 
-    A merge adds all new rows. Unless the job `indexes_rows` anyway, it is left out where that would expose a bug.
+    A merge adds all new rows. A compaction has indexed none, so it does without the merge where that exposes a bug.
     """
     before = None
     if compatibility.reader(job.request) < overtaken.FIXED_IN:
@@ -36,17 +36,17 @@ def caught_up(job: Job, *, indexes_rows: bool) -> Iterator[None]:
     finally:
         if before is not None and before.has_stable_row_ids:
             with contextlib.suppress(BaseException):
-                catch_up(job, before, indexes_rows=indexes_rows)
+                catch_up(job, before, is_compaction=is_compaction)
 
 
-def catch_up(job: Job, before: LanceDataset, *, indexes_rows: bool) -> None:
+def catch_up(job: Job, before: LanceDataset, *, is_compaction: bool) -> None:
     after = job.table.open()
     names = outdated(before, after)
     if not names:
         return
     readers.check_maintenance(job, after)  # a repair and an undo have not passed it
     unsafe = descriptions.spoiled(after) | formats.unwritable(after)
-    if not indexes_rows:
+    if is_compaction:
         names -= {index.name for index in after.describe_indices() if exposure.prefers_rebuild(job, after, index)}
     for name in sorted(names - unsafe.keys()):
         for _ in range(TRIES):
