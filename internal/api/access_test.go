@@ -93,7 +93,7 @@ func TestALimitedTokenLearnsNothingOfOtherTables(t *testing.T) {
 	}
 	t.Cleanup(s.Config.Upkeep.Stop)
 	await.Until(t, time.Minute, "the leader has listed the folders of all rules", func() bool {
-		summary := s.Config.Upkeep.Summary()
+		summary := s.Config.Upkeep.Overview().Summary("")
 		return summary.Tables == 2 && !summary.Incomplete
 	})
 	limited := s.token(api.NewToken{Name: "team", Role: authz.RoleSubmit, Tables: "lake/ours/**"})

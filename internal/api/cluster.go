@@ -35,7 +35,7 @@ func (s *Server) registerCluster() {
 
 func (s *Server) cluster(ctx context.Context, _ *struct{}) (Cluster, error) {
 	o, err := s.cfg.Cluster.Overview(ctx)
-	o.Warnings = s.warningsFor(ctx, o.Warnings, s.cfg.Upkeep.TroublesIn(scope(ctx)))
+	o.Warnings = s.warningsFor(ctx, o.Warnings, s.cfg.Upkeep.Overview().Troubles(scope(ctx)))
 	return Cluster{Node: s.cfg.Node(), Overview: o}, err
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 )
 
 // DeletionPreview is what the rules would delete once they are confirmed. It is empty if deletions are not held.
@@ -39,7 +40,7 @@ func (s *Server) previewDeletions(ctx context.Context, _ *struct{}) (out Deletio
 	out.ID = out.DeletionPause.Preview()
 	stored, _ := s.listRules(ctx, nil) // it cannot fail
 	out.Rules = stored.Rules
-	plan, err := s.cfg.Upkeep.PlanCatchUp(ctx, out.Rules, nil)
+	plan, err := s.cfg.Upkeep.Plan(ctx, preview.Request{Rules: out.Rules, CatchUp: true, Confirm: true})
 	out.More = plan.More
 	out.Cleanups = plan.Cleanups
 	out.Unknown = slices.Concat(plan.Failed, plan.Blocked)

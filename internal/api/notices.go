@@ -95,8 +95,9 @@ func (s *Server) tablesChanged(ctx context.Context, in *struct{ Body Changed }) 
 			}
 		}
 	}
-	locators = s.cfg.Upkeep.Within(scope(ctx), locators) // a store reports all of its bucket, so the others are no error
-	return Noticed{Tables: s.cfg.Upkeep.Changed(locators), Next: s.subscribed(ctx, delivery.Subscription)}, nil
+	locators = s.cfg.Upkeep.Overview().Within(scope(ctx), locators) // a store reports all of its bucket, so the others are no error
+	ruled, err := s.cfg.Upkeep.Changed(ctx, locators)
+	return Noticed{Tables: ruled, Next: s.subscribed(ctx, delivery.Subscription)}, err
 }
 
 // subscribed logs what SNS says of a subscription, as nobody sees the answer that SNS gets. It returns the next step.

@@ -69,7 +69,7 @@ func (s *Server) observe(ctx context.Context, in *struct{ Body Observations }) (
 		}
 		out.NewRules = s.adopted(c.Adopt)
 	}
-	out.Unruled = s.reported(c.Reports, targets, out.Saved)
+	out.Unruled = s.reported(ctx, c.Reports, targets, out.Saved)
 	return out, nil
 }
 
@@ -86,9 +86,9 @@ func (s *Server) adopted(tables []string) (made []rule.Rule) {
 }
 
 // reported passes reports on to maintenance, and returns the tables that it leaves out.
-func (s *Server) reported(reports []usage.Report, targets []job.Target, saved bool) (unruled []string) {
+func (s *Server) reported(ctx context.Context, reports []usage.Report, targets []job.Target, saved bool) (unruled []string) {
 	for i, r := range reports {
-		s.cfg.Upkeep.Reported(targets[i].Locator, r, saved)
+		s.cfg.Upkeep.Reported(ctx, targets[i].Locator, r, saved)
 		s.cfg.State.Read(func(l *job.Live) {
 			if l.Observed().Of(r.Table).Matters() && l.RuleInForce(targets[i]) == nil {
 				unruled = append(unruled, r.Table)

@@ -9,14 +9,16 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 )
 
-// PlanScope says for which rules an edit is planned. A plan reads all their tables.
+// PlanScope says for which rules an edit is planned. A plan reads their tables, or a sample of many.
 type PlanScope string
 
 // The scopes of a plan.
@@ -56,84 +58,127 @@ const editTries = 5
 // EditTime bounds an edit. It may read the tables several times: for what new rules inherit, and for the plan.
 const EditTime = 5 * time.Minute
 
-// applyEdits merges partial rules into the stored ones, plans the result, and stores it unless it is a dry run. Their
+// planLead is how long the plan of an edit may read tables before the edit is saved. So that of a few tables is mostly done
+// before any of its jobs begins, and yet no store can hold up a protection.
+const planLead = 500 * time.Millisecond
+
+// applyEdits merges partial rules into the stored ones, stores the result unless it is a dry run, and plans it. Their
 // patterns must be resolved.
 func (s *Server) applyEdits(ctx context.Context, body EditRulesBody, dryRun bool) (EditedRules, error) {
 	for try := 1; ; try++ {
-		out, change, err := s.prepareEdit(ctx, body)
-		if err != nil || dryRun || len(change.Rules) == 0 {
-			return out, err
+		e, err := s.prepareEdit(ctx, body)
+		if err != nil {
+			return EditedRules{}, err
 		}
-		after, err := s.changeRules(ctx, &struct{ Body RulesBody }{change})
+		if dryRun || len(e.change.Rules) == 0 {
+			out, err := s.describeEdit(ctx, e)
+			return out, unsavedEdit(err)
+		}
+		out, err := s.saveEdit(ctx, e)
 		if p, ok := errors.AsType[*Problem](err); try < editTries && (ok && p.Code == refuse.CodeRevisionMismatch || refuse.Is(err, refuse.CodeRevisionMismatch)) {
 			continue
-		}
-		out.Forbidden = after.Forbidden
-		for i, r := range out.Rules {
-			if stored := rule.Find(after.Rules, r.Tables); stored != nil && !r.Changes(stored) {
-				out.Rules[i] = *stored // with the time of the change
-			}
 		}
 		return out, err
 	}
 }
 
-// prepareEdit returns the answer to an edit, and the change that makes it true.
-func (s *Server) prepareEdit(ctx context.Context, body EditRulesBody) (out EditedRules, change RulesBody, err error) {
+// edit is one that is merged, and has read no table for its plan.
+type edit struct {
+	merged rule.Merged
+	change RulesBody      // that makes it true
+	draft  *preview.Draft // nil: no rule is planned
+}
+
+func (s *Server) prepareEdit(ctx context.Context, body EditRulesBody) (e edit, _ error) {
 	stored, err := s.listRules(ctx, nil)
 	if err != nil {
-		return out, change, err
+		return e, err
 	}
 	lookups, err := s.lookUp(ctx, stored.Rules, body.Rules)
 	if err != nil {
-		return out, change, err
+		return e, err
 	}
 	merged, refusal := rule.Merge(stored.Rules, body.Rules, lookups)
 	if refusal != nil {
-		return out, change, refused(refusal)
+		return e, refused(refusal)
 	}
-	out.Rules = merged.Rules
+	e.merged = merged
 	changed := slices.DeleteFunc(slices.Clone(merged.Rules), func(r rule.Rule) bool { return !r.Changes(rule.Find(stored.Rules, r.Tables)) })
 	if len(changed) > 0 {
-		change = changeTo(merged.Rules, changed, body.Rules)
-		change.stillValid = func(now []rule.Rule) bool {
+		e.change = changeTo(merged.Rules, changed, body.Rules)
+		e.change.stillValid = func(now []rule.Rule) bool {
 			again, refusal := rule.Merge(now, body.Rules, lookups)
 			return refusal == nil && slices.EqualFunc(again.Rules, merged.Rules, func(a, b rule.Rule) bool { return rule.Same(&a, &b) })
 		}
-	}
-	if out.Unprotected, err = s.unprotected(ctx, &merged); err != nil {
-		return out, change, err
 	}
 	planned := merged.Rules
 	if body.Plan == PlanChanged {
 		planned = changed
 	}
 	if body.Plan != PlanNone && len(planned) > 0 {
-		out.Plan, err = s.planEdit(ctx, PlanBody{Rules: planned, Prune: body.Prune, CatchUp: body.CatchUp})
+		e.draft, err = s.cfg.Upkeep.Draft(PlanBody{Rules: planned, Prune: body.Prune, CatchUp: body.CatchUp}.request())
 	}
-	return out, change, err
+	return e, err
 }
 
-// planEdit plans whole rules for an edit, whose outcome is known if that fails.
-func (s *Server) planEdit(ctx context.Context, b PlanBody) (report.Plan, error) {
-	plan, err := s.planRules(ctx, &struct{ Body PlanBody }{b})
-	if _, refused := refuse.As(err); err != nil && !refused {
-		err = fmt.Errorf("%w: %w", job.ErrNotAppended, err)
+// describeEdit reads the tables for the answer to an edit.
+func (s *Server) describeEdit(ctx context.Context, e edit) (out EditedRules, err error) {
+	out.Rules = slices.Clone(e.merged.Rules)
+	if out.Unprotected, err = s.unprotected(ctx, &e.merged); err != nil || e.draft == nil {
+		return out, err
 	}
-	return plan, err
+	out.Plan, err = e.draft.Plan(ctx)
+	return out, err
+}
+
+// saveEdit stores an edit while it is described. Once it is stored, a plan that fails only says so.
+func (s *Server) saveEdit(ctx context.Context, e edit) (out EditedRules, _ error) {
+	describing, cancel := context.WithCancel(ctx)
+	var undescribed error
+	described := make(chan struct{})
+	go func() {
+		defer close(described)
+		out, undescribed = s.describeEdit(describing, e)
+	}()
+	select {
+	case <-described:
+	case <-time.After(planLead):
+	}
+	after, err := s.changeRules(ctx, &struct{ Body RulesBody }{e.change})
+	if err != nil {
+		cancel()
+	}
+	<-described
+	cancel()
+	if undescribed != nil && e.draft != nil {
+		out.Plan = e.draft.Unread(reason.Unreadable.With("the rules are saved, but their tables could not be read: " + undescribed.Error()))
+	}
+	out.Forbidden = after.Forbidden
+	for i, r := range out.Rules {
+		if stored := rule.Find(after.Rules, r.Tables); stored != nil && !r.Changes(stored) {
+			out.Rules[i] = *stored // with the time of the change
+		}
+	}
+	return out, err
+}
+
+// unsavedEdit says of an error that the edit is known not to be stored.
+func unsavedEdit(err error) error {
+	if _, refused := refuse.As(err); err != nil && !refused {
+		return fmt.Errorf("%w: %w", job.ErrNotAppended, err)
+	}
+	return err
 }
 
 // lookUp reads what a merge needs to know of tables.
-func (s *Server) lookUp(ctx context.Context, stored []rule.Rule, edits []rule.Edit) (rule.Lookups, error) {
-	found := rule.Lookups{Overridden: map[string][]string{}, Schemas: map[string]rule.Schema{}}
+func (s *Server) lookUp(ctx context.Context, stored []rule.Rule, edits []rule.Edit) (found rule.Lookups, err error) {
+	found = rule.Lookups{Overridden: map[string][]string{}, Schemas: map[string]rule.Schema{}}
 	for _, e := range edits {
 		e.Tables = e.StoredPattern()
 		if start, needed := e.NeedsOverridden(stored); needed {
-			plan, err := s.planEdit(ctx, PlanBody{Rules: []rule.Rule{start}})
-			if err != nil {
+			if found.Overridden[e.Tables], err = s.cfg.Upkeep.Overridden(ctx, start, len(e.Never) > 0); err != nil {
 				return found, err
 			}
-			found.Overridden[e.Tables] = plan.Overridden()
 		}
 		if e.NeedsSchema() {
 			if t, err := s.inspect(ctx, &Inspect{Table: e.Tables}); err == nil { // else it may not be there yet

@@ -103,7 +103,7 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (Status, error) {
 		return Status{}, err
 	}
 	s.cfg.Upkeep.Audit(ctx, "")
-	tables := s.cfg.Upkeep.List(report.Query{Limit: statusRows, Scope: scope(ctx)})
+	tables := s.cfg.Upkeep.Overview().List(report.Query{Limit: statusRows, Scope: scope(ctx)})
 	out := Status{Summary: tables.Summary, Troubles: tables.Summary.Troubles, Gaps: tables.Warnings, Notices: tables.Notices, Running: []Job{}}
 	out.Holds = tables.Summary.Holds
 	out.Warnings = s.warningsFor(ctx, cluster.Warnings, slices.DeleteFunc(slices.Clone(out.Troubles), report.Trouble.Listed))
@@ -112,28 +112,29 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (Status, error) {
 		out.Warnings = slices.DeleteFunc(out.Warnings, func(w members.Warning) bool { return w.Code == WarnUpkeep })
 	}
 	if out.Summary.Conditions[report.Degraded] > 0 {
-		out.Degraded = s.cfg.Upkeep.List(report.Query{Condition: report.Degraded, Limit: statusRows, Scope: scope(ctx)}).Tables
+		out.Degraded = s.cfg.Upkeep.Overview().List(report.Query{Condition: report.Degraded, Limit: statusRows, Scope: scope(ctx)}).Tables
 	}
-	for _, similar := range s.cfg.Upkeep.Similar(ctx, scope(ctx)) {
+	for _, similar := range s.cfg.Upkeep.Overview().Similar(ctx, scope(ctx)) {
 		out.Advice = append(out.Advice, similar.Notice())
 	}
-	retentions := s.cfg.Upkeep.RetentionAdvice(scope(ctx))
+	retentions := s.cfg.Upkeep.Overview().RetentionAdvice(scope(ctx))
 	out.Advice = append(out.Advice, retentions[:min(len(retentions), statusRows)]...)
 	s.addWork(&out, s.sees(ctx))
-	addDelays(&out, tables.Summary.Delays)
+	addDelays(&out)
 	if err := s.addEnded(&out, s.sees(ctx)); err != nil {
 		return Status{}, err
 	}
-	addWarnings(&out, tables.Summary.Warnings)
-	out.Gains, err = s.cfg.Upkeep.Gains(ctx, scope(ctx))
+	addWarnings(&out)
+	out.Gains, err = s.cfg.Upkeep.Overview().Gains(ctx, scope(ctx))
 	return out, err
 }
 
-func addDelays(s *Status, ofTables []report.Delay) {
+func addDelays(s *Status) {
 	byName := func(a, b report.Delay) int { return cmp.Compare(a.Table, b.Table) }
-	all := slices.Concat(s.Delays, slices.SortedFunc(slices.Values(ofTables), byName))
+	all := slices.Concat(s.Delays, slices.SortedFunc(slices.Values(s.Summary.Delays), byName))
+	count := len(s.Delays) + s.Summary.AllDelays
 	s.Delays = all[:min(len(all), statusRows)]
-	s.MoreDelays = len(all) - len(s.Delays)
+	s.MoreDelays = max(count-len(s.Delays), 0)
 }
 
 func (s *Server) addWork(out *Status, sees func(job.Target) bool) {
@@ -190,9 +191,10 @@ func (s *Server) isBeingErased(table report.TableFinding) (open bool) {
 	return open
 }
 
-func addWarnings(s *Status, ofTables []report.TableFinding) {
+func addWarnings(s *Status) {
 	byName := func(a, b report.TableFinding) int { return cmp.Compare(a.Table, b.Table) }
-	all := slices.Concat(s.Findings, slices.SortedStableFunc(slices.Values(ofTables), byName))
+	all := slices.Concat(s.Findings, slices.SortedStableFunc(slices.Values(s.Summary.Warnings), byName))
+	count := len(s.Findings) + s.Summary.AllWarnings
 	s.Findings = all[:min(len(all), statusRows)]
-	s.MoreFindings = len(all) - len(s.Findings)
+	s.MoreFindings = max(count-len(s.Findings), 0)
 }

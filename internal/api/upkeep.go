@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 )
 
 var lookAtRules = remedy.Run("look at the rules before asking again", remedy.Lancemaster("rule", "list"))
@@ -136,20 +137,24 @@ type PlanBody struct {
 	Asked   []rule.Asked `json:"asked,omitzero" doc:"as in that catch-up"`
 }
 
-func (s *Server) planRules(ctx context.Context, in *struct{ Body PlanBody }) (report.Plan, error) {
-	if in.Body.CatchUp && !in.Body.Prune {
-		return s.cfg.Upkeep.PlanCatchUp(ctx, in.Body.Rules, in.Body.Asked)
+func (b PlanBody) request() preview.Request {
+	if b.Prune || !b.CatchUp {
+		return preview.Request{Rules: b.Rules, Prune: b.Prune}
 	}
-	return s.cfg.Upkeep.Plan(ctx, in.Body.Rules, in.Body.Prune)
+	return preview.Request{Rules: b.Rules, CatchUp: true, Asked: b.Asked}
+}
+
+func (s *Server) planRules(ctx context.Context, in *struct{ Body PlanBody }) (report.Plan, error) {
+	return s.cfg.Upkeep.Plan(ctx, in.Body.request())
 }
 
 func (s *Server) listTables(ctx context.Context, q *report.Query) (report.Listing, error) {
 	q.Scope = scope(ctx)
 	if q.Condition == report.NoRule {
-		return s.cfg.Upkeep.ListUnruled(ctx, *q), nil
+		return s.cfg.Upkeep.Overview().ListUnruled(ctx, *q), nil
 	}
 	s.cfg.Upkeep.Audit(ctx, q.Search)
-	return s.cfg.Upkeep.List(*q), nil
+	return s.cfg.Upkeep.Overview().List(*q), nil
 }
 
 // Backlog is how far a catch-up is.
@@ -183,7 +188,7 @@ func (s *Server) showTable(ctx context.Context, in *tableQuery) (report.TableHea
 	if err != nil {
 		return report.TableHealth{}, admission.DatasetRefusal(err)
 	}
-	t, err := s.cfg.Upkeep.Show(ctx, target)
+	t, err := s.cfg.Upkeep.Overview().Show(ctx, target)
 	if err != nil {
 		return t, unreadable(ctx, target.Locator, admission.DatasetRefusal(err))
 	}

@@ -163,7 +163,7 @@ func (s *Server) warnOfUnconfirmed(jobs []*job.Record, warn warner) {
 }
 
 func (s *Server) warnOfUpkeep(settings settings.Settings, warn warner) {
-	u := s.cfg.Upkeep.Summary()
+	u := s.cfg.Upkeep.Overview().Summary("")
 	warnOfHolds(u.Holds, warn)
 	if settings.UpkeepPaused && u.Tables > 0 {
 		warn(alert.Minor, WarnUpkeep, run("", "settings", "set", "upkeep.paused=false"), "nothing is done for the tables under rules: maintenance is paused")
@@ -173,6 +173,10 @@ func (s *Server) warnOfUpkeep(settings settings.Settings, warn warner) {
 	}
 	if overdue := time.Duration(u.Overdue); overdue > report.Tolerance {
 		warn(alert.Minor, WarnUpkeep, run("see why with", "table", "list"), "indexes lag longer than their rules allow: those of %d tables, by up to %s", u.Late, overdue.Truncate(time.Minute))
+	}
+	if u.Polling.Slowed > 0 {
+		warn(alert.Minor, WarnUpkeep, run("raise upkeep.requests_per_second, or send change notices and run", "settings", "set", "upkeep.change_notices=true"),
+			"the budget of requests allows a lag of %s, which is longer than the rules of %d tables ask for", u.Polling.Lag, u.Polling.Slowed)
 	}
 	if u.Wrong > 0 {
 		warn(alert.Minor, WarnUpkeep, run("see why with", "table", "list"), "tables cannot be kept as their rules say: %d", u.Wrong)

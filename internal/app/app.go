@@ -38,10 +38,12 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 	"github.com/lancemaster/lancemaster/internal/leader/release"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/retention"
 	"github.com/lancemaster/lancemaster/internal/leader/spare"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 	"github.com/lancemaster/lancemaster/internal/leader/webhook"
 	"github.com/lancemaster/lancemaster/internal/metrics"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
@@ -287,16 +289,18 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 	a.registry.MustRegister(a.admission.Collector())
 	a.upkeep, err = upkeep.New(upkeep.Config{
 		State: a.machine, Tables: a.tables, Submit: a.admission.Submit, Heartbeats: a.monitor.Status, Now: a.now,
-		Propose: a.journal.Propose, Forecaster: guard.Forecaster, Space: guard.Space, OnDemand: a.onDemand,
-		PauseDeletionsIfBehind: a.admission.PauseDeletionsIfBehind, Logger: a.log.With("part", "upkeep"), Registerer: a.registry,
+		Propose: a.journal.Propose, OnDemand: a.onDemand, Logger: a.log.With("part", "upkeep"), Registerer: a.registry,
+		Guard: preview.Guard{Forecaster: guard.Forecaster, Space: guard.Space, PauseDeletionsIfBehind: a.admission.PauseDeletionsIfBehind},
 	})
 	if err != nil {
 		return err
 	}
 	a.webhook, err = webhook.New(webhook.Config{
 		State: a.machine, Journal: a.journal, Resolver: references, Post: refresh.HTTP{Resolver: references}.Post,
-		Behind: a.upkeep.Behind, LowRecall: a.upkeep.LowRecall, Troubles: a.upkeep.Troubles,
-		Describe: describe, Now: a.now, Logger: a.log.With("part", "webhook"), Registerer: a.registry,
+		Behind:    func() []report.Behind { return a.upkeep.Overview().Behind() },
+		LowRecall: func() []report.IndexRecall { return a.upkeep.Overview().LowRecall() },
+		Troubles:  func() []report.Trouble { return a.upkeep.Overview().Troubles("") },
+		Describe:  describe, Now: a.now, Logger: a.log.With("part", "webhook"), Registerer: a.registry,
 	})
 	return err
 }

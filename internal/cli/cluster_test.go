@@ -87,7 +87,7 @@ func TestTheDoctorAndTheStatusCallADamagedTableCritical(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer upkeep.Stop()
-	await.Until(t, time.Minute, "the table is polled", func() bool { return upkeep.Summary().Unreadable == 1 })
+	await.Until(t, time.Minute, "the table is polled", func() bool { return upkeep.Overview().Summary("").Unreadable == 1 })
 
 	exited, diagnosis, _ := s.lancemaster(t, "doctor")
 	_, status, _ := s.lancemaster(t, "status")

@@ -7,6 +7,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
+	"github.com/lancemaster/lancemaster/internal/job/inventory"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -365,6 +366,18 @@ type NoteTable struct {
 	SetAppBuilds bool       `cbor:"13,keyasint,omitzero" level:"3"`
 	AppBuilds    []AppBuild `cbor:"14,keyasint,omitzero" level:"3"`
 }
+
+// UpdateInventory stores what the leader knows of some tables, and how far its polls and listings are. It is idempotent.
+type UpdateInventory struct {
+	Header  `level:"9"`
+	Put     []inventory.Entry    `cbor:"3,keyasint,omitzero"`
+	Remove  []string             `cbor:"4,keyasint,omitzero"` // locators
+	Polled  []inventory.Progress `cbor:"5,keyasint,omitzero"`
+	Cursors []inventory.Cursor   `cbor:"6,keyasint,omitzero"`
+}
+
+// Name is the journal's name of the command.
+func (UpdateInventory) Name() string { return "UPDATE_INVENTORY" }
 
 // Told says that the webhook has taken all events up to one.
 type Told struct {

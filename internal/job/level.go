@@ -20,7 +20,7 @@ import (
 
 const (
 	// CurrentLevel is the highest feature level of a normal build.
-	CurrentLevel int32 = 8
+	CurrentLevel int32 = 9
 	// OldestLevel is that of release 0.8.0, the oldest whose masters and workers can take part. A leader raises the level to
 	// it before it serves, so only the state machine, which replays old entries, knows of lower ones.
 	OldestLevel int32 = 7
@@ -58,6 +58,8 @@ func levelOf(v reflect.Value) int32 {
 		return need
 	}
 	switch v.Type() { // their level depends on their value
+	case reflect.TypeFor[[]byte]():
+		return need
 	case reflect.TypeFor[indextype.Type](), reflect.TypeFor[rule.Index](), reflect.TypeFor[authz.Role]():
 		own, _ := reflect.TypeAssert[interface{ FeatureLevel() int32 }](v)
 		need = own.FeatureLevel()

@@ -233,6 +233,11 @@ func (s *PlannerStatus) samples() (n int) {
 	return n
 }
 
+// IsMeasured reports whether any index has a measurement. The status may be nil.
+func (s *PlannerStatus) IsMeasured() bool {
+	return s != nil && slices.ContainsFunc(s.Indexes, func(x IndexStatus) bool { return x.Quality.Newest() != nil })
+}
+
 // Rev returns the revision, which is 0 for nil.
 func (s *PlannerStatus) Rev() int64 {
 	if s == nil {

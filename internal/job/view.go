@@ -4,6 +4,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/hold"
+	"github.com/lancemaster/lancemaster/internal/job/inventory"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -59,6 +60,9 @@ type View interface {
 	Observed() usage.Tables
 	// TableRecord returns what the journal keeps of a table, or nil.
 	TableRecord(TableKey) *TableRecord
+	// InventoryEntry returns that of a table, and InventoryGroup a group; or nil.
+	InventoryEntry(locator string) *inventory.Entry
+	InventoryGroup(inventory.GroupID) *inventory.Group
 	// Closed lists up to limit jobs that are not open and were closed before a
 	// time, the one closed longest ago first.
 	Closed(before times.Millis, limit int) []ID
@@ -81,7 +85,9 @@ type Change struct {
 	Rules    []RuleChange
 	Observed []usage.Change
 	Tables   []TableChange
-	Answer   Answer
+
+	Inventory inventory.Change
+	Answer    Answer
 }
 
 // JobChange replaces one job's record. A job stands at most once in a Change.

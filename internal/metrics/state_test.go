@@ -159,7 +159,7 @@ lancemaster_deletions_held 0
 lancemaster_dispatch_paused 1
 # HELP lancemaster_feature_level Feature level of the cluster's commands and records; 0 before the formation.
 # TYPE lancemaster_feature_level gauge
-lancemaster_feature_level 8
+lancemaster_feature_level 9
 # HELP lancemaster_incarnation Incarnation of the cluster: 1 at the formation, one more with each restore or recovery; 0 before the formation.
 # TYPE lancemaster_incarnation gauge
 lancemaster_incarnation 1

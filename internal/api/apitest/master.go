@@ -40,10 +40,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/spare"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 	"github.com/lancemaster/lancemaster/internal/leader/webhook"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
-	_ "github.com/lancemaster/lancemaster/internal/test/hermetic" // for the tests that use this package
+	_ "github.com/lancemaster/lancemaster/internal/test/hermetic"
 )
 
 // Master is a formed cluster of one. A test may change its fields before the first request.
@@ -100,7 +101,7 @@ func NewAt(t testing.TB, level int32) *Master {
 	submissions := admission.New(state, m, fixtures{datasets}, guard, m.Now, func() int { return 1 }, m.ReadBarrier)
 	stored, err := upkeep.New(upkeep.Config{
 		State: state, Tables: fixtures{datasets}, Submit: submissions.Submit, Heartbeats: m.Beats.Status, Now: m.Now,
-		Propose: m.Propose, Forecaster: guard.Forecaster, Space: guard.Space,
+		Propose: m.Propose, Guard: preview.Guard{Forecaster: guard.Forecaster, Space: guard.Space},
 	})
 	if err != nil {
 		t.Fatal(err)

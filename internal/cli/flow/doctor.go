@@ -66,7 +66,7 @@ func Diagnose(ctx context.Context, c, stale *client.Client, now time.Time) (d Di
 		d.Warnings = append(d.Warnings, k.Warnings...)
 	} else if err == nil {
 		d.Healthy = append(d.Healthy, k.Node.LeaderID+" leads "+text.Cluster(k))
-		d.Warnings = append(d.Warnings, currentWarnings(ctx, c, k)...)
+		d.Warnings = append(d.Warnings, d.examineTables(ctx, c, k)...)
 		d.examineEmptyDisks(masters, k)
 		d.examineCatalogs(ctx, c)
 		d.examineTokens(ctx, c, now)
@@ -92,19 +92,31 @@ func askLeader(ctx context.Context, c *client.Client) (api.Cluster, error) {
 	return c.Cluster(ctx)
 }
 
-// currentWarnings returns those of the cluster once the leader has looked for missing files, as it does for a status. A list
-// of tables has it do that.
-func currentWarnings(ctx context.Context, c *client.Client, before api.Cluster) []members.Warning {
+// examineTables says what polling allows and costs. It returns the warnings of the cluster once the leader has looked for
+// missing files, as it does for a status. A list of tables has it do that.
+func (d *Diagnosis) examineTables(ctx context.Context, c *client.Client, before api.Cluster) []members.Warning {
 	listing, cancel := context.WithTimeout(ctx, leaderTime)
 	defer cancel()
-	if list, err := c.Tables(listing, report.Query{Limit: 1}); err != nil || list.Summary.Tables == 0 {
+	list, err := c.Tables(listing, report.Query{Limit: 1})
+	if err != nil || list.Summary.Tables == 0 {
 		return before.Warnings
+	}
+	if s := list.Summary; s.Polling.Lag > 0 {
+		d.Healthy = append(d.Healthy, describePolling(s))
 	}
 	now, err := askLeader(ctx, c)
 	if err != nil {
 		return before.Warnings
 	}
 	return now.Warnings
+}
+
+func describePolling(s report.Summary) string {
+	cost := fmt.Sprintf("polling takes about %d requests a day, or %.2f USD on Amazon S3", s.Requests.Head+s.Requests.Get+s.Requests.List, s.Requests.USD)
+	if s.Polling.Notices {
+		return "with change notices, quiet tables are polled once a day; " + cost
+	}
+	return fmt.Sprintf("without change notices, the budget of requests allows a lag of %s; %s", s.Polling.Lag, cost)
 }
 
 // examineCatalogs has many catalogs checked at once, so that stores that hang do not add up.

@@ -52,7 +52,7 @@ func lacking(list, other []rule.Index) []rule.Index {
 
 // checkIndexes refuses a change of rules that asks for an index which none of the rule's tables can get.
 func checkIndexes(ctx context.Context, c *client.Client, plan report.Plan) error {
-	if len(plan.Failed) > 0 { // a table that cannot be read may have the column
+	if len(plan.Failed) > 0 || plan.Sample != nil { // a table that was not read may have the column
 		return nil
 	}
 	for _, change := range plan.Rules {

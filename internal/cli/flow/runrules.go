@@ -90,7 +90,7 @@ func (r *runner) reachesFolder(stored rule.Rule) bool {
 // checkTables refuses a new rule that fits no table. It is most likely misspelled, and so protects nothing.
 func (r *runner) checkTables(ctx context.Context, pattern string) error {
 	plan, err := r.Master.Plan(ctx, api.PlanBody{Rules: []rule.Rule{{Tables: pattern}}})
-	if err == nil && plan.Tables+plan.Others+len(plan.Failed) == 0 {
+	if err == nil && plan.Sample == nil && plan.Tables+plan.Others+len(plan.Failed) == 0 {
 		err = exit.Usagef("--tables: %s", cmp.Or(strings.Join(plan.Warnings, "; "), "no table fits "+pattern))
 	}
 	return err

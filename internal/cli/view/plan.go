@@ -51,12 +51,16 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 	} else if jobs == 1 {
 		follow = "follows"
 	}
-	out.Printf("%s under these rules, %s %s\n", text.Counted(p.Tables, "table"), text.Counted(jobs, "job"), follow)
+	which := "under these rules"
+	if p.Sample != nil {
+		which = "in a sample"
+	}
+	out.Printf("%s %s, %s %s\n", text.Counted(p.Tables, "table"), which, text.Counted(jobs, "job"), follow)
 	halted(out, p.HaltedWhy)
 	switch {
 	case p.Others > 0:
 		out.Printf("a more specific rule counts for %s; see: %v\n", text.Counted(p.Others, "table"), remedy.Lancemaster("rule", "list"))
-	case p.Tables == 0:
+	case p.Tables == 0 && p.Sample == nil:
 		out.Printf("New tables are found by themselves. See the names of those that exist: %v\n", remedy.Lancemaster("catalog", "tables", "CATALOG"))
 	}
 	ofRules := slices.DeleteFunc(slices.Clone(p.Notices), isIgnoredFilter)

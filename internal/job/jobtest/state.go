@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/inventory"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -29,6 +30,8 @@ type State struct {
 
 	requests map[request]job.ID
 	stored   map[job.TableKey]*job.TableRecord
+	entries  map[string]*inventory.Entry
+	groups   map[inventory.GroupID]*inventory.Group
 }
 
 type request struct{ creator, id string }
@@ -42,6 +45,8 @@ func New() *State {
 		Position: job.Position{Term: 1},
 		requests: map[request]job.ID{},
 		stored:   map[job.TableKey]*job.TableRecord{},
+		entries:  map[string]*inventory.Entry{},
+		groups:   map[inventory.GroupID]*inventory.Group{},
 	}
 }
 
@@ -103,8 +108,31 @@ func (s *State) Write(c job.Change) {
 			delete(s.stored, stored.Table)
 		}
 	}
+	s.writeInventory(c.Inventory)
 	s.Live.Apply(c)
 }
+
+func (s *State) writeInventory(c inventory.Change) {
+	for _, e := range c.Entries {
+		if e.New == nil {
+			delete(s.entries, e.Old.Locator)
+		} else {
+			s.entries[e.New.Locator] = e.New
+		}
+	}
+	for _, g := range c.Groups {
+		s.groups[g.ID] = &g
+		if g.Tables == 0 {
+			delete(s.groups, g.ID)
+		}
+	}
+}
+
+// InventoryEntry returns that of a table, or nil.
+func (s *State) InventoryEntry(locator string) *inventory.Entry { return s.entries[locator] }
+
+// InventoryGroup returns a group, or nil.
+func (s *State) InventoryGroup(id inventory.GroupID) *inventory.Group { return s.groups[id] }
 
 // Job returns a job, open or not, or nil.
 func (s *State) Job(id job.ID) *job.Record { return s.Records[id] }

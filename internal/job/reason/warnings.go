@@ -30,6 +30,7 @@ var (
 	TableSkipped = define("TABLE_SKIPPED", "rules leave a table or a folder alone", "")
 	OtherProgram = define("OTHER_PROGRAM", "another program maintains the table, too", "")
 	NewerWriter  = define("NEWER_WRITER", "the application has a newer Lance than lancemaster was tested with", "")
+	PlanSampled  = define("PLAN_SAMPLED", "a preview has read only some of many tables", "")
 	StillListing = define("STILL_LISTING", "the catalogs are still being listed",
 		"ask again in a moment")
 )

@@ -39,6 +39,12 @@ type Def struct {
 	assign func(*Settings, string)
 }
 
+// since returns the setting as one that a later feature level brings.
+func (d Def) since(level int32) Def {
+	d.Level = level
+	return d
+}
+
 // flag is a setting that is false until somebody says otherwise.
 func flag(name, help string, field func(*Settings) *bool) Def {
 	return Def{

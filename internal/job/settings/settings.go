@@ -38,6 +38,7 @@ type Settings struct {
 	LocalDatasetsAllowed       bool
 	LeaderChangeUnknown        bool // leader_change.running = unknown
 	UnauthenticatedTermination bool
+	UpkeepNotices              bool
 	UpkeepInterval             time.Duration
 	UpkeepPaused               bool
 	UpkeepRequests             int    // a second

@@ -32,6 +32,7 @@ func Apply(v job.View, p job.Position, c job.Command) (job.Change, *refuse.Refus
 	outdatePreviews(&change, v)
 	noteStrays(&change, v)
 	forgetCatalog(&change, v, c)
+	markChanged(&change, v)
 	return change, refusal
 }
 
@@ -134,6 +135,8 @@ func applyRegistry(v job.View, p job.Position, c job.Command) (job.Change, *refu
 		return observe(v, p, c)
 	case job.NoteTable:
 		return noteTable(v, c)
+	case job.UpdateInventory:
+		return updateInventory(v, c)
 	case job.Told:
 		return told(v, p, c)
 	default:

@@ -1,6 +1,8 @@
 package uri
 
-import "strings"
+import (
+	"strings"
+)
 
 // Scheme returns the scheme of a normalized locator, or nothing.
 func Scheme(locator string) string {
@@ -27,6 +29,9 @@ func Within(locator, folder string) bool {
 	rest, inside := strings.CutPrefix(locator, folder)
 	return inside && (rest == "" || rest[0] == '/')
 }
+
+// Overlap reports whether one of two folders is the other, or lies in it.
+func Overlap(a, b string) bool { return Within(a, b) || Within(b, a) }
 
 // Below returns the locator of a relative path in a folder.
 func Below(folder, path string) string {

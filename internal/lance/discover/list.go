@@ -64,6 +64,7 @@ func (f *Finder) List(ctx context.Context, root, below string, options map[strin
 	}
 	first := at(below)
 	first.top = true
+	first.from = effort.From
 	places, expected := []place{first}, strings.HasSuffix(below, lance.Suffix) && below != root // a table need not be there yet
 	var failure error
 	for _, n := range around {

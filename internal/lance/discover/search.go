@@ -27,6 +27,10 @@ type Effort struct {
 	Routine bool
 	// Named are the locators of folders, and of tables without their suffix, that count although they are in a tool folder.
 	Named []string
+	// Later, if not nil, is told the further pages of large folders, perhaps by many at once, and they are not listed. A search
+	// with that folder and From goes on there. The folder of a namespace is always listed whole, since its names span all pages.
+	Later func(folder, from string)
+	From  string
 }
 
 func (e Effort) saw(n *namespace) {
@@ -238,7 +242,11 @@ func (s *search) descend(ctx context.Context, p place, listed tablefs.Page) (mor
 			}
 		}
 	}
-	if listed.Next != "" {
+	switch {
+	case listed.Next == "":
+	case s.Later != nil && len(p.around) == 0 && p.tool == nil:
+		s.Later(p.locator, listed.Next)
+	default:
 		more = append(more, place{Folder: p.Folder, locator: p.locator, from: listed.Next, around: p.around, top: true, tool: p.tool})
 	}
 	for _, name := range listed.Names {

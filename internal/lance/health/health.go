@@ -50,18 +50,18 @@ type Report struct {
 	SmallFragments int `json:"small_fragments"`
 	WornFragments  int `json:"worn_fragments"`
 	// Tiered says that there are many small fragments, but a compaction could merge few of them.
-	Tiered bool `json:"-"`
+	Tiered bool `json:"-" cbor:"tiered,omitzero"`
 	// LiveBytes are in the files of the newest version; -1: an old writer did not note their sizes.
 	LiveBytes int64 `json:"live_bytes"`
 	// DeletedBytes is the part of them that deleted rows take, estimated from their share of each fragment.
-	DeletedBytes int64 `json:"-"`
+	DeletedBytes int64 `json:"-" cbor:"deleted,omitzero"`
 	// Deferred says that a compaction with defer_index_remap left the indexes behind. The next one brings them up to date.
 	Deferred bool          `json:"deferred_remap"`
 	Indexes  []IndexHealth `json:"indexes"`
 	// Unindexed are the vector columns that have no index, and are large enough to gain from one.
 	Unindexed []string `json:"unindexed_columns,omitzero"`
 
-	Schema string `json:"-"` // see SchemaOf
+	Schema string `json:"-" cbor:"schema,omitzero"` // see SchemaOf
 }
 
 // IndexHealth is the health of an index.

@@ -17,6 +17,8 @@ const (
 	verifyDamaged, verifyChanged = 24 * time.Hour, time.Hour
 	// verifiedFor is the least time for which a verification lets cleanups go ahead, however short the retention.
 	verifiedFor = time.Hour
+	// sampledVerifications is how many unchanged tables a day get the routine verification that no rule has asked for.
+	sampledVerifications = 1000
 )
 
 // ForUnopened returns the plan for a table whose newest manifest is damaged, and so is missing from the input. Nobody can use
@@ -134,7 +136,7 @@ func (p *planner) verify(cleanup []Task) []Task {
 	switch next := p.nextVerification(); {
 	case next.IsZero(), st.Doubt.Since != 0:
 		return nil
-	case !next.After(p.Now):
+	case !next.After(p.Now) && p.isWorthVerifying():
 		c.Reason = "the rule verifies it every " + p.Rule.VerifyEvery().InDays()
 		c.Options.Integrity = integrity.Options{ReadBytes: p.Rule.VerifyBudget(), ReadFrom: st.ReadNext}
 	case len(cleanup) > 0 && cleanup[0].Due(p.Now) && !p.keepsVerified(cleanup[0]):
@@ -143,6 +145,13 @@ func (p *planner) verify(cleanup []Task) []Task {
 		return nil
 	}
 	return []Task{c}
+}
+
+// isWorthVerifying reports whether the routine verification is done when it is due. For a million quiet tables, that would
+// be 140,000 jobs a day.
+func (p *planner) isWorthVerifying() bool {
+	since := cmp.Or(p.status.Integrity.ReadAt, p.Rule.UpdatedAt)
+	return p.Rule.Verify != 0 || p.Written.After(since.Time()) || p.Lot < sampledVerifications
 }
 
 // keepsVerified reports whether the version that was last verified outlives a cleanup. Then a repair can go back to it, so a

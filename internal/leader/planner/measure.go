@@ -26,6 +26,8 @@ const (
 	confirmAfter = time.Hour
 	// readsAhead is how much of its budget of reads a table may use in advance.
 	readsAhead = time.Hour
+	// sampledChecks is how many tables a day have indexes measured that nobody asks about and nothing has changed.
+	sampledChecks = 20
 )
 
 // measures reports whether there are workers that keep goals and do checks.
@@ -68,6 +70,9 @@ func (p *planner) measure(builds []Task) (list []Task) {
 func (p *planner) checkOf(st job.IndexStatus) Task {
 	c := Task{Mutation: mutation.Check, Index: st.Name, Text: "measure the recall of " + st.Name, Options: job.Options{Routine: job.Routine{Target: p.quality(st.Name).Target}}}
 	last := st.Quality.Newest()
+	if last == nil && !p.isWorthMeasuring(st) {
+		return c
+	}
 	if last == nil || last.Version == 0 {
 		c.Reason = "it has not been measured"
 		return c
@@ -95,6 +100,19 @@ func (p *planner) checkOf(st job.IndexStatus) Task {
 		c.Reason = "the table was written, and the last measurement is over " + times.Duration(checkAnyway).InDays() + " old"
 	}
 	return c
+}
+
+// isWorthMeasuring reports whether an index that has never been measured is to be: if somebody has asked for a recall, if it
+// is new or has changed much since its table was first seen, or if the table is in today's sample.
+func (p *planner) isWorthMeasuring(st job.IndexStatus) bool {
+	q := p.quality(st.Name)
+	isAsked := q.Target != 0 || len(q.Filters) > 0 || p.Usage != nil
+	points := p.Record.RecordedTimeline().Points
+	isNew := len(points) > 0 && st.TrainedAt > points[0].At
+	firstSeen := st.TrainedAt.Time()
+	hasChanged := float64(p.changedSince(st, st.TrainedRows, 0)) >= max(checkShare*float64(p.report.Rows), 1) ||
+		p.Written.After(firstSeen) && p.Now.Sub(firstSeen) >= checkAnyway
+	return isAsked || isNew || hasChanged || p.Lot < sampledChecks
 }
 
 // changedSince returns about how many rows were added to an index, deleted or updated, since the table had some rows and

@@ -66,6 +66,9 @@ type Evidence struct {
 	NoChecks bool
 	// NoVerify is the same for verifying and repairing tables.
 	NoVerify bool
+	// Lot is the table's place among all tables in today's draw. Work that nobody has asked for on an unchanged table is done
+	// only for the first places.
+	Lot int
 	// CatchUp is when somebody asked for all that is pending, or zero. Then each task that only waits for its turn is due, once.
 	CatchUp time.Time
 	// Asked is what that caller itself says of deletions.

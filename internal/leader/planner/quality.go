@@ -40,7 +40,7 @@ type IndexQuality struct {
 	// Goal is what a rebuild has to achieve: the target, the filters, a person's size bound, and whether the worker may choose.
 	Goal indextype.Goal `json:"-"`
 	// Empty says that the index covers no rows, so that no measurement describes it.
-	Empty bool `json:"-"`
+	Empty bool `json:"-" cbor:"empty,omitzero"`
 }
 
 // Recall returns the current one, if it is known.

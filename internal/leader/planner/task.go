@@ -24,7 +24,7 @@ type Task struct { //nolint:recvcheck // MarshalJSONTo must also work on a value
 	At       times.Millis   `json:"at" doc:"when it is due"`
 	Waits    string         `json:"waits,omitzero" doc:"why it is not done yet"`
 	Why      reason.Reason  `json:"why,omitzero" doc:"the same, with its code and its next step"`
-	State    State          `json:"-"` // see TaskJSON
+	State    State          `json:"-" cbor:"state,omitzero"` // see TaskJSON
 	Warnings []string       `json:"warnings,omitzero" doc:"what applications will notice of it; only where a table was read for the answer"`
 	Notices  reason.Notices `json:"notices,omitzero" doc:"the warnings with their codes, and notes"`
 
@@ -33,9 +33,9 @@ type Task struct { //nolint:recvcheck // MarshalJSONTo must also work on a value
 	MetricSource indextype.MetricSource `json:"metric_source,omitzero" enum:"request,rule,queries,index,application,unknown" doc:"the evidence for that metric"`
 	Optional     bool                   `json:"optional,omitzero" doc:"the index would serve observed queries, and no rule names it; it fails nothing if it cannot be built"`
 
-	TriedAt times.Millis `json:"-"` // when its last job was submitted, if that has failed
-	Rows    int64        `json:"-"` // that wait for it
-	Options job.Options  `json:"-"`
+	TriedAt times.Millis `json:"-" cbor:"tried,omitzero"` // when its last job was submitted, if that has failed
+	Rows    int64        `json:"-"`                       // that wait for it
+	Options job.Options  `json:"-" cbor:"options,omitzero"`
 	AnyHour bool         `json:"-"` // it may begin outside of the rule's hours
 
 	exclusive bool // no other task begins while it is due
@@ -137,7 +137,7 @@ func (c *Task) refuse(why reason.Reason) {
 
 // Builds reports whether the task builds an index on a column.
 func (c *Task) Builds(column string) bool {
-	return c.build != nil && strings.EqualFold(c.build.Column, column)
+	return c.Column != "" && strings.EqualFold(c.Column, column)
 }
 
 // leavesChoice reports whether the task builds an index whose type the worker may choose.

@@ -14,6 +14,8 @@ import (
 
 // Gains are what jobs have achieved.
 type Gains struct {
+	Pending bool `json:"pending,omitzero" doc:"a new leader of a large fleet is still adding them up"`
+
 	Built     int64 `json:"indexes_built"`
 	Rows      int64 `json:"rows_indexed" doc:"by builds, and new rows by optimize"`
 	Fragments int64 `json:"fragments_compacted"`

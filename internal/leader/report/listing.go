@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
 
@@ -48,34 +49,69 @@ func (l *Listing) Warn(why reason.Reason) {
 	l.Warnings = append(l.Warnings, why.Line())
 }
 
-// Rank is the place of a table in an order; the smallest comes first.
-func (t *Table) Rank(q Query, now time.Time) (first, second float64) {
+// Row is what lists select and sort a table by. The figures are exact, as none is above 2^53.
+type Row struct {
+	Name, Locator string
+	Condition     Condition
+	Worst         [2]float64 // its place among the worst; the smallest comes first
+
+	Rows, Size, Reclaimable, Unindexed float64
+	Recall                             float64 // above 1 if it has none
+	StaleSince                         float64 // in milliseconds; 0: it does not lag
+}
+
+// Row returns that of the table.
+func (t *Table) Row(now time.Time) Row {
+	all := t.findings(Details{}, now)
+	r := Row{
+		Name: t.Name, Locator: t.Locator, Condition: t.condition(all, now), Rows: float64(t.Outlook.Report.Rows), Size: float64(t.stored()),
+		Reclaimable: float64(t.Reclaimable()), Unindexed: float64(t.UnindexedRows()), Recall: t.lowestRecall(),
+		StaleSince: float64(times.MillisOf(t.Outlook.StaleSince)),
+	}
+	first := min(slices.Index(Conditions, r.Condition), 2) - all.attention()
+	if first == 2 && !all.hasRefusal() {
+		first++
+	}
+	r.Worst = [2]float64{float64(first), -t.degree()}
+	return r
+}
+
+// Compare sorts two rows as the query asks.
+func (q Query) Compare(a, b *Row, now time.Time) int {
+	if q.Descending {
+		a, b = b, a
+	}
+	first, second := q.rank(a, now), q.rank(b, now)
+	if order := slices.Compare(first[:], second[:]); order != 0 {
+		return order
+	}
+	return strings.Compare(a.Name, b.Name)
+}
+
+func (q Query) rank(r *Row, now time.Time) (place [2]float64) {
 	switch q.Sort {
 	case "name":
 	case "rows":
-		first = float64(t.Outlook.Report.Rows)
+		place[0] = r.Rows
 	case "size":
-		first = float64(t.stored())
+		place[0] = r.Size
 	case "reclaimable":
-		first = float64(t.Reclaimable())
+		place[0] = r.Reclaimable
 	case "unindexed":
-		first = float64(t.UnindexedRows())
+		place[0] = r.Unindexed
 	case "lag":
-		first = t.lag(now).Seconds()
+		if r.StaleSince != 0 {
+			place[0] = max(float64(now.UnixMilli())-r.StaleSince, 0)
+		}
 	case "recall":
-		first = t.lowestRecall()
-		if q.Descending && first > 1 { // a table without any stays last
-			first = -1
+		place[0] = r.Recall
+		if q.Descending && r.Recall > 1 { // a table without any stays last
+			place[0] = -1
 		}
 	default:
-		all := t.findings(Details{}, now)
-		first = float64(min(slices.Index(Conditions, t.condition(all, now)), 2) - all.attention())
-		if first == 2 && !all.hasRefusal() {
-			first++
-		}
-		return first, -t.degree()
+		return r.Worst
 	}
-	return first, 0
+	return place
 }
 
 // degree is how bad the worst problem is.

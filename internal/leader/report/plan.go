@@ -3,9 +3,11 @@ package report
 import (
 	"encoding/json/jsontext"
 	"encoding/json/v2"
+	"strconv"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -23,6 +25,8 @@ type Plan struct {
 	HaltedWhy reason.Reason `json:"halted_why,omitzero" doc:"the same, with its code"`
 	Failed    []UnreadTable `json:"failures" doc:"tables that could not be read"`
 
+	Sample *Sample `json:"sample,omitempty" doc:"the fleet is large, so tables, work, cleanups and the advice are only of some tables; missing: all were read"`
+
 	Warnings []string       `json:"warnings,omitzero" doc:"rules that match no table, or name a column that none has"`
 	Skipped  []Skipped      `json:"skipped,omitzero" doc:"tables and folders that these rules leave alone, and why; at most 1000"`
 	Notices  reason.Notices `json:"notices,omitzero" doc:"warnings and ignored_filters, with their codes"`
@@ -35,6 +39,29 @@ type Plan struct {
 	// SelfCleaning are known only where the plan has the time to read histories.
 	SelfCleaning []string         `json:"self_cleaning,omitzero" doc:"tables whose rule keeps versions, and whose writers have Lance remove them; only in a plan of at most 100 tables"`
 	Cleanups     []PlannedCleanup `json:"cleanups,omitzero" doc:"those of the next two days, the largest first"`
+}
+
+// Sample says from how many tables those of a plan were drawn.
+type Sample struct {
+	Listed int  `json:"listed" doc:"tables under these rules that were found"`
+	More   bool `json:"more,omitzero" doc:"the listing has stopped there"`
+}
+
+// Why says that only some tables were read.
+func (s *Sample) Why(read int) reason.Reason {
+	all := strconv.Itoa(s.Listed)
+	if s.More {
+		all = "more than " + all
+	}
+	return reason.PlanSampled.Withf("this preview is a sample of %d of %s tables; the rules apply to all of them", read, all)
+}
+
+// DeletionPauseWarning says what waits for a confirmation, to a caller who may have asked for some deletions.
+func DeletionPauseWarning(pause job.DeletionPause, asked []rule.Asked) reason.Reason {
+	if len(asked) > 0 {
+		return pause.WhyOthersWait()
+	}
+	return pause.Why()
 }
 
 // Warn adds a warning about the rules.

@@ -2,7 +2,6 @@ package report
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 )
@@ -36,16 +35,16 @@ func (t *Table) Recalls() (list []IndexRecall) {
 	return list
 }
 
-// WorstFirst sorts those with a problem first, then by recall.
-func WorstFirst(list []IndexRecall) {
-	rank := func(x IndexRecall) float64 {
-		recall := *cmp.Or(x.Recall, new(0.0))
-		if x.Problem != "" {
-			return recall - 2
-		}
-		return recall
+// Rank is lower for an index with a problem than for any other, and otherwise its recall.
+func (x IndexRecall) Rank() float64 {
+	recall := *cmp.Or(x.Recall, new(0.0))
+	if x.Problem != "" {
+		return recall - 2
 	}
-	slices.SortFunc(list, func(a, b IndexRecall) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Locator, b.Locator), cmp.Compare(a.Index, b.Index))
-	})
+	return recall
+}
+
+// CompareRecalls sorts the worst first.
+func CompareRecalls(a, b IndexRecall) int {
+	return cmp.Or(cmp.Compare(a.Rank(), b.Rank()), cmp.Compare(a.Table, b.Table), cmp.Compare(a.Index, b.Index))
 }

@@ -21,6 +21,7 @@ type Summary struct {
 	Stalled    times.Duration `json:"stalled" doc:"how long nothing has been done though something is due"`
 	Looks      int64          `json:"looks_a_day" doc:"requests to see whether tables have changed"`
 	Requests   Requests       `json:"requests_a_day" doc:"those of them that go to object stores, by kind"`
+	Polling    Polling        `json:"polling,omitzero" doc:"missing: no table is in an object store"`
 	Rules      int            `json:"rules"`
 	// Conditions counts the tables under a rule.
 	Conditions  map[Condition]int `json:"conditions,omitzero" doc:"how many tables have each condition"`
@@ -30,7 +31,7 @@ type Summary struct {
 	Halted      string            `json:"halted,omitzero" doc:"why no work begins anywhere"`
 	HaltedWhy   reason.Reason     `json:"halted_why,omitzero" doc:"the same, with its code"`
 
-	Unread     int  `json:"unread,omitzero" doc:"tables that this leader has not read yet"`
+	Unread     int  `json:"unread,omitzero" doc:"tables that are new or have changed, and that the leader has not read yet"`
 	Incomplete bool `json:"incomplete,omitzero" doc:"not all tables were found and read, so the totals are lower bounds"`
 	// Troubled counts the tables, and Delayed the tasks that wait.
 	Troubled map[reason.Code]int `json:"troubled,omitzero" doc:"how many tables have each trouble, also damaged ones under no rule"`
@@ -40,6 +41,8 @@ type Summary struct {
 	Warnings []TableFinding `json:"-"`
 	// Delays has the first task of each table that waits for writers or for space.
 	Delays []Delay `json:"-"`
+	// AllWarnings and AllDelays count those, of which the lists may have only the first.
+	AllWarnings, AllDelays int `json:"-"`
 	// Holds are those of batch jobs, the oldest first.
 	Holds []TableHold `json:"-"`
 
@@ -71,8 +74,15 @@ func count[K comparable](counts *map[K]int, key K) {
 	(*counts)[key]++
 }
 
-// AddCondition counts that of a table which lists can show.
-func (s *Summary) AddCondition(t *Table, now time.Time) { count(&s.Conditions, t.Condition(now)) }
+// AddLists adds those of another summary, and none of its totals.
+func (s *Summary) AddLists(o *Summary) {
+	s.Troubles = append(s.Troubles, o.Troubles...)
+	s.Warnings = append(s.Warnings, o.Warnings...)
+	s.Delays = append(s.Delays, o.Delays...)
+	s.Worst = append(s.Worst, o.Worst...)
+	s.Recalls = append(s.Recalls, o.Recalls...)
+	s.Overdue = max(s.Overdue, o.Overdue)
+}
 
 // Add counts a table. Of one under no rule, only the troubles count.
 func (s *Summary) Add(t *Table, now time.Time) {
@@ -84,6 +94,7 @@ func (s *Summary) Add(t *Table, now time.Time) {
 	if t.Rule == nil {
 		return
 	}
+	count(&s.Conditions, t.condition(all, now))
 	s.addWarnings(t, all)
 	s.addDelays(t)
 	s.Calls.add(t)
@@ -130,6 +141,7 @@ func (s *Summary) addWarnings(t *Table, all Findings) {
 	for _, f := range all {
 		if f.Severity == SeverityWarning {
 			s.Warnings = append(s.Warnings, TableFinding{t.Name, t.Locator, f})
+			s.AllWarnings++
 		}
 	}
 }
@@ -143,6 +155,7 @@ func (s *Summary) addDelays(t *Table) {
 	for i := range t.Outlook.Tasks {
 		if why := t.Outlook.Tasks[i].Delay(); why.Code != "" {
 			s.Delays = append(s.Delays, Delay{t.Name, t.Locator, why})
+			s.AllDelays++
 			break
 		}
 	}
@@ -154,6 +167,13 @@ type Requests struct {
 	Get  int64   `json:"get"`
 	List int64   `json:"list"`
 	USD  float64 `json:"usd" doc:"at the prices of Amazon S3 Standard"`
+}
+
+// Polling says how soon polls find a change in an object store.
+type Polling struct {
+	Lag     times.Duration `json:"shortest_lag,omitzero" doc:"that the budget of requests allows for all tables, without change notices"`
+	Slowed  int            `json:"slowed_tables,omitzero" doc:"that the budget lets be polled less often than their rules need"`
+	Notices bool           `json:"change_notices,omitzero" doc:"the setting upkeep.change_notices is on, so quiet tables are polled once a day"`
 }
 
 // Tolerance is how much longer than its rule allows an index may lag before people are told. An optimize takes time, too.

@@ -36,29 +36,30 @@ type Table struct {
 	Remembered []reason.Code
 }
 
-// Outlook is what is kept of the last plan.
+// Outlook is what is kept of the last plan. The inventory saves it as CBOR, without what the journal has elsewhere. In its
+// parts, a field that JSON leaves out needs a tag of its own for that.
 type Outlook struct {
-	Usage        *usage.Table
-	Holds        hold.List
-	Report       health.Report
-	Problems     []health.Problem
-	Quality      []planner.IndexQuality
-	Tasks        []planner.Task
-	Blocked      reason.Reason
-	Damage       reason.Reason
-	Indexable    bool
-	VerifyAt     time.Time
-	Erasure      planner.Deadline
-	OldestReader readers.LanceVersion
-	NewerWriter  readers.LanceVersion
-	Application  application.Application
-	Engine       readers.Engine
-	Warnings     reason.Notices
-	StaleSince   time.Time // of the index that has waited longest for an optimize
-	Revision     int64     // of the status
+	Usage        *usage.Table            `cbor:"-"`
+	Holds        hold.List               `cbor:"-"`
+	Report       health.Report           `cbor:"3,keyasint,omitzero"`
+	Problems     []health.Problem        `cbor:"4,keyasint,omitzero"`
+	Quality      []planner.IndexQuality  `cbor:"5,keyasint,omitzero"`
+	Tasks        []planner.Task          `cbor:"6,keyasint,omitzero"`
+	Blocked      reason.Reason           `cbor:"7,keyasint,omitzero"`
+	Damage       reason.Reason           `cbor:"8,keyasint,omitzero"`
+	Indexable    bool                    `cbor:"9,keyasint,omitzero"`
+	VerifyAt     time.Time               `cbor:"10,keyasint,omitzero"`
+	Erasure      planner.Deadline        `cbor:"11,keyasint,omitzero"`
+	OldestReader readers.LanceVersion    `cbor:"12,keyasint,omitzero"`
+	NewerWriter  readers.LanceVersion    `cbor:"13,keyasint,omitzero"`
+	Application  application.Application `cbor:"14,keyasint,omitzero"`
+	Engine       readers.Engine          `cbor:"15,keyasint,omitzero"`
+	Warnings     reason.Notices          `cbor:"16,keyasint,omitzero"`
+	StaleSince   time.Time               `cbor:"17,keyasint,omitzero"` // of the index that has waited longest for an optimize
+	Revision     int64                   `cbor:"-"`                    // of the status
 
-	ObservedIndexes []usage.Index // those of a table that has Usage
-	Forgone         planner.Forgone
+	ObservedIndexes []usage.Index   `cbor:"-"` // those of a table that has Usage
+	Forgone         planner.Forgone `cbor:"20,keyasint,omitzero"`
 }
 
 // OutlookOf keeps of a plan what the loop and the reports need.
@@ -90,6 +91,11 @@ func (t *Table) RulePattern() string {
 		return ""
 	}
 	return t.Rule.Tables
+}
+
+// AwaitsRetention reports whether the table's rule has no retention, and the one to advise for the table is not known yet.
+func (t *Table) AwaitsRetention() bool {
+	return t.Rule.NeedsOnlyRetention() && t.Outlook.Forgone.Retention == 0 && t.Failed.Code == ""
 }
 
 // UnindexedRows counts the unindexed rows of the index that has the most.

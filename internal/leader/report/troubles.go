@@ -33,6 +33,23 @@ func (t Trouble) Alert() alert.Condition {
 	return alert.OfTable(t.Code)
 }
 
+// Standing orders the tables that have the trouble's code, the worst first. It stays the same while time passes.
+func (t Trouble) Standing(of *Table) float64 {
+	switch t.Code {
+	case reason.IndexLag:
+		return float64(of.Outlook.StaleSince.UnixMilli())
+	case reason.ErasureOverdue:
+		return float64(of.Outlook.Erasure.At.UnixMilli())
+	default:
+		return -t.degree
+	}
+}
+
+// IsOutage reports whether a poll has failed for a reason that the table's neighbours may share.
+func IsOutage(why reason.Reason) bool {
+	return why.Code == reason.StoreUnreachable || why.Code == reason.AccessDenied
+}
+
 // Subject names the table or the catalog.
 func (t Trouble) Subject() string { return cmp.Or(t.Table, "catalog "+t.Catalog) }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -81,8 +82,9 @@ func (r *Reader) withTablesBelow(ctx context.Context, scopes []hold.Scope) (_ []
 	if c.NamesArePaths() { // no name leads elsewhere, so the listing is only advice
 		ctx, cancel := context.WithTimeout(ctx, adviceTime)
 		defer cancel()
-		listed, err := r.List(ctx, below, discover.Effort{Trust: func(string) bool { return true }})
-		return scopes, err != nil || slices.ContainsFunc(listed, covered), nil
+		var isLarge atomic.Bool
+		listed, err := r.List(ctx, below, discover.Effort{Trust: func(string) bool { return true }, Later: func(string, string) { isLarge.Store(true) }})
+		return scopes, err != nil || isLarge.Load() || slices.ContainsFunc(listed, covered), nil
 	}
 	listed, err := r.List(ctx, below, discover.Effort{})
 	if err != nil && lance.CodeOf(err) != lance.DatasetMissing {

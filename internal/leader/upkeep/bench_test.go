@@ -20,6 +20,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/pace"
 	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
@@ -67,10 +68,10 @@ func TestBenchEvent(t *testing.T) {
 			for n := range events {
 				name := fmt.Sprint("t", n*(tables/events))
 				w.write(name, 10_000)
-				w.service.Changed([]string{"s3://lake/" + name + ".lance"})
+				w.notify("s3://lake/" + name + ".lance")
 				w.wait(time.Millisecond)
 			}
-			w.wait(soonestPoll / 2)
+			w.wait(pace.SoonestPoll / 2)
 			cpu = (cpuTime() - began) / events
 			if jobs := len(w.jobs()); jobs < events*9/10 {
 				t.Errorf("only %d of %d events led to a job", jobs, events)

@@ -27,7 +27,7 @@ func (w *world) keepWriting(d time.Duration) {
 	}
 }
 
-func (w *world) delays() []report.Delay { return w.service.current().sum("").Delays }
+func (w *world) delays() []report.Delay { return w.service.Overview().Summary("").Delays }
 
 func TestOnlyAWorkerThatYieldsMakesACompactionWaitForQuiet(t *testing.T) {
 	const yields = "left out 1 that others were changing"
@@ -69,7 +69,7 @@ func TestNoWaitOutlastsTheFilesOfALostCompaction(t *testing.T) {
 			w.loss.Unused = 1000
 			w.outcome = nil
 		})
-		w.keepWriting(auditWaste + 10*time.Minute)
+		w.keepWriting(time.Hour + 10*time.Minute)
 		if jobs := w.jobs(); jobs["compact t"] == 0 {
 			t.Errorf("without the files, the delays are %v", w.delays())
 		}

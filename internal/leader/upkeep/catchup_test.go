@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/pace"
 )
 
 // catchUp is a run in a folder. each is called between its questions. It returns the jobs that it was told of, by kind and table.
@@ -218,12 +219,12 @@ func TestAMasterOnDemandPollsManyTablesNoMoreThanFew(t *testing.T) {
 		}
 		w.keep(rule.Rule{Tables: "lake/**", Lag: times.Duration(time.Minute)})
 		w.expectRun("s3://lake", map[string]int{})
-		w.wait(tables * pausePerTable)
+		w.wait(tables * pace.PausePerTable)
 		w.locked(func() { w.probes = 0 })
 		w.wait(span)
 		const requestsPerPoll = 2
 		w.locked(func() {
-			if most := requestsPerPoll * int(span/pausePerTable+tables); w.probes == 0 || w.probes > most {
+			if most := requestsPerPoll * int(span/pace.PausePerTable+tables); w.probes == 0 || w.probes > most {
 				t.Errorf("%d requests in %v, and at most %d are expected", w.probes, span, most)
 			}
 		})

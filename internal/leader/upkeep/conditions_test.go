@@ -87,7 +87,7 @@ func TestVersionsThatWaitForTheRetentionAreNoProblem(t *testing.T) {
 		if v := w.show("t"); v.Condition != report.Healthy || len(v.Problems) > 0 || v.Reclaimable < 4e9 || len(v.Next) != 1 {
 			t.Errorf("the table is %+v", v)
 		}
-		if v, sum := w.worst(), w.service.Summary(); v.Reclaimable > v.Stored || sum.Reclaimable > sum.Stored || sum.Stored != v.Stored {
+		if v, sum := w.worst(), w.service.Overview().Summary(""); v.Reclaimable > v.Stored || sum.Reclaimable > sum.Stored || sum.Stored != v.Stored {
 			t.Errorf("%d of %d bytes are reclaimable, and in all %d of %d", v.Reclaimable, v.Stored, sum.Reclaimable, sum.Stored)
 		}
 		w.expectAgreement()
@@ -97,9 +97,9 @@ func TestVersionsThatWaitForTheRetentionAreNoProblem(t *testing.T) {
 // expectAgreement compares all views of the tables, and returns the counts of their conditions.
 func (w *world) expectAgreement() map[report.Condition]int {
 	w.t.Helper()
-	counts := w.service.Summary().Conditions
+	counts := w.service.Overview().Summary("").Conditions
 	for _, c := range report.Conditions {
-		listed := w.service.List(report.Query{Condition: c, Limit: 1000}).Tables
+		listed := w.service.Overview().List(report.Query{Condition: c, Limit: 1000}).Tables
 		if len(listed) != counts[c] {
 			w.t.Errorf("%d tables are %s, and %d are listed", counts[c], c, len(listed))
 		}

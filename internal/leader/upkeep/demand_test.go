@@ -13,10 +13,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
-	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/scheduler"
 )
 
-// hugeRows take longer to index than drainTime.
+// hugeRows take longer to index than scheduler.DrainTime.
 const hugeRows = 1_000_000_000
 
 // dueBuilds has a rule ask for one index on each of some new tables.
@@ -103,25 +103,6 @@ func TestDemandLeavesOutAStoreThatTheLeaderCannotReach(t *testing.T) {
 	})
 }
 
-func TestDemandLeavesOutAStoreThatWorkersCannotReach(t *testing.T) {
-	failed := time.Unix(1_000_000, 0)
-	rec := &job.Record{
-		State: job.StateRunning, Target: job.Target{Catalog: "lake", Locator: "s3://down/t.lance"},
-		Attempts: []job.Attempt{{StartedAt: times.MillisOf(failed), EndedAt: times.MillisOf(failed), Code: job.CodeResourceRejected, Outcome: job.OutcomeUnreachable}},
-	}
-	for after, want := range map[time.Duration]float64{time.Minute: 4, outageTTL: 8} {
-		d := demand{now: failed.Add(after), down: map[bucketKey]bool{}, work: map[string]tableWork{}}
-		d.findOutages([]*job.Record{rec})
-		for i := range 4 {
-			d.add("lake", fmt.Sprint("s3://down/", i), buildSlot, time.Hour)
-			d.add("lake", fmt.Sprint("s3://up/", i), buildSlot, time.Hour)
-		}
-		if got := d.workers(); got != want {
-			t.Errorf("%s after the failure %v workers are wanted, not %v", after, got, want)
-		}
-	}
-}
-
 func TestDemandOfTablesWithoutARuleGrowsAsBuildsProveLong(t *testing.T) {
 	play(t, func(w *world) {
 		w.locked(func() { w.took = 30 * time.Minute })
@@ -135,7 +116,7 @@ func TestDemandOfTablesWithoutARuleGrowsAsBuildsProveLong(t *testing.T) {
 		}
 		w.wait(10 * time.Second)
 		w.wantsWorkers(1)
-		w.wait(drainTime)
+		w.wait(scheduler.DrainTime)
 		w.wantsWorkers(4)
 	})
 }

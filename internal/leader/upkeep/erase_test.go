@@ -111,7 +111,7 @@ func (w *world) expectNoMiss() {
 }
 
 func (w *world) missesDeadline() bool {
-	return w.service.current().sum("").Troubled[reason.ErasureOverdue] > 0
+	return w.service.Overview().Summary("").Troubled[reason.ErasureOverdue] > 0
 }
 
 func TestADeadlineRewritesNothingWithoutRemovals(t *testing.T) {

@@ -13,6 +13,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/overview"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 )
 
 func filtering(columns ...string) rule.Rule {
@@ -34,7 +36,7 @@ func TestFilteredRecallBindsOnlyWithAFilter(t *testing.T) {
 		forbidding.Never = []string{"REPLACE"}
 		w.keep(forbidding)
 		w.wait(day)
-		low := w.service.LowRecall()
+		low := w.service.Overview().LowRecall()
 		if e.checks != 1 || len(low) != 1 || *low[0].FilteredRecall != 0.6 || !strings.Contains(low[0].Problem, "filtered recall 0.600, and its target is 0.95") {
 			t.Fatalf("after %d checks the low ones are %+v", e.checks, low)
 		}
@@ -92,7 +94,7 @@ func TestATableWithoutTheFilterColumnGetsItsIndex(t *testing.T) {
 	play(t, func(w *world) {
 		e := measuring(w)
 		w.fill(5)
-		plan, err := w.service.Plan(w.t.Context(), []rule.Rule{filtering("tenant")}, false)
+		plan, err := w.service.Plan(w.t.Context(), preview.Request{Rules: []rule.Rule{filtering("tenant")}})
 		if err != nil || len(plan.Work) != 1 || plan.Work[0].State.Stopped() || !strings.Contains(strings.Join(plan.IgnoredFilters, ""), `no column "tenant"`) {
 			t.Errorf("the plan is %+v, %v", plan, err)
 		}
@@ -174,12 +176,12 @@ func TestAnEmptiedIndexIsNoGain(t *testing.T) {
 				w.keep(rule.Rule{Tables: "lake/t", Never: []string{"OPTIMIZE"}})
 			}
 			w.wait(day)
-			if g, err := w.service.Gains(w.t.Context(), ""); err != nil || g.Measured != 1 || len(g.Indexes) != 1 || g.Indexes[0].Table != "lake/t" {
+			if g, err := w.service.Overview().Gains(w.t.Context(), ""); err != nil || g.Measured != 1 || len(g.Indexes) != 1 || g.Indexes[0].Table != "lake/t" {
 				t.Fatalf("got %+v, %v", g, err)
 			}
 			w.edit(func(d *lance.Dataset) { d.Indexes[0].Covers = roaring.New() })
 			w.wait(day)
-			g, err := w.service.Gains(w.t.Context(), "")
+			g, err := w.service.Overview().Gains(w.t.Context(), "")
 			if err != nil || g.Recall != nil || g.SpeedUp != 0 || len(g.Indexes) > 0 || g.Built != 1 || w.quality().Current != nil {
 				t.Errorf("under a rule: %v; got %+v, %v", ruled, g, err)
 			}
@@ -252,7 +254,7 @@ func TestGainsDoNotReadAnUnwatchedTableEachTime(t *testing.T) {
 		expect := func(when string, reads, indexes int) {
 			w.t.Helper()
 			w.locked(func() { w.reads = 0 })
-			g, err := w.service.Gains(w.t.Context(), "")
+			g, err := w.service.Overview().Gains(w.t.Context(), "")
 			if err != nil || w.reads != reads || len(g.Indexes) != indexes {
 				t.Errorf("%s it took %d reads: %+v, %v", when, w.reads, g, err)
 			}
@@ -260,7 +262,7 @@ func TestGainsDoNotReadAnUnwatchedTableEachTime(t *testing.T) {
 		expect("at first", 1, 1)
 		w.edit(func(d *lance.Dataset) { d.Indexes = nil })
 		expect("again", 0, 1)
-		w.wait(verdictTTL)
+		w.wait(overview.VerdictTTL)
 		expect("later", 1, 0)
 		expect("later again", 0, 0)
 		w.ask(intake.Submission{Column: "vec"})

@@ -14,7 +14,7 @@ import (
 )
 
 func (w *world) warned() (codes []reason.Code) {
-	for _, f := range w.service.Summary().Warnings {
+	for _, f := range w.service.Overview().Summary("").Warnings {
 		codes = append(codes, f.Code)
 	}
 	return codes
@@ -69,7 +69,7 @@ func TestTheAlarmOfScansHasTheLastOneAndEndsWithItsInstance(t *testing.T) {
 		scans := usage.Searches{Column: "vector", Metric: "cosine", FirstAt: now, LastAt: now, ScannedAt: now}
 		last := usage.Report{Seen: usage.Seen{Searches: []usage.Searches{scans}}, Table: "lake/t", ID: "last"}
 
-		w.service.Reported("s3://lake/t.lance", last, false)
+		w.service.Reported(w.t.Context(), "s3://lake/t.lance", last, false)
 
 		if f := w.worst().Findings[0]; f.Code != reason.SearchesScan || f.SeenAt != now || !strings.Contains(f.Detail, time.Now().UTC().Format("15:04")) {
 			t.Errorf("at %v, the finding is %+v", time.Now(), f)

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/policy"
 )
 
 // withAppIndex makes a table that needs a compaction and an optimize, and whose history shows builds of its index.
@@ -125,7 +126,7 @@ func TestOurOwnOptimizesAreNoBuildsOfTheApplication(t *testing.T) {
 			if jobs := w.jobs(); jobs["optimize t"] == 0 {
 				t.Fatalf("the jobs are %v", jobs)
 			}
-			stored, _ := w.TableRecord(job.TargetIn(w.service.current().places.catalogs, "s3://lake/t.lance").TableKey())
+			stored, _ := w.TableRecord(job.TargetIn(policy.Read(w).Catalogs, "s3://lake/t.lance").TableKey())
 			merge := job.AppBuild{Key: "theirs", At: stored.Last(mutation.Optimize) + 1000} // by a clock that is ahead
 			w.locked(func() { w.history.DoubtfulBuilds = append(w.history.DoubtfulBuilds, merge) })
 			w.restart()

@@ -61,7 +61,7 @@ func TestAHoldDefersCompactionsAndCleanupsButNoIndexing(t *testing.T) {
 		if jobs := w.jobs(); jobs["compact t"]+jobs["cleanup t"] > 0 || jobs["optimize t"] == 0 {
 			t.Fatalf("under the hold, the jobs are %v", jobs)
 		}
-		sum := w.service.Summary()
+		sum := w.service.Overview().Summary("")
 		shown := w.show("t")
 		if len(sum.Holds) != 1 || time.Duration(sum.Holds[0].Age) != 2*hour || len(shown.Holds) != 1 || shown.Holds[0].Holder != "spark" ||
 			shown.Condition != report.Due || w.series("hold_age_seconds") != 1 {
@@ -71,7 +71,7 @@ func TestAHoldDefersCompactionsAndCleanupsButNoIndexing(t *testing.T) {
 		release()
 
 		w.expect(hold.Renewal+w.took+time.Second, "compact t", 1)
-		if holds := w.service.Summary().Holds; len(holds) > 0 {
+		if holds := w.service.Overview().Summary("").Holds; len(holds) > 0 {
 			t.Errorf("%v are left", holds)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/overview"
 	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
@@ -122,11 +123,11 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	c.metrics.storeRequests.Collect(ch)
 	c.metrics.freed.Collect(ch)
 	c.metrics.jobs.Collect(ch)
-	r := c.current()
-	if r == nil {
+	t := c.current.Load()
+	if !t.leads {
 		return
 	}
-	sum := r.sum("")
+	sum := t.overview.Summary("")
 	send := func(d *prometheus.Desc, v float64, labels ...string) {
 		for i, label := range labels {
 			if !utf8.ValidString(label) { // a folder may have any name
@@ -158,7 +159,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	for code, n := range sum.Delayed {
 		send(delayedDesc, float64(n), string(code))
 	}
-	for _, h := range sum.Holds[:min(len(sum.Holds), worstShown)] {
+	for _, h := range sum.Holds[:min(len(sum.Holds), overview.WorstShown)] {
 		send(holdDesc, time.Duration(h.Age).Seconds(), h.ID, h.Holder, report.FirstNames(h.Tables))
 	}
 	for _, t := range sum.Troubles {
@@ -199,5 +200,22 @@ func collectCalls(calls report.CallSummary, send func(*prometheus.Desc, float64,
 			send(worstCalls, float64(c.Count-c.Indexed), t.Table, string(c.Kind), "false")
 			send(lastCallDesc, float64(c.LastAt.Time().Unix()), t.Table, string(c.Kind))
 		}
+	}
+}
+
+var wantedDesc = prometheus.NewDesc("lancemaster_workers_wanted",
+	"Workers that would finish the running and due work in about five minutes: at least 1, and at most one for each job. "+
+		"Work that is paused or waits for its store does not count. Only on the leader.", nil, nil)
+
+// demandCollector exports the gauge for autoscalers.
+type demandCollector struct{ *Service }
+
+// Describe names the metric.
+func (demandCollector) Describe(ch chan<- *prometheus.Desc) { ch <- wantedDesc }
+
+// Collect estimates the present backlog.
+func (c demandCollector) Collect(ch chan<- prometheus.Metric) {
+	if t := c.current.Load(); t.leads {
+		ch <- prometheus.MustNewConstMetric(wantedDesc, prometheus.GaugeValue, t.overview.WorkersWanted())
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/overview"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 )
 
 // searched reports searches of now. Those that use the index have done so since a time.
@@ -68,7 +70,7 @@ func TestAnotherMetricWaitsForAPerson(t *testing.T) {
 
 		for metric, warns := range map[string]bool{"dot": false, "l2": true} {
 			asked := rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "vector", Set: []string{"metric=" + metric}}}}
-			plan, err := w.service.Plan(w.t.Context(), []rule.Rule{asked}, false)
+			plan, err := w.service.Plan(w.t.Context(), preview.Request{Rules: []rule.Rule{asked}})
 			if err != nil || len(plan.Work) != 1 || (plan.Work[0].Notices[0].Code == reason.MetricMismatch) != warns {
 				t.Errorf("for %s, the plan is %+v, %v", metric, plan.Work, err)
 			}
@@ -91,7 +93,7 @@ func TestAFileThatNamesAnObservedTablePrunesNothing(t *testing.T) {
 		w.keepAsItIs(own)
 		w.wait(day)
 
-		plan, err := w.service.Plan(w.t.Context(), []rule.Rule{own}, true)
+		plan, err := w.service.Plan(w.t.Context(), preview.Request{Rules: []rule.Rule{own}, Prune: true})
 
 		if err != nil || len(plan.Work)+len(plan.Rules) > 0 {
 			t.Errorf("the plan is %+v, %v", plan, err)
@@ -117,20 +119,20 @@ func TestAPoorReplacementNeedsAttention(t *testing.T) {
 func TestSimilarTablesAreNamedAndMetricsAreBounded(t *testing.T) {
 	play(t, func(w *world) {
 		w.keep(rule.Rule{Tables: "lake/**"})
-		for i := range worstShown + 5 {
+		for i := range overview.WorstShown + 5 {
 			w.write(fmt.Sprint("tenant_1", i), 10)
 			w.scanned(fmt.Sprint("tenant_1", i), "cosine")
 		}
 		w.write("tenant_1x", 10)
 		w.wait(time.Hour)
 
-		similar := w.service.Similar(w.t.Context(), "")
+		similar := w.service.Overview().Similar(w.t.Context(), "")
 
 		if len(similar) != 1 || similar[0].Notice().Subject != "lake/tenant_1x" ||
 			similar[0].Command.String() != "lancemaster keep 'lake/tenant_*' --index vector --metric cosine" {
 			t.Errorf("got %+v", similar)
 		}
-		if got := w.series("table_observed_calls"); got != 2*worstShown {
+		if got := w.series("table_observed_calls"); got != 2*overview.WorstShown {
 			t.Errorf("there are %d series", got)
 		}
 	})
@@ -152,7 +154,7 @@ func TestAnIndexThatNoCallUsedIsNoGain(t *testing.T) {
 		measuring(w).times = func(job.Measurement) (float64, float64) { return 5, 100 }
 		expect := func(when string, speedUp float64) {
 			t.Helper()
-			g, err := w.service.Gains(w.t.Context(), "")
+			g, err := w.service.Overview().Gains(w.t.Context(), "")
 			if err != nil || g.SpeedUp != speedUp || len(g.Indexes) != 1 || g.Indexes[0].Unused != (speedUp == 0) {
 				t.Errorf("%s, the gains are %+v, %v", when, g, err)
 			}
@@ -176,7 +178,7 @@ func TestScansBeforeTheBuildAreToldFromLaterOnes(t *testing.T) {
 		expect := func(when string, beforeIndex bool) {
 			t.Helper()
 			shown := w.show("t").ObservedCalls()
-			calls := w.service.List(report.Query{}).Summary.Calls
+			calls := w.service.Overview().List(report.Query{}).Summary.Calls
 			totals := calls.Uses()
 			if len(shown) != 1 || len(totals) != 1 || shown[0].BeforeIndex != beforeIndex || totals[0].BeforeIndex != beforeIndex {
 				t.Errorf("%s, the table has %+v, and all have %+v", when, shown, totals)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/discovery"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/pace"
 )
 
 // failing has the requests fail whose URI has a part.
@@ -24,7 +26,7 @@ func (w *world) failing(part string, err *lance.Error) {
 // notice has a table polled.
 func (w *world) notice(names ...string) {
 	for _, name := range names {
-		w.service.Changed([]string{"s3://lake/" + name + ".lance"})
+		w.notify("s3://lake/" + name + ".lance")
 	}
 }
 
@@ -37,14 +39,14 @@ func TestOneFailedPollRevealsAnOutageOfTheStore(t *testing.T) {
 
 		w.failing("", &lance.Error{Down: true})
 		w.notice("t")
-		w.wait(soonestPoll + recheckAfter)
+		w.wait(pace.SoonestPoll + discovery.RecheckAfter)
 		if w.series("catalog_trouble") != 1 {
-			t.Errorf("the troubles are %v", w.service.Troubles())
+			t.Errorf("the troubles are %v", w.service.Overview().Troubles(""))
 		}
 
 		w.wait(time.Minute)
 		w.locked(func() { w.down = nil })
-		w.expectTroubles(outagePause + time.Second)
+		w.expectTroubles(discovery.OutagePause + time.Second)
 	})
 }
 

@@ -29,7 +29,7 @@ func TestTablesFollowTheirNamespace(t *testing.T) {
 		w.keep(indexing("lake/*/*", "id", "colour"))
 		w.keep(indexing("lake/nothing"))
 		w.wait(time.Minute)
-		l := w.service.List(report.Query{Limit: 10})
+		l := w.service.Overview().List(report.Query{Limit: 10})
 		said := fmt.Sprint(l.Warnings)
 		if len(l.Tables) != 3 || len(l.Warnings) != 2 || !strings.Contains(said, `has a column "colour"`) || !strings.Contains(said, "lake/nothing applies to no table") {
 			t.Errorf("there are %d tables, and the warnings %q", len(l.Tables), l.Warnings)
@@ -39,14 +39,14 @@ func TestTablesFollowTheirNamespace(t *testing.T) {
 		register("gone", discover.Table{Aside: reason.TableSkipped.With("it is deregistered")})
 		w.set("upkeep.paused", "false")
 		w.wait(2 * time.Minute)
-		l = w.service.List(report.Query{Limit: 10})
+		l = w.service.Overview().List(report.Query{Limit: 10})
 		if jobs := w.jobs(); len(jobs) != 1 || jobs["create stays"] != 1 || len(l.Tables) != 1 || l.Tables[0].Name != "lake/shop/stays" {
 			t.Errorf("the jobs are %v, and there are %d tables", jobs, len(l.Tables))
 		}
 		if len(l.Skipped) != 1 || l.Skipped[0].Table != "lake/gone" {
 			t.Errorf("skipped are %v", l.Skipped)
 		}
-		if n := w.service.Changed([]string{"s3://lake/shop/stays.lance"}); n != 1 || len(w.service.current().tables) != 1 {
+		if n := w.notify("s3://lake/shop/stays.lance"); n != 1 || w.tracker().Count() != 1 {
 			t.Errorf("a notice by name is about %d tables", n)
 		}
 	})
@@ -96,7 +96,7 @@ func TestNoticesOfWhatIsNoTable(t *testing.T) {
 		for locator, want := range map[string]int{"__manifest": 0, "t/_lancemaster_probe/x": 0, "t/_indices/x.lance": 0, "t/tree/dev": 0, "t": 1} {
 			w.locked(func() { w.lists, w.reads = 0, 0 })
 			for range 3 {
-				w.service.Changed([]string{"s3://lake/" + locator})
+				w.notify("s3://lake/" + locator)
 				w.wait(time.Second)
 			}
 			if w.lists != want || w.reads != 0 {

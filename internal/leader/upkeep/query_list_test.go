@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/overview"
 )
 
 func names(l report.Listing) string {
@@ -42,11 +43,11 @@ func TestTablesAreSearchedSortedAndFiltered(t *testing.T) {
 			if q.Limit == 0 {
 				q.Limit = 10
 			}
-			if got := names(w.service.List(q)); got != want {
+			if got := names(w.service.Overview().List(q)); got != want {
 				t.Errorf("%+v: got %s, want %s", q, got, want)
 			}
 		}
-		l := w.service.ListUnruled(w.t.Context(), report.Query{Limit: 1})
+		l := w.service.Overview().ListUnruled(w.t.Context(), report.Query{Limit: 1})
 		if names(l) != "free" || l.More != 1 || l.Tables[0].Health.Rows != 3000 || l.Tables[0].Condition != report.NoRule || len(l.Tables[0].Next) > 0 {
 			t.Errorf("without a rule are %+v", l)
 		}
@@ -64,7 +65,7 @@ func TestGainsAndTheTimelineFollowTheJobs(t *testing.T) {
 			w.wait(2 * hour)
 		}
 		w.restart()
-		g, err := w.service.Gains(w.t.Context(), "")
+		g, err := w.service.Overview().Gains(w.t.Context(), "")
 		if err != nil || g.Built != 1 || g.Rows != 21_000 || g.Measured != 1 || *g.Recall != 0.98 || g.SpeedUp != 20 {
 			t.Errorf("got %+v, %v", g, err)
 		}
@@ -77,8 +78,8 @@ func TestGainsAndTheTimelineFollowTheJobs(t *testing.T) {
 			!slices.ContainsFunc(points[40:], func(p job.Point) bool { return p.Unindexed == 10 }) {
 			t.Errorf("the points are %+v", points)
 		}
-		w.wait(GainsPeriod + 2*day)
-		if g, _ := w.service.Gains(w.t.Context(), ""); g.Built+g.Rows != 0 || g.Measured != 1 {
+		w.wait(overview.GainsPeriod + 2*day)
+		if g, _ := w.service.Overview().Gains(w.t.Context(), ""); g.Built+g.Rows != 0 || g.Measured != 1 {
 			t.Errorf("a month later: %+v", g)
 		}
 	})

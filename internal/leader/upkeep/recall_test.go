@@ -20,6 +20,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
@@ -192,11 +193,11 @@ func TestAPoorIndexIsShownAndLeftAlone(t *testing.T) {
 			rule.Indexes[0].Type = kind
 			w.keep(rule)
 			w.expect(10*day, "replace t", 0)
-			l := w.service.List(report.Query{Limit: 1})
+			l := w.service.Overview().List(report.Query{Limit: 1})
 			if want := "index vec_idx has recall 0.700; " + cure; !slices.Equal(l.Tables[0].Problems, []string{want}) {
 				t.Errorf("the problems are %q", l.Tables[0].Problems)
 			}
-			if l.Summary.Wrong+l.Summary.LowRecall+len(w.service.LowRecall()) > 0 {
+			if l.Summary.Wrong+l.Summary.LowRecall+len(w.service.Overview().LowRecall()) > 0 {
 				t.Errorf("somebody is paged: %+v", l.Summary)
 			}
 		})
@@ -215,7 +216,7 @@ func TestAnIndexThatOptimizeRuinsGetsNone(t *testing.T) {
 			for step, wrong := range []int{0, 1, 1} { // 3 % of the rows are unindexed, then 6 %
 				w.fill(1)
 				w.wait(day)
-				if s := w.service.List(report.Query{Limit: 1}).Summary; s.Late+s.Waiting > 0 || s.Wrong != wrong && target == 0 || s.Wrong > 0 && target != 0 {
+				if s := w.service.Overview().List(report.Query{Limit: 1}).Summary; s.Late+s.Waiting > 0 || s.Wrong != wrong && target == 0 || s.Wrong > 0 && target != 0 {
 					t.Errorf("with the target %g, at step %d the summary is %+v", target, step, s)
 				}
 			}
@@ -250,7 +251,7 @@ func TestAPreviewNamesWhatBlocksATable(t *testing.T) {
 			"rebuild it with: lancemaster index create lake/t vec --replace": {Indexes: []string{"vec_idx"}},
 		} {
 			w.loss = loss
-			if p, err := w.service.Plan(w.t.Context(), []rule.Rule{aiming(0)}, false); err != nil || len(p.Blocked) != 1 || !strings.Contains(p.Blocked[0].Error, says) {
+			if p, err := w.service.Plan(w.t.Context(), preview.Request{Rules: []rule.Rule{aiming(0)}}); err != nil || len(p.Blocked) != 1 || !strings.Contains(p.Blocked[0].Error, says) {
 				t.Errorf("got %+v, %v", p, err)
 			}
 		}
@@ -287,7 +288,7 @@ func TestAnImpossibleTargetMakesNoLoop(t *testing.T) {
 				w.restart()
 			}
 			w.wait(hour)
-			if l := w.service.List(report.Query{Limit: 1}); l.Summary.Wrong != 1 || l.Summary.Waiting != 0 || !strings.Contains(undone(l.Tables[0]), "half of the rows") {
+			if l := w.service.Overview().List(report.Query{Limit: 1}); l.Summary.Wrong != 1 || l.Summary.Waiting != 0 || !strings.Contains(undone(l.Tables[0]), "half of the rows") {
 				t.Errorf("a person is told %+v", l)
 			}
 			w.fill(5)
@@ -295,7 +296,7 @@ func TestAnImpossibleTargetMakesNoLoop(t *testing.T) {
 			w.keep(aiming(0.995, "vec"))
 			w.expect(10*day, kind, 1)
 			w.keep(aiming(0.95, "vec"))
-			if w.wait(hour); w.service.List(report.Query{Limit: 1}).Summary.Wrong != 0 {
+			if w.wait(hour); w.service.Overview().List(report.Query{Limit: 1}).Summary.Wrong != 0 {
 				t.Errorf("with a target that can be met, a person is told %q", undone(w.worst()))
 			}
 		})
@@ -490,7 +491,7 @@ func TestAWrongIndexIsRebuiltOnce(t *testing.T) {
 		rule.Never = append(rule.Never, "REPLACE")
 		w.keep(rule)
 		w.expect(day, "replace t", 0)
-		if l := w.service.List(report.Query{Limit: 1}); l.Summary.Wrong != 1 || !slices.Equal(l.Tables[0].Problems, []string{"index vec_idx gives wrong rows: a row is found twice"}) {
+		if l := w.service.Overview().List(report.Query{Limit: 1}); l.Summary.Wrong != 1 || !slices.Equal(l.Tables[0].Problems, []string{"index vec_idx gives wrong rows: a row is found twice"}) {
 			t.Errorf("a person is told %+v", l)
 		}
 		w.keep(aiming(0))
@@ -558,7 +559,7 @@ func TestWithoutChecksNewRowsDecide(t *testing.T) {
 				w.fill(5)
 				w.wait(day)
 			}
-			if s, jobs := w.service.List(report.Query{Limit: 1}).Summary, w.jobs(); jobs["check t"] > 0 || jobs["replace t"] != 2 || s.Wrong+s.Waiting > 0 {
+			if s, jobs := w.service.Overview().List(report.Query{Limit: 1}).Summary, w.jobs(); jobs["check t"] > 0 || jobs["replace t"] != 2 || s.Wrong+s.Waiting > 0 {
 				t.Errorf("with %s the jobs were %v, and the summary is %+v", how, jobs, s)
 			}
 		})

@@ -22,6 +22,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 	"github.com/lancemaster/lancemaster/internal/objectstore"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/test/long"
@@ -131,7 +132,7 @@ func TestLagAndBackoffSurviveTheLeader(t *testing.T) {
 		if since := v.Behind["id_idx"]; since > written || written-since > 30*60*1000 || v.Status.Backoffs[0].Failures != 8 || undone(v) == "" {
 			t.Errorf("the table is %+v with %+v", v, v.Status)
 		}
-		if behind := w.service.Behind(); len(behind) != 1 || behind[0].Overdue < times.Duration(23*hour) {
+		if behind := w.service.Overview().Behind(); len(behind) != 1 || behind[0].Overdue < times.Duration(23*hour) {
 			t.Errorf("behind: %+v", behind)
 		}
 		w.outcome = nil
@@ -293,7 +294,7 @@ func TestNothingIsOverdueWhenTheHoursBegin(t *testing.T) {
 		w.write("t", 1000)
 		w.wait(14*hour + time.Minute)
 		for _, want := range []time.Duration{0, 7 * hour, 9*hour + time.Minute} { // at 22:01, at 11:01, and at 00:01
-			if got := w.service.List(report.Query{Limit: 1}).Summary.Overdue; got != times.Duration(want) {
+			if got := w.service.Overview().List(report.Query{Limit: 1}).Summary.Overdue; got != times.Duration(want) {
 				t.Errorf("at %s the table is %s overdue, want %s", time.Now().UTC().Format(time.Kitchen), got, want)
 			}
 			w.wait(13 * hour)
@@ -315,7 +316,7 @@ func TestAnEventCostsWhatItChanged(t *testing.T) {
 			}
 		}
 		notice := func(name string) func() {
-			return func() { w.service.Changed([]string{"s3://lake/" + name + ".lance"}) }
+			return func() { w.notify("s3://lake/" + name + ".lance") }
 		}
 		for _, c := range []struct {
 			what                 string
@@ -333,7 +334,7 @@ func TestAnEventCostsWhatItChanged(t *testing.T) {
 			w.locked(func() { w.reads, w.lists = 0, 0 })
 			c.do()
 			w.wait(time.Second)
-			if tables := w.service.List(report.Query{Limit: 1}).Summary.Tables; w.reads != c.reads || w.lists != c.lists || tables != c.tables {
+			if tables := w.service.Overview().List(report.Query{Limit: 1}).Summary.Tables; w.reads != c.reads || w.lists != c.lists || tables != c.tables {
 				t.Errorf("%s costs %d reads and %d listings, and there are %d tables", c.what, w.reads, w.lists, tables)
 			}
 		}
@@ -384,7 +385,7 @@ func TestThePlannerOrdersNothingThatIsRefused(t *testing.T) {
 		w.write("t", 1000)
 		w.history.AutoCleanup, w.cloned = true, true
 		r := indexing("lake/t", "id")
-		plan, err := w.service.Plan(w.t.Context(), []rule.Rule{r}, false)
+		plan, err := w.service.Plan(w.t.Context(), preview.Request{Rules: []rule.Rule{r}})
 		if err != nil || len(plan.Work) != 1 || !plan.Work[0].State.Stopped() {
 			t.Errorf("the plan is %+v, %v", plan.Work, err)
 		}
@@ -408,7 +409,7 @@ func TestAllViewsAgree(t *testing.T) {
 		}
 		w.set("upkeep.paused", "true")
 		r := rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec"}}, KeepVersions: rule.UsualRetention, Never: []string{"CLEANUP"}}
-		plan, _ := w.service.Plan(w.t.Context(), []rule.Rule{r}, false)
+		plan, _ := w.service.Plan(w.t.Context(), preview.Request{Rules: []rule.Rule{r}})
 		w.keep(r)
 		w.wait(time.Minute)
 		var planned []planner.Task
@@ -445,7 +446,7 @@ func TestWhatABusyTableCosts(t *testing.T) {
 			w.write("t", 10)
 			w.wait(time.Minute)
 		}
-		jobs, said := w.jobs()["optimize t"], w.service.List(report.Query{Limit: 1}).Summary.Requests
+		jobs, said := w.jobs()["optimize t"], w.service.Overview().List(report.Query{Limit: 1}).Summary.Requests
 		if jobs < 100 || w.notes > jobs+2 {
 			t.Errorf("%d jobs, and %d notes", jobs, w.notes)
 		}
@@ -491,7 +492,7 @@ func TestAnIndexWithoutItsFilesHoldsUpNoOther(t *testing.T) {
 		w.loss = inspect.Loss{Indexes: []string{"vec_idx"}}
 		w.write("t", 1000)
 		r.Never, r.KeepVersions = nil, times.Duration(hour)
-		if plan, err := w.service.Plan(w.t.Context(), []rule.Rule{r}, false); err != nil || len(plan.Work) != 1 || plan.Work[0].Index != "id_idx" {
+		if plan, err := w.service.Plan(w.t.Context(), preview.Request{Rules: []rule.Rule{r}}); err != nil || len(plan.Work) != 1 || plan.Work[0].Index != "id_idx" {
 			t.Errorf("the plan is %+v, %v", plan.Work, err)
 		}
 		w.show("t")

@@ -18,13 +18,16 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/discovery"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/overview"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/visit"
 )
 
 func (w *world) expectTroubles(after time.Duration, want ...string) {
 	w.t.Helper()
 	w.wait(after)
 	var got []string
-	for _, t := range w.service.Troubles() {
+	for _, t := range w.service.Overview().Troubles("") {
 		got = append(got, fmt.Sprint(t.Subject(), " ", t.Code))
 	}
 	if !slices.Equal(got, want) {
@@ -54,23 +57,23 @@ func TestTroublesSurviveAFailoverDuringAnOutage(t *testing.T) {
 
 		w.down = storeIsDown
 		w.restart()
-		w.expectTroubles(2*day, "catalog lake STORE_UNREACHABLE", "lake/u COLUMN", "lake/t INDEX_LAG")
-		list := w.service.List(report.Query{Limit: 10})
-		if s := list.Summary; s.Tables != 2 || s.Unread != 2 || s.Wrong != 1 || s.Late != 1 || len(list.Warnings) > 0 {
+		w.expectTroubles(2*day, "catalog lake STORE_UNREACHABLE", "lake/u COLUMN", "lake/t STORE_UNREACHABLE", "lake/u STORE_UNREACHABLE", "lake/t INDEX_LAG")
+		list := w.service.Overview().List(report.Query{Limit: 10})
+		if s := list.Summary; s.Tables != 2 || s.Unread != 1 || s.Unreadable != 2 || s.Late != 1 || len(list.Warnings) > 0 {
 			t.Errorf("during the outage: %+v", list)
 		}
-		if w.series("unindexed_rows") != 0 || w.series("table_trouble") != 2 {
+		if w.series("unindexed_rows") != 0 || w.series("table_trouble") != 4 {
 			t.Error("an unknown total is exported, or a known trouble is not")
 		}
-		if got := w.service.List(report.Query{Scope: "other/*"}).Summary.Troubles; len(got) > 0 {
+		if got := w.service.Overview().List(report.Query{Scope: "other/*"}).Summary.Troubles; len(got) > 0 {
 			t.Errorf("a limited caller sees %v", got)
 		}
 
 		delete(w.tables, "s3://lake/x1_u.lance")
 		w.down = nil
-		w.expectTroubles(listEvery+2*defaultIdle, "lake/t INDEX_LAG")
-		if w.series("wrong_tables") != 1 || len(w.service.current().remembered) > 0 {
-			t.Errorf("after the outage: %+v", w.service.Summary())
+		w.expectTroubles(discovery.ListEvery+2*longestSleep, "lake/t INDEX_LAG")
+		if w.series("wrong_tables") != 1 || w.service.Overview().Summary("").Unread > 0 {
+			t.Errorf("after the outage: %+v", w.service.Overview().Summary(""))
 		}
 	})
 }
@@ -89,9 +92,9 @@ func TestDamageIsReportedWithoutARule(t *testing.T) {
 				w.ask(intake.Submission{Mutation: mutation.Verify})
 				w.expectTroubles(time.Minute, "lake/t TABLE_DAMAGED")
 				w.restart()
-				w.expectTroubles(keepGone+3*day, "lake/t TABLE_DAMAGED")
+				w.expectTroubles(visit.KeepGone+3*day, "lake/t TABLE_DAMAGED")
 				cure(w)
-				w.expectTroubles(2 * defaultIdle)
+				w.expectTroubles(2 * longestSleep)
 				w.restart()
 				w.expectTroubles(time.Second)
 			})
@@ -101,14 +104,14 @@ func TestDamageIsReportedWithoutARule(t *testing.T) {
 
 func TestTheSeriesOfTroublesAreBounded(t *testing.T) {
 	playEveryRound(t, func(w *world) {
-		for i := range 3 * worstShown {
+		for i := range 3 * overview.WorstShown {
 			w.write(fmt.Sprint("t", i), 1000)
 		}
 		w.keep(rule.Rule{Tables: "lake/*", Indexes: misfit})
 		w.wait(time.Hour)
 		notes := w.notes
 		w.wait(2 * day)
-		if all := w.service.Summary().Troubled[reason.Column]; all != 3*worstShown || w.series("table_trouble") != worstShown {
+		if all := w.service.Overview().Summary("").Troubled[reason.Column]; all != 3*overview.WorstShown || w.series("table_trouble") != overview.WorstShown {
 			t.Errorf("%d tables have %d series", all, w.series("table_trouble"))
 		}
 		if w.notes != notes {
@@ -146,7 +149,7 @@ func TestAMissingStoreIsNoDeletionAndAFutureFolderNoOutage(t *testing.T) {
 		w.down = func(string) error { return &lance.Error{Code: lance.DatasetMissing, NoBucket: true} }
 		w.expectTroubles(day, "catalog lake UNREADABLE", "lake/soon/t COLUMN", "lake/soon/t UNREADABLE")
 		w.restart()
-		w.expectTroubles(time.Hour, "catalog lake UNREADABLE", "lake/soon/t COLUMN")
+		w.expectTroubles(time.Hour, "catalog lake UNREADABLE", "lake/soon/t COLUMN", "lake/soon/t UNREADABLE")
 
 		w.down = nil
 		clear(w.tables) // an empty mount point

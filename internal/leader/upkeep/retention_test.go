@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -39,7 +40,7 @@ func TestOnlyARetentionStartsCompactionAndCleanup(t *testing.T) {
 				w.wait(40 * day)
 			}
 
-			jobs, advice := w.jobs(), w.service.RetentionAdvice("")
+			jobs, advice := w.jobs(), w.service.Overview().RetentionAdvice("")
 			if jobs["compact t"] > 0 != c.compacts || jobs["cleanup t"] > 0 != c.cleans || len(advice) > 0 == c.compacts {
 				t.Errorf("%s: the jobs are %v, and the advice is %v", name, jobs, advice)
 			}
@@ -71,13 +72,13 @@ func TestAnUpgradeNamesTheRetentionThatARuleHad(t *testing.T) {
 			c.rule.Tables = "lake/**"
 			w.keepAsItIs(c.rule)
 
-			w.must(job.RaiseLevel{Header: w.head(job.ActorSystem), Level: job.CurrentLevel})
+			w.must(job.RaiseLevel{Header: w.head(job.ActorSystem), Level: job.CurrentLevel, Defaults: settings.LevelDefaults(job.OldestLevel, job.CurrentLevel)})
 			w.wait(2 * day)
 			w.keepAsItIs(rule.Rule{Tables: "lake/t"})
 			w.wait(hour)
 
 			var commands []string
-			for _, n := range w.service.RetentionAdvice("") {
+			for _, n := range w.service.Overview().RetentionAdvice("") {
 				if n.Code == reason.RetentionNeeded {
 					commands = append(commands, strings.TrimPrefix(n.Command.String(), "lancemaster keep 'lake/**' --keep-versions "))
 				}

@@ -19,6 +19,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/tracker"
 	"github.com/lancemaster/lancemaster/internal/objectstore"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
@@ -91,7 +93,7 @@ func TestAQuietTableShowsItsMissingFiles(t *testing.T) {
 			w.service.Audit(w.t.Context(), "")
 			w.wait(time.Second)
 		}
-		if audits := w.requests[objectstore.Get]; audits < 60 || audits > 60+askedAudits+1 {
+		if audits := w.requests[objectstore.Get]; audits < 60 || audits > 60+tracker.AskedAudits+1 {
 			t.Errorf("a list each second caused %d audits in an hour", audits)
 		}
 	})
@@ -328,7 +330,7 @@ func TestAPlanNamesTablesThatCleanThemselves(t *testing.T) {
 		for i, r := range []rule.Rule{{KeepVersions: week}, {}, {KeepVersions: 3 * week}, {KeepVersions: week, Never: []string{"CLEANUP"}}} {
 			r.Tables = "lake/t"
 			want := min(i, 1)
-			if plan, err := w.service.Plan(context.Background(), []rule.Rule{r}, false); err != nil || len(plan.SelfCleaning) != want {
+			if plan, err := w.service.Plan(context.Background(), preview.Request{Rules: []rule.Rule{r}}); err != nil || len(plan.SelfCleaning) != want {
 				t.Errorf("under %+v they are %v, %v", r, plan.SelfCleaning, err)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 )
 
 // An index that is built anew stays what it was, as far as the rule says nothing else.
@@ -92,7 +93,7 @@ func TestFewRowsRaiseNoAlert(t *testing.T) {
 		w.index(lance.Index{Name: "vec_idx", Covers: roaring.New()})
 		w.keep(rule.Rule{Tables: "lake/t"})
 		w.wait(24 * hour)
-		if late := w.service.List(report.Query{Limit: 1}).Summary.Late; late != 0 {
+		if late := w.service.Overview().List(report.Query{Limit: 1}).Summary.Late; late != 0 {
 			t.Errorf("%d tables are late", late)
 		}
 	})
@@ -117,7 +118,7 @@ func TestAPlanOutsideTheHours(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
 		r := rule.Rule{Tables: "lake/t", Hours: "22:00-23:00", Indexes: []rule.Index{{Column: "id"}, {Column: "other"}}}
-		plan, err := w.service.Plan(w.t.Context(), []rule.Rule{r}, false)
+		plan, err := w.service.Plan(w.t.Context(), preview.Request{Rules: []rule.Rule{r}})
 		if err != nil || len(plan.Work) != 2 || !strings.Contains(plan.Work[0].Waits, "22:00") || !strings.Contains(plan.Work[1].Waits, "no column") {
 			t.Errorf("the plan is %+v, %v", plan.Work, err)
 		}

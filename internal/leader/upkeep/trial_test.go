@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 )
 
 var key = rule.Use{Column: "id", Key: true}
@@ -187,7 +188,7 @@ func TestThePlanOfAnUnchangedImpliedRuleKnowsOfADeclinedIndex(t *testing.T) {
 		w.wait(day)
 		implied := rule.Rule{Tables: "lake/t", Learned: []rule.Use{key}}
 
-		plan, err := w.service.Plan(w.t.Context(), []rule.Rule{implied.Following(&wider)}, false)
+		plan, err := w.service.Plan(w.t.Context(), preview.Request{Rules: []rule.Rule{implied.Following(&wider)}})
 
 		isDeclined := func(task report.PlannedJob) bool { return task.Index == "id_idx" && task.Declined() }
 		if err != nil || len(plan.Rules) > 0 || !slices.ContainsFunc(plan.Work, isDeclined) {

@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
@@ -85,13 +86,13 @@ func TestIndexesComeWhenTheyCan(t *testing.T) {
 		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec"}, {Column: "other"}}, Never: []string{"CLEANUP"}})
 		w.wait(time.Minute)
 		var told []string
-		for _, c := range w.service.List(report.Query{Limit: 1}).Tables[0].Next {
+		for _, c := range w.service.Overview().List(report.Query{Limit: 1}).Tables[0].Next {
 			told = append(told, c.Index+": "+c.Waits)
 		}
 		if len(told) != 2 || told[1] != "vec_idx: the table has 100 rows, too few to gain from an index" || !strings.Contains(told[0], `no column "other"`) {
 			t.Errorf("said: %q", told)
 		}
-		if seen := w.service.List(report.Query{Limit: 1}); !strings.Contains(undone(seen.Tables[0]), "other_idx") || seen.Summary.Wrong != 1 {
+		if seen := w.service.Overview().List(report.Query{Limit: 1}); !strings.Contains(undone(seen.Tables[0]), "other_idx") || seen.Summary.Wrong != 1 {
 			t.Errorf("a person is told to mend %q, in %d tables", undone(seen.Tables[0]), seen.Summary.Wrong)
 		}
 		w.write("t", 200)
@@ -102,7 +103,7 @@ func TestIndexesComeWhenTheyCan(t *testing.T) {
 		w.keep(rule.Rule{Tables: "lake/*", Indexes: []rule.Index{{Column: "other"}}, Never: []string{"CLEANUP"}})
 		w.write("u", 100)
 		w.wait(hour)
-		if seen := w.service.List(report.Query{Search: "u", Limit: 1}).Tables[0]; len(seen.Next) != 1 || undone(seen) != "" {
+		if seen := w.service.Overview().List(report.Query{Search: "u", Limit: 1}).Tables[0]; len(seen.Next) != 1 || undone(seen) != "" {
 			t.Errorf("a rule for many tables asks to mend %q of %v", undone(seen), seen.Next)
 		}
 	})
@@ -118,7 +119,7 @@ func TestTheWorstFirst(t *testing.T) {
 		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "upkeep.paused", Value: "true"}, {Name: "upkeep.requests_per_second", Value: "10000"}}})
 		w.keep(rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "id"}}, Never: []string{"CLEANUP"}})
 		w.wait(time.Minute)
-		if waiting := w.service.List(report.Query{Limit: 1}).Summary.Waiting; waiting != tables || len(w.jobs()) > 0 {
+		if waiting := w.service.Overview().List(report.Query{Limit: 1}).Summary.Waiting; waiting != tables || len(w.jobs()) > 0 {
 			t.Errorf("%d tables wait while upkeep is paused", waiting)
 		}
 		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "upkeep.paused", Value: "false"}}})
@@ -192,7 +193,7 @@ func TestPausesAfterFailures(t *testing.T) {
 		if jobs := w.jobs(); jobs["compact t"] > 2 {
 			t.Errorf("on a day with writes the jobs were %v", jobs)
 		}
-		next := w.service.List(report.Query{Limit: 1}).Tables[0].Next
+		next := w.service.Overview().List(report.Query{Limit: 1}).Tables[0].Next
 		if len(next) != 2 || !strings.Contains(next[1].Waits, "failed: told") {
 			t.Errorf("what is next: %+v", next)
 		}
@@ -212,11 +213,11 @@ func TestHoursAndNotices(t *testing.T) {
 		w.wait(4 * hour)
 		w.jobs()
 		w.write("t", 1000)
-		if n := w.service.Changed([]string{"s3://lake/t.lance", "s3://lake/none.lance"}); n != 1 {
+		if n := w.notify("s3://lake/t.lance", "s3://lake/none.lance"); n != 1 {
 			t.Errorf("%d tables are looked at", n)
 		}
 		w.wait(time.Second)
-		if next := w.service.List(report.Query{Limit: 1}).Tables[0].Next; len(next) != 1 || next[0].At.Time().Hour() != 22 {
+		if next := w.service.Overview().List(report.Query{Limit: 1}).Tables[0].Next; len(next) != 1 || next[0].At.Time().Hour() != 22 {
 			t.Errorf("what is next: %+v", next)
 		}
 		w.wait(17 * hour)
@@ -237,7 +238,7 @@ func TestOthers(t *testing.T) {
 		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id"}}, Never: []string{"CLEANUP"}})
 		w.wait(hour)
 		look := func() {
-			w.service.Changed([]string{"s3://lake/t.lance"})
+			w.notify("s3://lake/t.lance")
 			w.wait(time.Minute)
 		}
 		for range 3 {
@@ -256,7 +257,7 @@ func TestOthers(t *testing.T) {
 		w.oldest = w.tables[table.Locator].Version
 		w.mu.Unlock()
 		look()
-		notes := strings.Join(w.service.List(report.Query{Limit: 1}).Tables[0].Notes, "; ")
+		notes := strings.Join(w.service.Overview().List(report.Query{Limit: 1}).Tables[0].Notes, "; ")
 		for _, want := range []string{"somebody else compacts it", "optimizes its indexes", "removes versions"} {
 			if !strings.Contains(notes, want) {
 				t.Errorf("%q does not say that somebody %s", notes, want)
@@ -360,7 +361,7 @@ func TestIndexesAreAsTheRuleSays(t *testing.T) {
 		r.Indexes = []rule.Index{{Column: "vec", Set: []string{"metric=Cosine"}}}
 		w.keep(r)
 		w.wait(hour)
-		if next := w.service.List(report.Query{Limit: 1}).Tables[0].Next; len(next) != 1 || next[0].Text != "rebuild index vec_idx, as the rule says metric=cosine" || next[0].Waits != "the rule says never replace" {
+		if next := w.service.Overview().List(report.Query{Limit: 1}).Tables[0].Next; len(next) != 1 || next[0].Text != "rebuild index vec_idx, as the rule says metric=cosine" || next[0].Waits != "the rule says never replace" {
 			t.Errorf("what is next: %+v", next)
 		}
 		r.Never = []string{"CLEANUP"}
@@ -375,7 +376,7 @@ func TestIndexesAreAsTheRuleSays(t *testing.T) {
 		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "upkeep.paused", Value: "true"}}})
 		w.write("t", 1000)
 		w.wait(hour)
-		if l := w.service.List(report.Query{Limit: 1}); !strings.Contains(l.Summary.Halted, "paused") || l.Tables[0].Halted == "" {
+		if l := w.service.Overview().List(report.Query{Limit: 1}); !strings.Contains(l.Summary.Halted, "paused") || l.Tables[0].Halted == "" {
 			t.Errorf("while upkeep is paused: %+v", l)
 		}
 	})
@@ -481,7 +482,7 @@ func TestManyNotices(t *testing.T) {
 			if i%600 == 0 {
 				w.write("t", 1000)
 			}
-			w.service.Changed([]string{"s3://lake/t.lance"})
+			w.notify("s3://lake/t.lance")
 			w.wait(100 * time.Millisecond)
 		}
 		if lag, where := w.lag(); lag > 5*time.Minute || w.reads > 500 {
@@ -573,7 +574,7 @@ func TestPruneWaitsForTheNewIndex(t *testing.T) {
 					}
 				})
 			}
-			plan, err := w.service.Plan(w.t.Context(), []rule.Rule{r}, true)
+			plan, err := w.service.Plan(w.t.Context(), preview.Request{Rules: []rule.Rule{r}, Prune: true})
 			drops := slices.ContainsFunc(plan.Work, func(p report.PlannedJob) bool { return p.Mutation == mutation.Drop })
 			if err != nil || drops != covers {
 				t.Errorf("the new index covers something: %t, and the old one is dropped: %t, %v", covers, drops, err)

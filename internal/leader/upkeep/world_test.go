@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -16,12 +17,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
+	"github.com/lancemaster/lancemaster/internal/job/inventory"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
@@ -31,7 +34,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/spare"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/tracker"
 	"github.com/lancemaster/lancemaster/internal/objectstore"
+	"github.com/lancemaster/lancemaster/internal/state/journal"
+	"github.com/lancemaster/lancemaster/internal/state/store"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
@@ -51,6 +58,8 @@ type world struct {
 	slow              map[string]time.Duration   // what jobs on some tables take
 	reporting         time.Duration              // between the commit of a job and its report
 	longestSleep      time.Duration              // of the service's loops
+	limits            tracker.Limits
+	page              int // of a listing; 0: it has one
 	onDemand          bool
 	deaf              bool // the service is told of no change
 	// outcome says how a job ends; nil: well.
@@ -65,6 +74,7 @@ type world struct {
 
 	mu         sync.Mutex
 	state      *jobtest.State
+	inventory  *store.Store // has that part of the state, which needs sorted lists
 	changed    chan struct{}
 	tables     map[string]*lance.Dataset
 	added      map[string]map[uint32]time.Time // when each fragment was written
@@ -80,6 +90,8 @@ type world struct {
 	registry   map[string]discover.Table // what a namespace says of tables, by locator
 	requests   map[objectstore.Request]int64
 	notes      int
+	entries    int            // that the leader has put into the inventory
+	polled     map[string]int // how often each table was found unchanged
 	probes     int
 	reads      int
 	lists      int
@@ -88,29 +100,71 @@ type world struct {
 
 const slots = 3
 
+func openInventory(t *testing.T, level int32) *store.Store {
+	t.Helper()
+	s, err := store.Open(filepath.Join(t.TempDir(), "state.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+	writeTo(t, s, job.Change{Cluster: &job.Cluster{ClusterID: 1, Level: level}})
+	return s
+}
+
+func writeTo(t *testing.T, s *store.Store, c job.Change) {
+	t.Helper()
+	tx, err := s.Begin()
+	if err == nil {
+		tx.Write(job.Position{}, c)
+		err = tx.Commit(job.Position{})
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+// put makes a map only when it is needed.
+func put[K comparable, V any](m *map[K]V, key K, value V) {
+	if *m == nil {
+		*m = map[K]V{}
+	}
+	(*m)[key] = value
+}
+
+func (w *world) tracker() *tracker.Tracker { return w.service.current.Load().tracker }
+
+// notify sends a change notice.
+func (w *world) notify(locators ...string) int {
+	ruled, err := w.service.Changed(w.t.Context(), locators)
+	if err != nil {
+		w.t.Error(err)
+	}
+	return ruled
+}
+
 // play runs a test in a bubble with a started service. Tests span months, and waking idle loops each minute takes most of
 // their time. So under -short those loops sleep for an hour, which also exposes a missing wake-up.
 func play(t *testing.T, test func(w *world)) {
 	t.Helper()
-	longestSleep := defaultIdle
+	sleep := longestSleep
 	if testing.Short() {
-		longestSleep = time.Hour
+		sleep = time.Hour
 	}
-	playWith(t, job.CurrentLevel, longestSleep, test)
+	playWith(t, job.CurrentLevel, sleep, test)
 }
 
 // playEveryRound is play for tests of what idle loops do or cost. It leaves out none of their rounds.
 func playEveryRound(t *testing.T, test func(w *world)) {
 	t.Helper()
-	playWith(t, job.CurrentLevel, defaultIdle, test)
+	playWith(t, job.CurrentLevel, longestSleep, test)
 }
 
-func playWith(t *testing.T, level int32, longestSleep time.Duration, test func(w *world)) {
+func playWith(t *testing.T, level int32, sleep time.Duration, test func(w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
 			t: t, state: jobtest.FormedAt(level), changed: make(chan struct{}), slots: make(chan struct{}, slots), shortSlots: make(chan struct{}, slots),
-			took: 20 * time.Second, longestSleep: longestSleep,
+			took: 20 * time.Second, longestSleep: sleep, limits: tracker.DefaultLimits, inventory: openInventory(t, level),
 			tables: map[string]*lance.Dataset{}, added: map[string]map[uint32]time.Time{}, stored: map[string][]time.Time{},
 		}
 		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "admission.enabled", Value: "true"}}})
@@ -132,7 +186,7 @@ func (w *world) restart() {
 		w.service.Stop()
 	}
 	service, err := New(Config{
-		State: w, Tables: w, Submit: w.submit, Propose: w.Propose, Forecaster: func() spare.Forecast { return w.forecast },
+		State: w, Tables: w, Submit: w.submit, Propose: w.Propose, Guard: preview.Guard{Forecaster: func() spare.Forecast { return w.forecast }},
 		OnDemand: w.onDemand, Now: time.Now, Heartbeats: func(job.BackendID) (backends.Status, bool) {
 			info := &backendapi.WorkerInfo{Slots: slots + w.more, ShortSlots: w.short}
 			if w.engine != nil {
@@ -147,7 +201,8 @@ func (w *world) restart() {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	service.idle = w.longestSleep
+	service.sleep = w.longestSleep
+	service.limits = w.limits
 	w.mu.Lock()
 	w.service = service
 	w.mu.Unlock()
@@ -194,6 +249,12 @@ func (w *world) keepAsItIs(r rule.Rule) {
 
 // Propose is the journal. Workers take each job that is admitted.
 func (w *world) Propose(_ context.Context, c job.Command) (job.Answer, error) {
+	update, isUpdate := c.(job.UpdateInventory)
+	if isUpdate {
+		if _, err := journal.Encode(c); err != nil {
+			w.t.Error(err)
+		}
+	}
 	w.mu.Lock()
 	change, refusal := w.state.Apply(c)
 	if refusal != nil {
@@ -202,6 +263,10 @@ func (w *world) Propose(_ context.Context, c job.Command) (job.Answer, error) {
 	}
 	if _, ok := c.(job.NoteTable); ok {
 		w.notes++
+	}
+	w.entries += len(update.Put)
+	if isUpdate || len(change.Inventory.Entries) > 0 {
+		writeTo(w.t, w.inventory, job.Change{Inventory: change.Inventory})
 	}
 	service, idle, deaf := w.service, w.idle, w.deaf
 	close(w.changed)
@@ -258,6 +323,23 @@ func (w *world) TableRecordsAfter(after job.TableKey, limit int) ([]*job.TableRe
 	defer w.mu.Unlock()
 	page := slices.DeleteFunc(w.state.TableRecords(), func(c *job.TableRecord) bool { return c.Locator <= after.Locator })
 	return page[:min(len(page), limit)], nil
+}
+
+// EachTableWithJobs calls f with those records.
+func (w *world) EachTableWithJobs(f func(*job.TableRecord) error) error {
+	var all []*job.TableRecord
+	w.locked(func() { all = w.state.TableRecords() })
+	for _, stored := range slices.DeleteFunc(all, func(c *job.TableRecord) bool { return !c.HasJobs() }) {
+		if err := f(stored); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ReadInventory shows it.
+func (w *world) ReadInventory(f func(inventory.Reader) error) error {
+	return w.inventory.Read(func(r *store.Reader) error { return f(r) })
 }
 
 // request is one to the store, which may fail or hang.
@@ -366,6 +448,9 @@ func (w *world) Written(ctx context.Context, t job.Target, version int64, _ lanc
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.probes++
+	if d := w.tables[t.Locator]; d != nil && version > d.Version {
+		put(&w.polled, t.Locator, w.polled[t.Locator]+1)
+	}
 	if w.tables[t.Locator] != nil && w.tables[t.Locator].Version >= version && version >= w.oldest {
 		at = w.stored[t.Locator][version-1]
 	}
@@ -394,12 +479,19 @@ func (w *world) List(ctx context.Context, below job.Target, effort discover.Effo
 	defer w.mu.Unlock()
 	w.lists++
 	catalogs := w.state.Catalogs()
+	var locators []string
 	for locator := range w.tables {
-		if locator == below.Locator || strings.HasPrefix(locator, below.Locator+"/") {
-			if found = append(found, w.registered(catalogs, locator)); len(found)%1000 == 0 { // a page
-				objectstore.Count(ctx, objectstore.List)
-			}
+		if uri.Within(locator, below.Locator) && locator >= effort.From {
+			locators = append(locators, locator)
 		}
+	}
+	slices.Sort(locators)
+	if page := cmp.Or(w.page, 1000); len(locators) > page && effort.Later != nil {
+		effort.Later(below.Locator, locators[page])
+		locators = locators[:page]
+	}
+	for _, locator := range locators {
+		found = append(found, w.registered(catalogs, locator))
 	}
 	return found, nil
 }
@@ -481,7 +573,9 @@ func (w *world) jobs() map[string]int {
 }
 
 // worst is the first table of the list.
-func (w *world) worst() report.TableHealth { return w.service.List(report.Query{Limit: 1}).Tables[0] }
+func (w *world) worst() report.TableHealth {
+	return w.service.Overview().List(report.Query{Limit: 1}).Tables[0]
+}
 
 // edit changes the table t, as another program would.
 func (w *world) edit(change func(*lance.Dataset)) {
@@ -501,7 +595,7 @@ func (w *world) show(name string) report.TableHealth {
 	w.t.Helper()
 	var target job.Target
 	w.Read(func(l *job.Live) { target = job.TargetIn(l.Catalogs(), "s3://lake/"+name+".lance") })
-	v, err := w.service.Show(w.t.Context(), tables.Found{Target: target})
+	v, err := w.service.Overview().Show(w.t.Context(), tables.Found{Target: target})
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -418,6 +418,11 @@ func (m *Machine) TableRecordsAfter(after job.TableKey, limit int) (page []*job.
 	return page, err
 }
 
+// EachTableWithJobs is [store.Reader.EachTableWithJobs].
+func (m *Machine) EachTableWithJobs(f func(*job.TableRecord) error) error {
+	return m.read(func(r *store.Reader) error { return r.EachTableWithJobs(f) })
+}
+
 // Hash sums what must be equal on every node that has applied the same commands.
 func (m *Machine) Hash() (sum job.Hash, err error) {
 	err = m.read(func(r *store.Reader) (err error) {

@@ -113,7 +113,7 @@ type validator interface{ Valid() bool }
 
 func validField(t reflect.Type, tag reflect.StructTag) test {
 	switch kind := t.Kind(); {
-	case kind == reflect.Slice:
+	case kind == reflect.Slice && t != reflect.TypeFor[[]byte](): // MaxSize bounds those
 		return func(v reflect.Value) (path, fault string) {
 			if v.Len() > maxList {
 				fault = fmt.Sprintf("has %d entries, at most %d are allowed", v.Len(), maxList)

@@ -44,6 +44,7 @@ var commands = append([]job.Command{
 	job.Observe{},
 	job.TakeHold{},
 	job.EndHold{},
+	job.UpdateInventory{},
 }, laterCommands...)
 
 // laterFrom is the number of the first of laterCommands. It is far off, so that a new command does not renumber them.

@@ -18,7 +18,7 @@ import (
 //	uvarint  length of the rest of the key, and that rest
 //	uvarint  length of the value, and the value
 //
-// No other value of a packed bucket begins with a mark: it is a CBOR map, a positive number or empty. Such a value
+// No other value of a packed bucket begins with a mark: it is a CBOR map, begins with a small number, or is empty. Such a value
 // counts as a block of one entry, so a file from before packLevel needs no conversion.
 const (
 	markPlain byte = 0xFE
@@ -34,10 +34,11 @@ type packing struct {
 	compress bool
 }
 
-// packings has the buckets that grow with the number of jobs. Those that are written at random places get small blocks.
+// packings has the buckets that grow with the number of jobs or tables. Those that are written at random places get small blocks.
 var packings = [bucketCount]packing{
 	bucketJobs: {8 << 10, true}, bucketHistory: {4 << 10, true}, bucketWatch: {2 << 10, true},
 	bucketClosed: {size: 400}, bucketRequests: {size: 400}, bucketPostings: {size: 400},
+	bucketInventory: {8 << 10, true}, bucketLists: {1 << 10, true},
 }
 
 // maxBlock bounds the memory that a damaged block can claim.

@@ -47,7 +47,7 @@ func (t *tally) add(key, value []byte) {
 }
 
 // indexes are the buckets whose entries follow from the records, byte for byte.
-var indexes = []int{bucketWatch, bucketRequests, bucketClosed, bucketPostings}
+var indexes = []int{bucketWatch, bucketRequests, bucketClosed, bucketPostings, bucketLists}
 
 func (c *checkup) fault(format string, args ...any) {
 	if len(c.faults) < maxFaults {
@@ -101,6 +101,7 @@ func (r *Reader) check(n int, run func(parts []func()), exact bool) error {
 		c.fault("job %d exists but the next id is %d", c.last, cluster.NextJob)
 	}
 	c.owners()
+	c.inventory()
 	c.counts()
 	c.states()
 	c.others()

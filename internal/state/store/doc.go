@@ -28,6 +28,10 @@
 //	observed          table name                           -> what its application was seen to do
 //	rules_history     raft index, n                        -> change; the newest 1000
 //	care              len, store, locator                  -> what upkeep did for a table
+//	inventory         locator                              -> what the leader last saw of a table under a rule
+//	inventory_lists   group, len, list, key, locator       -> length of the locator, figures
+//	inventory_groups  group                                -> totals of its tables, and how far their polls are
+//	inventory_cursors folder                               -> how far its listing is
 //
 // Numbers in keys are big-endian, signed ones with the sign bit flipped, so that bytes sort like the numbers. A text
 // has its length before it, unless it is the last part of the key. So no key's prefix can be mistaken for another's.
@@ -42,7 +46,7 @@
 //
 // # Blocks
 //
-// From feature level 2 on, the buckets that grow with the jobs are written in blocks of neighbouring entries; see
+// From feature level 2 on, the buckets that grow with the jobs, and the inventory, are written in blocks of neighbouring entries; see
 // block.go. Where blocks end depends on when a node flushed, and never shows in what is read.
 //
 // # bbolt

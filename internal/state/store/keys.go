@@ -28,6 +28,10 @@ const (
 	bucketRulesHistory
 	bucketTables
 	bucketObserved
+	bucketInventory
+	bucketLists
+	bucketGroups
+	bucketCursors
 	bucketCount
 )
 
@@ -39,7 +43,8 @@ var bucketNames = [bucketCount][]byte{
 	bucketSettingsHistory: []byte("settings_history"), bucketStates: []byte("states"),
 	bucketMembers: []byte("members"), bucketTokens: []byte("tokens"),
 	bucketRules: []byte("rules"), bucketRulesHistory: []byte("rules_history"), bucketTables: []byte("care"),
-	bucketObserved: []byte("observed"),
+	bucketObserved: []byte("observed"), bucketInventory: []byte("inventory"), bucketLists: []byte("inventory_lists"),
+	bucketGroups: []byte("inventory_groups"), bucketCursors: []byte("inventory_cursors"),
 }
 
 // Keys of the meta bucket.

@@ -235,6 +235,23 @@ func (r *Reader) TableRecordsAfter(after job.TableKey, limit int) (page []*job.T
 	return page, nil
 }
 
+// EachTableWithJobs calls f with each record that [job.TableRecord.HasJobs], until that fails.
+func (r *Reader) EachTableWithJobs(f func(*job.TableRecord) error) error {
+	for k, v := range r.bucket(bucketTables).all() {
+		if traces, err := journal.Peek[job.JobTraces](v); err == nil && !traces.HasJobs() {
+			continue
+		}
+		stored, err := journal.DecodeRecord[*job.TableRecord](v)
+		if err != nil {
+			return fmt.Errorf("%q: %w", k, err)
+		}
+		if err := f(stored); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // TableRecord returns what the journal keeps of a table, or nil.
 func (r *Reader) TableRecord(t job.TableKey) (*job.TableRecord, error) {
 	v := r.bucket(bucketTables).get(tableRecordKey(t))

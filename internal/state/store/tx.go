@@ -101,6 +101,7 @@ func (t *Tx) Write(pos job.Position, c job.Change) {
 	for _, v := range c.Tables {
 		putEntry(t, bucketTables, tableRecordKey(v.Table), v.Table.Locator, v.New)
 	}
+	t.putInventory(c.Inventory)
 }
 
 // putEntry puts a table's entry, or deletes it where there is none any more.

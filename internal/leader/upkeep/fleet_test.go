@@ -1,0 +1,451 @@
+package upkeep
+
+import (
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/pace"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/tracker"
+	"github.com/lancemaster/lancemaster/internal/state/store"
+	"github.com/lancemaster/lancemaster/internal/test/await"
+)
+
+// cramped are limits under which a few hundred tables are a large fleet.
+var cramped = tracker.Limits{Quiet: 4, Busy: 40, Waiting: 8, Loading: 8}
+
+func locatorOf(n int) string { return fmt.Sprintf("s3://lake/t%04d.lance", n) }
+
+func nameOf(n int) string { return fmt.Sprintf("t%04d", n) }
+
+// quietTables writes indexed tables, and lets them grow old.
+func (w *world) quietTables(n int) {
+	for i := range n {
+		w.write(nameOf(i), 100_000+int64(i))
+		w.locked(func() {
+			d := w.tables[locatorOf(i)]
+			d.Indexes = []lance.Index{{Name: "vec_idx", Type: indextype.IVFPQ, Metric: lance.L2, FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)}}
+			w.commit(d)
+		})
+	}
+	w.wait(2 * day)
+}
+
+// largeFleet puts quiet tables under the default rule, of which memory holds few.
+func (w *world) largeFleet(n int) {
+	w.quietTables(n)
+	w.limits = cramped
+	w.restart()
+	w.keepAsItIs(rule.Rule{Tables: "lake/**"})
+	w.wait(time.Hour)
+	w.expectTables(n)
+	w.locked(func() { w.reads, w.lists, w.notes, w.entries, w.polled, w.done = 0, 0, 0, 0, nil, nil })
+}
+
+func (w *world) inMemory() int { return len(w.tracker().Snapshot().Tables) }
+
+// expectTables also holds the journal's lists and totals to its entries.
+func (w *world) expectTables(n int) {
+	w.t.Helper()
+	if s := w.service.Overview().Summary(""); s.Tables != n || s.Incomplete {
+		w.t.Fatalf("there are %d tables, of which %d are unread; want %d", s.Tables, s.Unread, n)
+	}
+	if err := w.inventory.Read((*store.Reader).Check); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func TestAQuietTableThatIsNewCostsAFewRequestsAndNoJob(t *testing.T) {
+	const tables = 2000
+	play(t, func(w *world) {
+		measuring(w)
+		w.quietTables(tables)
+		w.keepAsItIs(rule.Rule{Tables: "lake/**"})
+		for w.wait(time.Second); w.service.Overview().Summary("").Incomplete; {
+			w.wait(time.Second)
+		}
+		var requests int64
+		for _, n := range w.requests {
+			requests += n
+		}
+		w.wait(time.Hour)
+		if jobs := len(w.jobs()); requests > 6*tables || jobs == 0 || jobs > 60 {
+			t.Errorf("%d tables took %d requests, and %d were sampled", tables, requests, jobs)
+		}
+		if n := w.inMemory(); n > w.limits.Quiet {
+			t.Errorf("%d quiet tables are in memory", n)
+		}
+	})
+}
+
+func TestRecallIsMeasuredWhereItCanHaveChanged(t *testing.T) {
+	const tables = 400
+	play(t, func(w *world) {
+		measuring(w)
+		w.largeFleet(tables)
+		isDrawn := func(n int) bool { return pace.Lot(locatorOf(n), tables, time.Now()) < 20 }
+		if isDrawn(1) || isDrawn(2) || isDrawn(3) || isDrawn(4) {
+			t.Fatal("the test needs tables that are not in the sample")
+		}
+		w.write(nameOf(1), 1000)
+		w.write(nameOf(2), 50_000)
+		w.keepAsItIs(rule.Rule{Tables: "lake/" + nameOf(3), Indexes: []rule.Index{{Column: "vec", Recall: 0.9}}})
+		w.locked(func() {
+			d := w.tables[locatorOf(4)]
+			d.Indexes = append(d.Indexes, lance.Index{Name: "other", Type: indextype.IVFSQ, Metric: lance.L2, FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)})
+			w.commit(d)
+		})
+		w.wait(2 * time.Hour)
+		jobs := w.jobs()
+		for n, want := range []int{1: 0, 2: 1, 3: 1, 4: 1}[1:] {
+			if got := jobs["check "+nameOf(n+1)]; got != want {
+				t.Errorf("table %d was measured %d times, not %d", n+1, got, want)
+			}
+		}
+	})
+}
+
+func TestAnUnchangedTableIsPolledInTurnAndWritesNothing(t *testing.T) {
+	const tables = 60
+	playEveryRound(t, func(w *world) {
+		w.largeFleet(tables)
+		for range 4 {
+			w.wait(12 * time.Hour)
+			w.restart()
+		}
+		if w.notes+w.entries > 0 {
+			t.Errorf("unchanged tables have written %d notes and %d entries", w.notes, w.entries)
+		}
+		for n := range tables { // each half hour, but two of those turns are readings; a new leader may repeat one
+			if polls := w.polled[locatorOf(n)]; polls < 96-3 || polls > 96+4 {
+				t.Errorf("table %d was polled %d times in two days", n, polls)
+			}
+		}
+		if w.reads < 2*tables || w.reads > 2*tables*11/10 {
+			t.Errorf("%d tables were read %d times in two days", tables, w.reads)
+		}
+	})
+}
+
+func TestANewLeaderReadsNoQuietTableAgain(t *testing.T) {
+	for name, limits := range map[string]tracker.Limits{"large": cramped, "small": tracker.DefaultLimits} {
+		playEveryRound(t, func(w *world) {
+			w.largeFleet(200)
+			w.limits = limits
+			before := w.service.Overview().Summary("")
+			w.restart()
+			if after := w.service.Overview().Summary(""); after.Tables != before.Tables || after.Bytes != before.Bytes || after.Unread > 0 {
+				t.Errorf("%s: the new leader knows of %+v", name, after)
+			}
+			w.write(nameOf(7), 10_000)
+			w.notify(locatorOf(7))
+			w.wait(10 * time.Second)
+			if w.worst().Name != "lake/"+nameOf(7) || w.reads > 1+200/20 { // some have their daily turn
+				t.Errorf("%s: after %d readings the worst table is %s", name, w.reads, w.worst().Name)
+			}
+		})
+	}
+}
+
+func TestAPollKnowsATableThatWasCreatedAgain(t *testing.T) {
+	play(t, func(w *world) {
+		w.largeFleet(50)
+		w.locked(func() { delete(w.tables, locatorOf(7)) })
+		w.write(nameOf(7), 5)
+		w.write(nameOf(7), 6) // the same version as before
+		w.restart()
+		w.wait(31 * time.Minute)
+		if got := w.service.Overview().List(report.Query{Search: nameOf(7), Limit: 1}).Tables[0].Health.Rows; got != 11 {
+			t.Errorf("the table has %d rows", got)
+		}
+	})
+}
+
+func TestNoDueWorkIsLostOrRepeatedAcrossFailovers(t *testing.T) {
+	const tables = 120
+	for _, notices := range []bool{false, true} {
+		play(t, func(w *world) {
+			w.set("upkeep.change_notices", fmt.Sprint(notices))
+			w.largeFleet(tables)
+			most := 0
+			for n := range tables {
+				w.write(nameOf(n), 10_000)
+				if notices {
+					w.notify(locatorOf(n))
+				}
+				if n%7 == 0 { // also right after a notice
+					w.restart()
+				}
+				w.wait(time.Duration(n%4) * 9 * time.Second)
+				most = max(most, w.inMemory())
+			}
+			w.wait(time.Hour)
+			jobs := w.jobs()
+			for n := range tables {
+				if got := jobs["optimize "+nameOf(n)]; got != 1 {
+					t.Errorf("notices %t: table %d was optimized %d times", notices, n, got)
+				}
+			}
+			if most > cramped.Busy+8*cramped.Loading {
+				t.Errorf("notices %t: %d tables were in memory", notices, most)
+			}
+			w.expectTables(tables)
+		})
+	}
+}
+
+func TestWorkThatWaitsForWorkersWaitsOutsideOfMemory(t *testing.T) {
+	const tables = 200
+	play(t, func(w *world) {
+		w.largeFleet(tables)
+		w.set("upkeep.paused", "true")
+		w.keepAsItIs(rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "id"}}})
+		w.wait(time.Hour)
+		if s := w.service.Overview().Summary(""); s.Waiting != tables || w.inMemory() > 2*cramped.Waiting || w.reads > tables*11/10 {
+			t.Errorf("%d tables wait, %d of them in memory, after %d readings", s.Waiting, w.inMemory(), w.reads)
+		}
+		w.restart()
+		w.set("upkeep.paused", "false")
+		w.wait(2 * time.Hour)
+		if jobs := w.jobs(); len(jobs) != tables || w.reads > 6*tables {
+			t.Errorf("%d tables got their job, after %d readings", len(jobs), w.reads)
+		}
+		w.expectTables(tables)
+	})
+}
+
+func TestRulesReachTheTablesOutsideOfMemory(t *testing.T) {
+	play(t, func(w *world) {
+		w.largeFleet(100)
+		w.keepAsItIs(rule.Rule{Tables: "lake/t001*", Indexes: []rule.Index{{Column: "id"}}})
+		w.wait(10 * time.Minute)
+		if jobs := w.jobs(); len(jobs) != 10 {
+			t.Errorf("a narrower rule has led to %v", jobs)
+		}
+		w.must(job.ChangeRules{Header: w.head("ann"), Remove: []string{"lake/**"}})
+		w.restart()
+		w.wait(time.Minute)
+		w.expectTables(10)
+		w.locked(func() { delete(w.tables, locatorOf(12)) })
+		w.wait(time.Hour)
+		w.expectTables(9)
+	})
+}
+
+func TestACatchUpIsAboutTheTablesOutsideOfMemoryToo(t *testing.T) {
+	play(t, func(w *world) {
+		w.largeFleet(60)
+		w.write(nameOf(33), 10)
+		if got := w.expectRun("s3://lake", map[string]int{"optimize " + nameOf(33): 1}); got.Tables != 60 {
+			t.Errorf("the run was about %d tables", got.Tables)
+		}
+		w.wait(2 * time.Hour)
+		if n := w.inMemory(); n > cramped.Quiet {
+			t.Errorf("%d tables have stayed in memory", n)
+		}
+	})
+}
+
+func TestAnOutageBringsFewTablesIntoMemory(t *testing.T) {
+	play(t, func(w *world) {
+		w.largeFleet(200)
+		w.locked(func() { w.down = storeIsDown })
+		w.write(nameOf(150), 10_000)
+		for range 30 {
+			w.wait(7 * time.Minute)
+			if n := w.inMemory(); n > 3*cramped.Loading {
+				t.Fatalf("%d tables are in memory", n)
+			}
+		}
+		if worst := w.service.Overview().Troubles("")[0]; worst.Subject() != "catalog lake" {
+			t.Errorf("the worst trouble is %+v", worst)
+		}
+		w.locked(func() { w.down = nil })
+		w.wait(time.Hour)
+		w.expectTroubles(0)
+		w.expect(0, "optimize "+nameOf(150), 1)
+	})
+}
+
+func TestANewLeaderGoesOnWithAListing(t *testing.T) {
+	const tables, page = 300, 10
+	play(t, func(w *world) {
+		w.quietTables(tables)
+		w.page = page
+		w.down = func(locator string) error {
+			if locator == "" { // a listing
+				await.Pass(10 * time.Second)
+			}
+			return nil
+		}
+		w.keepAsItIs(rule.Rule{Tables: "lake/**"})
+		for range 4 { // no leader has the time for all pages
+			w.wait(95 * time.Second)
+			w.restart()
+		}
+		w.wait(time.Second)
+		w.expectTables(tables)
+		if w.lists > tables/page+2*4 {
+			t.Errorf("%d pages took %d listings", tables/page, w.lists)
+		}
+	})
+}
+
+func TestTheInventoryBeginsWithItsFeatureLevel(t *testing.T) {
+	playWith(t, job.OldestLevel, longestSleep, func(w *world) {
+		w.quietTables(50)
+		w.limits = cramped
+		w.restart()
+		w.keepAsItIs(rule.Rule{Tables: "lake/**"})
+		w.wait(time.Hour)
+		if w.inMemory() != 50 || w.entries > 0 {
+			t.Errorf("below the level, %d tables are in memory and %d entries were written", w.inMemory(), w.entries)
+		}
+		w.must(job.RaiseLevel{Header: w.head(job.ActorSystem), Level: job.CurrentLevel, Defaults: settings.LevelDefaults(job.OldestLevel, job.CurrentLevel)})
+		w.wait(time.Hour)
+		w.expectTables(50)
+		if w.inMemory() > cramped.Quiet {
+			t.Errorf("%d tables are still in memory", w.inMemory())
+		}
+	})
+}
+
+func TestABudgetThatIsTooSmallSaysWhatLagItAllows(t *testing.T) {
+	const tables = 1500
+	play(t, func(w *world) {
+		w.largeFleet(tables)
+		if p := w.service.Overview().Summary("").Polling; p.Slowed > 0 {
+			t.Errorf("with the default budget: %+v", p)
+		}
+		w.set("upkeep.requests_per_second", "1")
+		w.wait(time.Minute)
+		p := w.service.Overview().Summary("").Polling
+		if p.Slowed < tables-cramped.Busy || time.Duration(p.Lag) != 3*time.Hour {
+			t.Errorf("with one request a second: %+v", p)
+		}
+		w.write(nameOf(9), 10_000)
+		w.expect(time.Duration(p.Lag), "optimize "+nameOf(9), 1)
+	})
+}
+
+// mixedFleet has tables in all conditions.
+func (w *world) mixedFleet() {
+	measuring(w)
+	w.quietTables(18)
+	for n := range 6 {
+		for range 40 + n {
+			w.write(fmt.Sprint("small/", n), 1000)
+		}
+		w.write(fmt.Sprint("misfit/", n), 1000*int64(n+1))
+		w.write(fmt.Sprint("typo/", n), 500)
+		w.write(fmt.Sprint("bare/", n), 200_000)
+		w.write(nameOf(n), 7000*int64(n+1))
+	}
+	w.keepAsItIs(rule.Rule{Tables: "lake/**"})
+	w.keepAsItIs(rule.Rule{Tables: "lake/t000*", Never: []string{"OPTIMIZE"}})
+	w.keepAsItIs(rule.Rule{Tables: "lake/misfit/*", Indexes: misfit})
+	w.keepAsItIs(rule.Rule{Tables: "lake/typo/*", Indexes: []rule.Index{{Column: "vce"}}})
+	w.wait(3 * time.Hour)
+}
+
+// answers returns what people are told, without the times of polls.
+func (w *world) answers(q report.Query) string {
+	l := w.service.Overview().List(q)
+	s := &l.Summary
+	s.Looks, s.Requests = 0, report.Requests{}
+	lines := []string{fmt.Sprint(s.Delayed, s.Worst, s.AllWarnings, s.AllDelays, len(s.Recalls), w.service.Overview().RetentionAdvice(q.Scope))}
+	for _, trouble := range s.Troubles {
+		lines = append(lines, trouble.Subject()+" "+trouble.Line())
+	}
+	encoded, err := json.Marshal(l, json.Deterministic(true), jsontext.Multiline(true))
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return regexp.MustCompile(`"(at|looked_at|next_look_at|seen_at)": "[^"]*"`).ReplaceAllString(strings.Join(lines, "\n")+string(encoded), "")
+}
+
+func TestAnswersAreTheSameFromMemoryAndFromTheInventory(t *testing.T) {
+	var queries []report.Query
+	for _, scope := range []rule.Scope{"", "lake/**", "lake/misfit/*", "lake/t001*", "lake/*/1", "other/*"} {
+		queries = append(queries, report.Query{Scope: scope, Limit: 100}, report.Query{Scope: scope, Sort: "name", Offset: 2, Limit: 3})
+	}
+	for _, sort := range report.Sorts {
+		queries = append(queries, report.Query{Sort: sort, Offset: 5, Limit: 9}, report.Query{Sort: sort, Descending: true, Limit: 7}, report.Query{Sort: sort, Search: "/3", Limit: 2})
+	}
+	for _, c := range report.Conditions {
+		queries = append(queries, report.Query{Condition: c, Offset: 1, Limit: 4}, report.Query{Condition: c, Sort: "name", Limit: 4})
+	}
+	play(t, func(w *world) {
+		w.mixedFleet()
+		var want []string
+		for _, q := range queries {
+			want = append(want, w.answers(q))
+		}
+		if s := w.service.Overview().Summary(""); len(s.Conditions) < 3 || len(s.Recalls) == 0 || len(s.Worst) == 0 {
+			t.Fatalf("the fleet is too plain: %+v", s)
+		}
+		w.limits = tracker.Limits{} // no table is loaded
+		w.restart()
+		w.wait(0)
+		for i, q := range queries {
+			got, expected := strings.Split(w.answers(q), "\n"), strings.Split(want[i], "\n")
+			for at := range min(len(got), len(expected)) {
+				if got[at] != expected[at] {
+					w.t.Fatalf("%+v: line %d is\n%s\nand not\n%s", q, at, got[at], expected[at])
+				}
+			}
+		}
+		if w.inMemory() > 0 {
+			t.Errorf("%d tables are in memory", w.inMemory())
+		}
+	})
+}
+
+func TestAPreviewOfALargeFleetIsASampleThatSaysSo(t *testing.T) {
+	play(t, func(w *world) {
+		w.quietTables(2500)
+		all := rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "vce"}}}
+		plan, err := w.service.Plan(w.t.Context(), preview.Request{Rules: []rule.Rule{all}})
+		if err != nil || w.lists != 1 || w.reads != 100 || plan.Tables != 100 || !reflect.DeepEqual(plan.Sample, &report.Sample{Listed: 1000, More: true}) {
+			t.Errorf("after %d listings and %d readings the sample is %+v of %d tables, %v", w.lists, w.reads, plan.Sample, plan.Tables, err)
+		}
+		if !strings.Contains(plan.Warnings[0], "a sample of 100 of more than 1000") || len(plan.Unknown) > 0 {
+			t.Errorf("it warns of %q, and is certain of %v", plan.Warnings, plan.Unknown)
+		}
+		for name, ask := range map[string]preview.Request{"a confirmation": {CatchUp: true, Confirm: true}, "a prune": {Prune: true}} {
+			ask.Rules = []rule.Rule{all}
+			if plan, err := w.service.Plan(w.t.Context(), ask); err != nil || plan.Sample != nil || plan.Tables != 2500 {
+				t.Errorf("%s has read %d tables, %v", name, plan.Tables, err)
+			}
+		}
+	})
+}
+
+func TestANewRuleInheritsWhatTablesThatWereNotListedCouldLose(t *testing.T) {
+	play(t, func(w *world) {
+		w.quietTables(30)
+		w.keepAsItIs(rule.Rule{Tables: "lake/*9", Never: []string{"COMPACT"}})
+		for page, want := range map[int][]string{1000: nil, 5: {"lake/*9"}} {
+			w.locked(func() { w.page = page })
+			got, err := w.service.Overridden(w.t.Context(), rule.Rule{Tables: "lake/t003*"}, true)
+			if err != nil || !slices.Equal(got, want) {
+				t.Errorf("with pages of %d it overrides %q, %v", page, got, err)
+			}
+		}
+	})
+}

@@ -1,0 +1,85 @@
+package tracker
+
+import (
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/usage"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/visit"
+)
+
+// Applied takes in a change that this leader has journaled.
+func (k *Tracker) Applied(c job.Change) {
+	if len(c.Rules) > 0 || c.Catalog != nil || len(c.Settings) > 0 {
+		k.adopter.Send()
+	}
+	if c.Cluster == nil && len(c.Observed)+len(c.Jobs)+len(c.Inventory.Entries) == 0 {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if now := c.Cluster; now != nil && (now.DeletionPause != k.policy.DeletionPause || !now.Holds.Equal(k.policy.Holds) || now.Level != k.policy.Level) {
+		k.adopter.Send()
+	}
+	for _, e := range c.Inventory.Entries {
+		if e.New != nil && e.New.Changed && e.New.ReadAt != 0 {
+			k.entryOutdated(e.New.Locator)
+		}
+	}
+	k.observed(c.Observed)
+	for _, j := range c.Jobs {
+		if j.Old == nil && j.New != nil {
+			k.catchUps.admitted(j.New, k.tables[j.New.Target.Locator])
+		}
+		if j.Old == nil || j.New == nil {
+			continue
+		}
+		ended := !j.Old.State.Terminal() && j.New.State.Terminal()
+		if ended || j.Old.HoldsFence() && !j.New.HoldsFence() || j.Old.HoldsSlot() && !j.New.HoldsSlot() {
+			k.released(j.New, ended)
+		}
+	}
+}
+
+// entryOutdated follows the state machine, which marks the entry of a table whose record has changed.
+func (k *Tracker) entryOutdated(locator string) {
+	if t := k.find(locator); t != nil {
+		t.entry = entryChanged
+	}
+}
+
+// released follows a job that has ended, or has given up its lock or its slot.
+func (k *Tracker) released(rec *job.Record, ended bool) {
+	defer k.orderer.Send()
+	if ended {
+		k.catchUps.ended(rec)
+	}
+	t := k.find(rec.Target.Locator)
+	if t == nil {
+		return
+	}
+	if !ended {
+		k.offer(t)
+		return
+	}
+	t.update(func(known *visit.Table) { known.Unused = visit.UnusedAfter(known.Unused, rec) })
+	t.events.JobEnded(rec)
+	t.active = k.env.Now()
+	k.hurry(t)
+}
+
+// observed has the tables planned again of which more was seen.
+func (k *Tracker) observed(changes []usage.Change) {
+	if len(changes) == 0 {
+		return
+	}
+	names := map[string]bool{}
+	for _, c := range changes {
+		names[c.Table] = true
+		k.findByName(c.Table)
+	}
+	for _, t := range k.tables {
+		if names[t.Name] {
+			k.promote(t)
+			k.refresh(t, k.env.Now())
+		}
+	}
+}
