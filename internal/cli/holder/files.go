@@ -21,6 +21,9 @@ import (
 
 // Files is the [Lease] of tables that are named by paths or URIs: a file in each of them. Every renewal also looks for the
 // tables that the job has created since.
+//
+// One file for a whole folder would be cheaper, but would not bind a worker whose key reaches only its table, nor one of an
+// earlier release. The holder cannot tell whether there are such workers.
 type Files struct {
 	Places  []Place
 	ID      string
@@ -28,15 +31,17 @@ type Files struct {
 	Note    func(format string, args ...any)
 
 	reader    inspect.Reader
-	held      map[string]bool // the tables that may have our file, by locator
-	searching chan survey     // nil: no search is under way
-	granted   time.Time       // zero: not yet
+	held      map[string]*holdfile.Lease // of the tables that may have our file, by locator
+	unheld    []string                   // the tables that the last search has found outside of the patterns
+	searching chan survey                // nil: no search is under way
+	granted   time.Time                  // zero: not yet
 	warned    bool
 }
 
 // survey is what a search has found.
 type survey struct {
 	tables  []string
+	unheld  []string
 	empty   []Place
 	failure error
 }
@@ -50,7 +55,7 @@ func (f *Files) Renew(ctx context.Context, grant bool) (waitsFor string, _ error
 		return "", err
 	}
 	var mu sync.Mutex
-	err := f.each(func(lease holdfile.Lease) error {
+	err := f.each(func(lease *holdfile.Lease) error {
 		err := lease.Renew(ctx)
 		if errors.Is(err, holdfile.ErrNoTable) { // the job has dropped it, and may create it again
 			return lease.Release(ctx)
@@ -75,21 +80,22 @@ func (f *Files) Renew(ctx context.Context, grant bool) (waitsFor string, _ error
 // addTables takes in the tables that exist now. Only the first search must succeed.
 func (f *Files) addTables(ctx context.Context) error {
 	if f.held == nil {
-		found := f.search(ctx)
+		found := f.search(ctx, nil)
 		if found.failure != nil {
 			return found.failure
 		}
 		for _, p := range found.empty {
 			f.Note("note: there is no table at %s yet; one that the command creates there is held within seconds", p)
 		}
-		f.held = map[string]bool{}
+		f.held = map[string]*holdfile.Lease{}
 		f.add(found)
 		return nil
 	}
 	if f.searching == nil {
 		searching := make(chan survey, 1)
 		f.searching = searching
-		go func() { searching <- f.search(ctx) }()
+		known := f.known()
+		go func() { searching <- f.search(ctx, known) }()
 	}
 	select {
 	case found := <-f.searching:
@@ -102,20 +108,38 @@ func (f *Files) addTables(ctx context.Context) error {
 
 func (f *Files) add(found survey) {
 	for _, table := range found.tables {
-		f.held[table] = true
+		if f.held[table] == nil {
+			f.held[table] = &holdfile.Lease{Files: &f.reader.FS, Table: table, ID: f.ID, Content: f.Content}
+		}
 	}
+	f.unheld = found.unheld
 	if found.failure != nil && !f.warned {
 		f.Note("warning: new tables may not be held: %v", found.failure)
 	}
 	f.warned = found.failure != nil
 }
 
-func (f *Files) search(ctx context.Context) (found survey) {
+// known returns the folders that are known to be tables. The folder of a table that was dropped may get tables of its own.
+func (f *Files) known() map[string]bool {
+	known := map[string]bool{}
+	for _, table := range f.unheld {
+		known[table] = true
+	}
+	for table, lease := range f.held {
+		known[table] = lease.TableExists()
+	}
+	return known
+}
+
+// search does not look into the known tables of an object store, which would take a listing for each.
+func (f *Files) search(ctx context.Context, known map[string]bool) (found survey) {
+	effort := discover.Effort{Trust: func(table string) bool { return known[table] && !local.Folder(table).OnDisk() }}
 	ctx, cancel := context.WithTimeout(ctx, tablefs.HistoryTime)
 	defer cancel()
 	for _, p := range f.Places {
-		tables, err := p.tables(ctx, discover.NewFinder(&f.reader))
+		tables, others, err := p.tables(ctx, discover.NewFinder(&f.reader), effort)
 		found.tables = append(found.tables, tables...)
+		found.unheld = append(found.unheld, others...)
 		if err != nil {
 			found.failure = fmt.Errorf("cannot find the tables of %s: %w", p, err)
 		} else if len(tables) == 0 {
@@ -127,7 +151,7 @@ func (f *Files) search(ctx context.Context) (found survey) {
 
 // Release implements [Lease].
 func (f *Files) Release(ctx context.Context) error {
-	return f.each(func(lease holdfile.Lease) error {
+	return f.each(func(lease *holdfile.Lease) error {
 		if !f.granted.IsZero() {
 			_ = lease.NoteEnd(ctx, time.Since(f.granted)) // without it, workers are only more careful
 		}
@@ -136,12 +160,12 @@ func (f *Files) Release(ctx context.Context) error {
 }
 
 // each works on every table, and returns the first error.
-func (f *Files) each(work func(holdfile.Lease) error) error {
+func (f *Files) each(work func(*holdfile.Lease) error) error {
 	var all errgroup.Group
 	all.SetLimit(objectstore.AtOnce)
 	for _, table := range slices.Sorted(maps.Keys(f.held)) {
 		all.Go(func() error {
-			if err := work(holdfile.Lease{Files: &f.reader.FS, Table: table, ID: f.ID, Content: f.Content}); err != nil {
+			if err := work(f.held[table]); err != nil {
 				return fmt.Errorf("the lease file in %s: %w", local.Folder(table), err)
 			}
 			return nil

@@ -48,7 +48,7 @@ type binding interface {
 // landed reads the versions of the tables. A cleanup leaves none, but neither does it change a job's result in silence.
 func (f *Files) landed(ctx context.Context, in gaps) (commits []string, _ error) {
 	var mu sync.Mutex
-	err := f.each(func(lease holdfile.Lease) error {
+	err := f.each(func(lease *holdfile.Lease) error {
 		ahead, err := lease.ClockAhead(ctx)
 		if errors.Is(err, holdfile.ErrNoTable) {
 			return nil

@@ -36,13 +36,13 @@ func parsePlace(arg string) (p Place, _ error) {
 // String is how people write it.
 func (p Place) String() string { return strings.TrimSuffix(p.Folder.String()+"/"+p.Pattern, "/") }
 
-// tables returns the locators of those that exist now.
-func (p Place) tables(ctx context.Context, finder *discover.Finder) (locators []string, _ error) {
+// tables returns the locators of those that exist now, and of the others in the folder that do not fit the pattern.
+func (p Place) tables(ctx context.Context, finder *discover.Finder, effort discover.Effort) (locators, others []string, _ error) {
 	folder := string(p.Folder.Resolved())
 	root := string(namespaceOf(local.Folder(folder)))
-	found, err := finder.List(ctx, root, folder, nil, discover.Effort{})
+	found, err := finder.List(ctx, root, folder, nil, effort)
 	if len(found) == 0 && p.Pattern == "" && root != folder && !strings.HasSuffix(folder, lance.Suffix) && (err == nil || isMissing(err)) {
-		found, err = finder.List(ctx, root, folder+lance.Suffix, nil, discover.Effort{})
+		found, err = finder.List(ctx, root, folder+lance.Suffix, nil, effort)
 	}
 	if isMissing(err) {
 		err = nil
@@ -50,9 +50,11 @@ func (p Place) tables(ctx context.Context, finder *discover.Finder) (locators []
 	for _, t := range found {
 		if p.Pattern == "" || (hold.Scope{Locator: folder, Pattern: p.Pattern}).Covers(t.Place()) {
 			locators = append(locators, t.Locator)
+		} else {
+			others = append(others, t.Locator)
 		}
 	}
-	return locators, err
+	return locators, others, err
 }
 
 // isMissing reports whether an error says that a folder does not exist. A bucket that does not is a mistake.

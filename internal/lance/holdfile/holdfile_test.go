@@ -21,11 +21,11 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func newTable(t *testing.T) (dir string, l Lease) {
+func newTable(t *testing.T) (dir string, l *Lease) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "t.lance")
 	put(t, filepath.Join(dir, "_versions", "1.manifest"), "", 0)
-	return dir, Lease{Files: new(tablefs.FS), Table: "file://" + dir, ID: "a", Content: Content{Holder: "spark", SinceMS: 1000}}
+	return dir, &Lease{Files: new(tablefs.FS), Table: "file://" + dir, ID: "a", Content: Content{Holder: "spark", SinceMS: 1000}}
 }
 
 func put(t *testing.T, path, text string, age time.Duration) {

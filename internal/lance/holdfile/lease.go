@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/storage"
@@ -30,32 +31,47 @@ type Lease struct {
 	Table   string // its locator
 	ID      string
 	Content Content
+
+	// version names a version file that the table had when it was last checked. It is atomic because work on a table
+	// may outlast its time limit.
+	version atomic.Pointer[string]
 }
 
+// TableExists reports whether the last renewal has found the table.
+func (l *Lease) TableExists() bool { return l.version.Load() != nil }
+
 // Renew writes the file, be it for the first time.
-func (l Lease) Renew(ctx context.Context) error {
+func (l *Lease) Renew(ctx context.Context) error {
 	content, err := json.Marshal(l.Content)
 	if err != nil {
 		return err
 	}
 	return l.inTable(ctx, func(ctx context.Context, table tablefs.Folder, w writer) error {
-		if err := checkExists(ctx, table); err != nil {
+		if err := l.checkExists(ctx, table); err != nil {
 			return err
 		}
 		return w.Write(ctx, l.path(), content)
 	})
 }
 
-func (l Lease) path() string { return path.Join(Folder, l.ID+holdSuffix) }
+func (l *Lease) path() string { return path.Join(Folder, l.ID+holdSuffix) }
 
-func checkExists(ctx context.Context, table tablefs.Folder) error {
-	exists := false
-	err := table.Versions(ctx, func(string) error {
-		exists = true
+// checkExists keeps a write from bringing back the folder of a table that was dropped. It lists the versions only if the
+// one that it knows is gone, since S3 charges twelve times as much for a listing as for a HEAD.
+func (l *Lease) checkExists(ctx context.Context, table tablefs.Folder) error {
+	if known := l.version.Load(); known != nil {
+		if _, err := table.Written(ctx, *known); err == nil {
+			return nil
+		}
+	}
+	var found *string
+	err := table.Versions(ctx, func(name string) error {
+		found = &name
 		return fs.SkipAll
 	})
+	l.version.Store(found)
 	switch {
-	case exists:
+	case found != nil:
 		return nil
 	case err == nil, lance.CodeOf(err) == lance.DatasetMissing:
 		return ErrNoTable
@@ -64,9 +80,9 @@ func checkExists(ctx context.Context, table tablefs.Folder) error {
 }
 
 // NoteEnd tells workers that the commits of the last while were made under a hold. They then need not guess that writer's pauses.
-func (l Lease) NoteEnd(ctx context.Context, held time.Duration) error {
+func (l *Lease) NoteEnd(ctx context.Context, held time.Duration) error {
 	return l.inTable(ctx, func(ctx context.Context, table tablefs.Folder, w writer) error {
-		if err := checkExists(ctx, table); err != nil {
+		if err := l.checkExists(ctx, table); err != nil {
 			return err
 		}
 		if _, local := w.(onDisk); local {
@@ -77,7 +93,7 @@ func (l Lease) NoteEnd(ctx context.Context, held time.Duration) error {
 }
 
 // Granted reports whether no commit is under way, right after a Renew. It deletes the files that have expired.
-func (l Lease) Granted(ctx context.Context) (bool, error) {
+func (l *Lease) Granted(ctx context.Context) (bool, error) {
 	errCommitting := errors.New("a commit is under way")
 	err := l.inTable(ctx, func(ctx context.Context, table tablefs.Folder, w writer) error {
 		files, now, err := l.list(ctx, table)
@@ -100,7 +116,7 @@ func (l Lease) Granted(ctx context.Context) (bool, error) {
 }
 
 // list returns the lease files right after a Renew, and the store's time.
-func (l Lease) list(ctx context.Context, table tablefs.Folder) (files []Entry, now time.Time, err error) {
+func (l *Lease) list(ctx context.Context, table tablefs.Folder) (files []Entry, now time.Time, err error) {
 	if files, err = List(ctx, table); err != nil {
 		return nil, now, err
 	}
@@ -112,7 +128,7 @@ func (l Lease) list(ctx context.Context, table tablefs.Folder) (files []Entry, n
 }
 
 // ClockAhead renews the lease, and returns how far the store's clock is ahead of this machine's.
-func (l Lease) ClockAhead(ctx context.Context) (time.Duration, error) {
+func (l *Lease) ClockAhead(ctx context.Context) (time.Duration, error) {
 	if err := l.Renew(ctx); err != nil {
 		return 0, err
 	}
@@ -130,7 +146,7 @@ func (l Lease) ClockAhead(ctx context.Context) (time.Duration, error) {
 }
 
 // Release deletes the file, if it is there.
-func (l Lease) Release(ctx context.Context) error {
+func (l *Lease) Release(ctx context.Context) error {
 	return l.inTable(ctx, func(ctx context.Context, _ tablefs.Folder, w writer) error {
 		err := w.Remove(ctx, l.path())
 		if errors.Is(err, fs.ErrNotExist) {
@@ -141,7 +157,7 @@ func (l Lease) Release(ctx context.Context) error {
 }
 
 // inTable does some work within a time limit, also on a disk that hangs.
-func (l Lease) inTable(ctx context.Context, work func(context.Context, tablefs.Folder, writer) error) error {
+func (l *Lease) inTable(ctx context.Context, work func(context.Context, tablefs.Folder, writer) error) error {
 	_, err := tablefs.InTime(ctx, tablefs.StoreTime, l.Table, func(ctx context.Context) (none struct{}, _ error) {
 		table, err := l.Files.Open(ctx, l.Table, nil)
 		if err != nil {
