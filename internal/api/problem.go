@@ -20,6 +20,8 @@ type Problem struct { //nolint:errname // it is called a problem document
 	Leader string `json:"leader,omitzero" doc:"where the leader's API is, if the master that answers does not lead"`
 	// Lost is set by the client: an earlier attempt got no answer, and may still be carried out.
 	Lost bool `json:"-"`
+	// Cause is set by the client: why no master has answered.
+	Cause error `json:"-"`
 	// basic says that the call takes its token by basic authentication, too.
 	basic bool
 }

@@ -57,11 +57,11 @@ hold has lapsed: 7 maintenance has landed in the gap, 4 that is unknown.`,
 		if refusal := hold.CheckHolder(request.Holder); refusal != nil {
 			return exit.Usagef("--holder: %s", refusal.Message)
 		}
-		h, err := holder.New(ctx, a.Host, a.remote(), request)
+		h, err := holder.New(ctx, a.Host, a.remote(), request, limit)
 		if err != nil {
 			return err
 		}
-		return a.runHeld(ctx, h, request.ID, limit, command)
+		return a.runHeld(ctx, h, request.ID, command)
 	})
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if dash := cmd.ArgsLenAtDash(); dash < 1 || dash == len(args) {
@@ -70,7 +70,7 @@ hold has lapsed: 7 maintenance has landed in the gap, 4 that is unknown.`,
 		return nil
 	}
 	cmd.Flags().StringVar(&name, "holder", "", "who holds the tables, as status shows it; default: the program, without its arguments, and this machine")
-	cmd.Flags().DurationVar(&limit, "timeout", 10*time.Minute, "how long to wait for the hold; COMMAND itself has no time limit")
+	cmd.Flags().DurationVar(&limit, "timeout", 10*time.Minute, "how long to wait for the hold, also while the masters or the store are down; COMMAND itself has no time limit")
 	return cmd
 }
 
@@ -90,14 +90,14 @@ func holderOf(program string) string {
 func (a *cli) ownHolds() []string { return strings.Fields(a.Getenv(holdVariable, "")) }
 
 // runHeld runs a command between the grant and the release of a hold.
-func (a *cli) runHeld(ctx context.Context, h *holder.Hold, id string, limit time.Duration, command []string) error {
+func (a *cli) runHeld(ctx context.Context, h *holder.Hold, id string, command []string) error {
 	stops := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}
 	waiting, end := signal.NotifyContext(ctx, slices.DeleteFunc(stops, signal.Ignored)...)
 	defer end() // only after the release, which no signal is to cut short
 	closed := make(chan os.Signal, 1)
 	signal.Notify(closed, syscall.SIGPIPE) // nor a warning that nobody reads
 	defer signal.Stop(closed)
-	if err := h.Take(waiting, limit); err != nil {
+	if err := h.Take(waiting); err != nil {
 		h.Release(ctx)
 		return err
 	}

@@ -58,10 +58,24 @@ func (c *Client) Folder(ctx context.Context, at storage.Location) (*Folder, erro
 func plainly(ctx context.Context, limit time.Duration, do func(context.Context) error) error {
 	_, err := inTime(ctx, limit, func(ctx context.Context) (none struct{}, _ error) { return none, do(ctx) })
 	if e, ok := errors.AsType[*Error](err); ok {
-		return errors.New(remedy.Do("check the store's endpoint and credentials in the environment, and their permissions").After(e.Error()))
+		step := remedy.Do("check the store's endpoint and credentials in the environment, and their permissions")
+		return plainError{text: step.After(e.Error()), down: e.Down}
 	}
 	return err
 }
+
+// ErrDown matches the errors of a [Folder] whose store did not answer, or said that it cannot serve now.
+var ErrDown = errors.New("the store is down")
+
+// plainError has its next step in its text.
+type plainError struct {
+	text string
+	down bool
+}
+
+func (e plainError) Error() string { return e.text }
+
+func (e plainError) Is(target error) bool { return e.down && target == ErrDown }
 
 // List returns the names of the files.
 func (f *Folder) List(ctx context.Context) (names []string, err error) {

@@ -319,6 +319,13 @@ func (c *Client) attempt(ctx, attempts context.Context, address string, r reques
 		defer answer.Body.Close()
 		return problemOf(address, answer)
 	}
+	failed := unanswered(attempts, address, r, err)
+	failed.Cause = err
+	return failed
+}
+
+// unanswered says what it means for a call that its attempt has got no answer.
+func unanswered(attempts context.Context, address string, r request, err error) *api.Problem {
 	var dial *net.OpError
 	if errors.As(err, &dial) && dial.Op == "dial" {
 		return problem(refuse.CodeUnavailable, fmt.Sprintf("cannot connect to %s: %v", address, dial.Err),

@@ -2,6 +2,8 @@ package holder
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,15 +20,16 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/holdfile"
 )
 
-// New returns the hold for tables as a user has written them. It is not taken yet.
-func New(ctx context.Context, host *local.Host, remote local.Remote, request api.NewHold) (*Hold, error) {
+// New returns the hold for tables as a user has written them. It is not taken yet, but its timeout runs already, since only a
+// master can resolve a name.
+func New(ctx context.Context, host *local.Host, remote local.Remote, request api.NewHold, timeout time.Duration) (*Hold, error) {
+	h := &Hold{Timeout: timeout, Note: host.Warn}
 	args := &arguments{host: host, remote: remote}
 	for _, arg := range request.Tables {
-		if err := args.add(ctx, arg); err != nil {
+		if _, err := h.await(ctx, func() (string, error) { return "", args.add(ctx, arg) }); err != nil {
 			return nil, err
 		}
 	}
-	h := &Hold{Note: host.Warn}
 	// The masters come first. They stop their jobs, which would otherwise meet the files and fail.
 	if len(args.names) > 0 {
 		request.Tables = args.names
@@ -81,7 +84,7 @@ func (a *arguments) add(ctx context.Context, arg string) error {
 	isCatalog, err := a.isCatalog(ctx, first)
 	switch {
 	case err != nil && isFolder:
-		return exit.With(exit.Failed, "%s may be a folder or a catalog's name, and the master cannot tell: %v", arg, err).Next("write ./" + arg + " for the folder")
+		return ambiguous(arg, err)
 	case err != nil:
 		return err
 	case isCatalog: // CATALOG/NAME means that, whatever files there are
@@ -92,8 +95,21 @@ func (a *arguments) add(ctx context.Context, arg string) error {
 	default:
 		arg, err = a.namer.Table(ctx, arg)
 	}
-	a.names = append(a.names, arg)
+	if err == nil {
+		a.names = append(a.names, arg)
+	}
 	return err
+}
+
+// ambiguous explains that the master had to be asked about a folder. An outage stays one, and so is awaited.
+func ambiguous(arg string, err error) error {
+	const doubt = "%s may be a folder or a catalog's name"
+	p, ok := errors.AsType[*api.Problem](err)
+	if what, _ := outage(err); !ok || what == "" {
+		return exit.With(exit.Failed, doubt+", and the master cannot tell: %v", arg, err).Next("write ./" + arg + " for the folder")
+	}
+	p.Detail += fmt.Sprintf("; "+doubt+", so write ./%s if you mean the folder", arg, arg)
+	return p
 }
 
 func (a *arguments) addPlace(arg string) error {

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"path"
 	"sync"
 	"testing"
 
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/lance/holdfile"
 	"github.com/lancemaster/lancemaster/internal/lance/lancetest"
 	"github.com/lancemaster/lancemaster/internal/objectstore/s3test"
@@ -19,7 +21,7 @@ type store struct {
 
 	mu       sync.Mutex
 	requests map[string]int
-	failing  int // how many more writes fail
+	down     bool // for lease files
 }
 
 func newStore(t *testing.T) *store {
@@ -33,10 +35,9 @@ func newStore(t *testing.T) *store {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.requests[kind]++
-		if kind != http.MethodPut || s.failing == 0 {
+		if !s.down || kind != http.MethodPut || path.Ext(r.URL.Path) != ".hold" {
 			return false
 		}
-		s.failing--
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return true
 	}
@@ -143,4 +144,21 @@ func TestARenewalFollowsTheTablesOfAFolder(t *testing.T) {
 	s.Put(manifestOf("nested.lance/inner.lance", 1), nil)
 	s.renew(f)
 	expect(map[string]bool{"dropped.lance": true, "unfinished.lance": true, "nested.lance": false, "nested.lance/inner.lance": true})
+}
+
+func TestAStoreThatIsDownIsAwaited(t *testing.T) {
+	s := newStore(t)
+	s.Put(manifestOf("t.lance", 1), nil)
+	f := s.hold("s3://lake/db")
+	s.mu.Lock()
+	s.down = true
+	s.mu.Unlock()
+	h := &Hold{Leases: []Lease{f}, Note: t.Logf} // its time is up after the first try
+
+	err := h.Take(t.Context())
+	h.Release(t.Context())
+
+	if statusOf(err) != exit.TimedOut {
+		t.Errorf("it ends with %v", err)
+	}
 }

@@ -43,21 +43,22 @@ type Lease interface {
 
 // Hold is the leases of one job.
 type Hold struct {
-	Leases []Lease
-	Note   func(format string, args ...any)
+	Leases  []Lease
+	Timeout time.Duration // bounds the wait for the grant
+	Note    func(format string, args ...any)
 
+	began   time.Time // when that wait did
 	stop    context.CancelFunc
 	keepers sync.WaitGroup
 	kept    []*keeper
 }
 
 // Take returns once every lease is granted. They are renewed until Release, which must follow also after an error.
-func (h *Hold) Take(ctx context.Context, limit time.Duration) error {
+func (h *Hold) Take(ctx context.Context) error {
 	var renewing context.Context
 	renewing, h.stop = context.WithCancel(context.WithoutCancel(ctx))
-	began := time.Now()
 	for _, l := range h.Leases {
-		renewed, err := h.await(ctx, l, began, limit)
+		renewed, err := h.await(ctx, func() (string, error) { return l.Renew(ctx, true) })
 		if err != nil {
 			return err
 		}
@@ -69,31 +70,6 @@ func (h *Hold) Take(ctx context.Context, limit time.Duration) error {
 		h.keepers.Go(func() { k.keep(renewing) })
 	}
 	return nil
-}
-
-// await returns when the renewal began that was granted.
-func (h *Hold) await(ctx context.Context, l Lease, began time.Time, limit time.Duration) (time.Time, error) {
-	told := false
-	for {
-		asked := time.Now()
-		waitsFor, err := l.Renew(ctx, true)
-		switch {
-		case ctx.Err() != nil:
-			return asked, exit.With(exit.Failed, "the wait for the hold was interrupted, and the command was not started")
-		case err != nil || waitsFor == "":
-			return asked, err
-		case time.Since(began) >= limit:
-			return asked, exit.With(exit.TimedOut, "the hold was not granted within %s, and the command was not started: %s", times.Duration(limit), waitsFor).
-				Next("try again, or give a longer --timeout")
-		case !told && time.Since(began) >= quietWait:
-			told = true
-			h.Note("note: waiting for the hold: %s", waitsFor)
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(min(grantPoll+time.Since(began)/10, hold.Renewal)):
-		}
-	}
 }
 
 // keeper renews one lease, and notes its gaps.

@@ -61,10 +61,10 @@ func (l timed) Release(context.Context) error {
 func TestTheWaitForTheGrantIsBoundedAndKeepsEarlierLeases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &record{}
-		h := &Hold{Leases: []Lease{timed{record: r, name: "master"}, timed{record: r, name: "files", granted: time.Now().Add(time.Hour)}}, Note: r.add}
+		h := &Hold{Leases: []Lease{timed{record: r, name: "master"}, timed{record: r, name: "files", granted: time.Now().Add(time.Hour)}}, Timeout: time.Minute, Note: r.add}
 		began := time.Now()
 
-		err := h.Take(t.Context(), time.Minute)
+		err := h.Take(t.Context())
 		h.Release(t.Context())
 
 		failure, _ := errors.AsType[*exit.Error](err)
@@ -82,8 +82,8 @@ func TestRenewalsThatFailAreToldAndTriedAgain(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r := &record{}
 			down := time.Now().Add(time.Minute)
-			h := &Hold{Leases: []Lease{timed{record: r, down: down, up: down.Add(outage)}}, Note: r.add}
-			if err := h.Take(t.Context(), time.Minute); err != nil {
+			h := &Hold{Leases: []Lease{timed{record: r, down: down, up: down.Add(outage)}}, Timeout: time.Minute, Note: r.add}
+			if err := h.Take(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 
@@ -139,8 +139,8 @@ func TestTheVerdictOnAHoldThatHasLapsed(t *testing.T) {
 			if c.ended > 0 {
 				*l.ended = at(c.ended)
 			}
-			h := &Hold{Leases: []Lease{l}, Note: r.add}
-			if err := h.Take(t.Context(), time.Minute); err != nil {
+			h := &Hold{Leases: []Lease{l}, Timeout: time.Minute, Note: r.add}
+			if err := h.Take(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 

@@ -26,8 +26,8 @@ type Journal struct {
 	Request api.NewHold
 	Note    func(format string, args ...any)
 
-	sent, taken, granted bool
-	ahead                time.Duration // how far the master's clock is ahead of ours
+	sent, answered, taken, granted bool
+	ahead                          time.Duration // how far the master's clock is ahead of ours
 }
 
 // Renew implements [Lease]. Once it has said that a hold has ended, it takes that again.
@@ -48,12 +48,12 @@ func (j *Journal) Renew(ctx context.Context, grant bool) (waitsFor string, _ err
 			return "", errEnded
 		}
 	}
-	first := !j.sent
 	state, err := j.Master.TakeHold(ctx, j.Request)
 	j.sent = j.sent || !isRefusal(err)
 	j.taken = err == nil
 	j.note(state)
-	if first {
+	if err == nil && !j.answered {
+		j.answered = true
 		for _, name := range state.Missing {
 			j.Note("note: there is no table %s yet; one that the command creates there is held from the start", name)
 		}
