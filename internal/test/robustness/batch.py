@@ -89,12 +89,12 @@ def slowly(client: Client, function: str, uri: str, arguments: dict[str, object]
 
 
 @contextlib.contextmanager
-def hold(*arguments: str, log: Path) -> Iterator[None]:
-    """Keep a command running under `lancemaster hold`."""
-    command = ("sh", "-c", "echo granted; exec cat")
+def hold(*arguments: str, log: Path) -> Iterator[str]:
+    """Keep a command running under `lancemaster hold`, and yield the hold's id."""
+    command = ("sh", "-c", 'echo "granted $LANCEMASTER_HOLD"; exec cat')
     with started(PROGRAM, "hold", *arguments, "--", *command, log=log, stdout=subprocess.PIPE) as process:
         answer = present(process.stdout, "output of the hold").readline()
-        require(answer == "granted\n", "the hold is not granted", log.read_text())
-        yield
+        require(answer.startswith("granted "), "the hold is not granted", log.read_text())
+        yield answer.split()[1]
         process.communicate(timeout=PATIENCE)
         require(process.returncode == 0, "the hold fails", log.read_text())

@@ -55,11 +55,13 @@ def started(*command: str | Path, log: Path, stdout: int | None = None, **variab
             os.killpg(process.pid, signal.SIGKILL)
 
 
-def run(*command: object, statuses: Container[int] = (0,), patience: int = PATIENCE) -> subprocess.CompletedProcess:
+def run(
+    *command: object, statuses: Container[int] = (0,), patience: int = PATIENCE, **variables: str
+) -> subprocess.CompletedProcess:
     """Run a command to its end, which must have one of the statuses."""
     words = list(map(str, command))
     ran = subprocess.run(
-        words, check=False, input="", capture_output=True, text=True, env=environment(), timeout=patience
+        words, check=False, input="", capture_output=True, text=True, env=environment() | variables, timeout=patience
     )
     symptom = f"{Path(words[0]).name} {words[1]} exits with {ran.returncode}"
     require(ran.returncode in statuses, symptom, f"{' '.join(words[1:])}: {ran.stderr}{ran.stdout}")

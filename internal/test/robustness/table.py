@@ -83,6 +83,7 @@ class Table:
         self.stale: Root | None = None  # what the second handle sees, while a step goes through it
         self.statement: Running | None = None
         self.hold: contextlib.ExitStack | None = None
+        self.hold_id = ""
         self.running = contextlib.ExitStack()  # ends both with the history
         self.races: list[Race] = []
         self.raced: list[str] = []  # the names of the steps that have fallen into this one

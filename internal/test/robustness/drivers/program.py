@@ -69,13 +69,25 @@ class Program:
 
     def jobs(self, table: Table, *words: object, statuses: tuple[int, ...] = ANSWERED) -> list[Result]:
         """Run a command. Its own answer stands in for a job that it has not started."""
-        answer = self.master(*words, statuses=statuses)
+        inside = {"LANCEMASTER_HOLD": table.hold_id} if table.hold else {}  # so that it does not wait for the hold
+        answer = self.master(*words, statuses=statuses, **inside)
+        held = self.cancel_held(table) if table.hold else {}
         results = self.results(table)
+        for result in results:
+            if why := held.get(result["job_id"]):
+                result["parts"] = why
         if not results:
             outcome = "refused" if "error" in answer or "damaged" in answer else "nothing_to_do"
             results.append(table.note({"mutation": words[0], "outcome": outcome, "message": str(answer)}))
         results[-1]["answer"] = answer
         return results
+
+    def cancel_held(self, table: Table) -> dict[int, Result]:
+        """Cancel the jobs that wait for a hold, whose locks would stop the next steps. Return why each has waited."""
+        held = {job["job_id"]: job["why"] for job in self.unfinished(table) if job.get("holds")}
+        for job_id in held:
+            self.master("job", "cancel", job_id)
+        return held
 
     def build(self, table: Table, column: str, kind: str, options: dict[str, object]) -> Result:
         flags = [f"--set={name}={value}" for name, value in options.items()]

@@ -130,7 +130,7 @@ def take_hold(table: Table, by: str = "uri") -> None:
     """Run a command under `lancemaster hold` until the step end-hold. By "name", the lease is in the journal."""
     words = [table.name, f"--addr={table.driver.master.address}"] if by == "name" else [table.uri]
     table.hold = table.running.enter_context(contextlib.ExitStack())
-    table.hold.enter_context(batch.hold(*words, log=table.aside / "hold.log"))
+    table.hold_id = table.hold.enter_context(batch.hold(*words, log=table.aside / "hold.log"))
 
 
 @step(Trait.WHILE_DAMAGED)
