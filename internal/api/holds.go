@@ -127,6 +127,9 @@ func (s *Server) releaseHold(ctx context.Context, in *holdID) (done, error) {
 func (s *Server) addHolds(j *Job) {
 	var held hold.List
 	s.cfg.State.Read(func(l *job.Live) { held = l.HoldsAgainst(&j.Record) })
+	if s.cfg.HoldFiles != nil && j.Waiting() && j.WaitsForHolds() {
+		held = held.With(s.cfg.HoldFiles(j.ID))
+	}
 	j.Why = held.Why().Or(j.Why)
 	for _, l := range held {
 		j.Holds = append(j.Holds, l.ID)

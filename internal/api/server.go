@@ -95,6 +95,7 @@ type Config struct {
 	CompleteCatalog func(ctx context.Context, c *catalog.Catalog) error
 	Upkeep          *upkeep.Service
 	Holds           *holds.Service
+	HoldFiles       func(job.ID) hold.List // that a job waits for; nil: none is known
 	Scopes          func(ctx context.Context, tables string) (_ []hold.Scope, exists bool, _ error)
 	Webhook         func() webhook.Fault
 	Heartbeats      func(id job.BackendID) (backends.Status, bool)

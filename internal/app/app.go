@@ -263,7 +263,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		Membership: a.members, ClockAgreement: a.members, Resolver: references, Unauthorized: a.unauthorized,
 		Refreshers: registry, Sends: sends, Logger: a.log.With("part", "dispatch"), Registerer: a.registry,
 		Clock: a.bootClock(), WallOffset: a.wallOffset, Spare: a.spare, Referenced: guard.Referenced, ForWorker: a.tables.ForWorker,
-		Access: a.tables.Access, Unmarked: a.standsIn, LastHeld: a.holds.LastHeld, Recalls: a.recalls,
+		Access: a.tables.Access, Unmarked: a.standsIn, LastHeld: a.holds.LastHeld, HoldFiles: a.tables.HoldFiles, Recalls: a.recalls,
 	})
 	if err != nil {
 		return err

@@ -88,7 +88,7 @@ func (a *App) startAPI(ctx context.Context) error {
 	}
 	server := api.New(api.Config{
 		State: a.machine, Journal: journal, Leadership: leading{a}, Cluster: a.members, Auth: a.auth,
-		Submit: a.admission.Submit, Retry: a.admission.Retry, Writes: a.tables.Writes, Holds: a.holds, Scopes: a.tables.Scopes,
+		Submit: a.admission.Submit, Retry: a.admission.Retry, Writes: a.tables.Writes, Holds: a.holds, HoldFiles: a.dispatcher.HoldFiles, Scopes: a.tables.Scopes,
 		Upkeep: a.upkeep, Webhook: a.webhook.Fault, List: a.tables.List, ForceRelease: a.releaser.ForceRelease, Explain: a.explainer().Explain, Open: a.tables.Open,
 		Find: a.tables.Find, TryCatalog: a.tables.Try, CompleteCatalog: a.tables.Complete, Heartbeats: a.monitor.Status, AskBackend: a.monitor.Ask,
 		Node: a.status, Snapshot: snapshots.Make, Leader: a.endpoint,

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lancemaster/lancemaster/internal/job/hold"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
@@ -27,5 +29,40 @@ func TestOnlyTheSameUnexplainedErrorOnTheSameVersionIsLasting(t *testing.T) {
 		if got.MayRetry == c.lasts || (got.Why == reason.LastingError) != c.lasts || partsOf(got.Message, got.Parts).Detail != c.message {
 			t.Errorf("%s: %+v", name, got)
 		}
+	}
+}
+
+func TestAnAttemptThatAHoldHasEndedDoesNotCount(t *testing.T) {
+	inJournal := hold.List{{ID: "h"}}
+	for name, c := range map[string]struct {
+		report Complete
+		holds  hold.List
+		back   bool
+	}{
+		"a lease file":               {report: Complete{Outcome: OutcomeConflict, Why: reason.TableHeld}, back: true},
+		"no permit":                  {report: Complete{Outcome: OutcomeStopped}, holds: inJournal, back: true},
+		"no permit for a cleanup":    {report: Complete{Outcome: OutcomeFailed}, holds: inJournal, back: true},
+		"a stop without a hold":      {report: Complete{Outcome: OutcomeStopped}},
+		"another writer":             {report: Complete{Outcome: OutcomeConflict, Why: reason.TableBusy}},
+		"an error beside a hold":     {report: Complete{Outcome: OutcomeFailed, Why: reason.Failed}, holds: inJournal},
+		"too little memory":          {report: Complete{Outcome: OutcomeFailed, Memory: 1}, holds: inJournal},
+		"a commit that may yet land": {report: Complete{Outcome: OutcomeUnknown}, holds: inJournal},
+	} {
+		r := Record{State: StateRunning, Spec: Spec{Mutation: mutation.Compact}}
+		c.report.MayRetry = true
+		if got := r.HandedBackIfHeld(c.report, c.holds); got.HandedBack != c.back || !got.MayRetry {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+func TestTheJobOfARuleEndsAtALeaseFile(t *testing.T) {
+	r := Record{State: StateRunning, Spec: Spec{Mutation: mutation.Undo}}
+	r.Spec.Origin.Rule = "lake/**"
+
+	got := r.HandedBackIfHeld(Complete{Outcome: OutcomeConflict, Why: reason.TableHeld, MayRetry: true}, nil)
+
+	if got.HandedBack || got.MayRetry || got.Why != reason.TableBusy {
+		t.Errorf("the report is %+v", got)
 	}
 }

@@ -109,7 +109,7 @@ type Complete struct {
 	NotEnqueued bool `cbor:"11,keyasint,omitzero"`
 	// Of jobs that our workers do: whether another attempt may succeed, and what proves that this one did.
 	MayRetry bool `cbor:"12,keyasint,omitzero"`
-	// HandedBack: the worker stopped, and the attempt does not count.
+	// HandedBack: the worker stopped or met a hold, and the attempt does not count.
 	HandedBack bool   `cbor:"15,keyasint,omitzero"`
 	Commit     Commit `cbor:"13,keyasint,omitzero"`
 	Memory     int64  `cbor:"14,keyasint,omitzero"` // that was too little, in bytes

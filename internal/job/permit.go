@@ -6,6 +6,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -35,6 +36,24 @@ func (l *Live) HoldsAgainst(r *Record) hold.List {
 		return nil
 	}
 	return Rulebook{Catalogs: l.Catalogs(), Holds: l.cluster.Holds}.HoldsAgainst(r)
+}
+
+// HandedBackIfHeld returns the report of an attempt, as one that does not count if a hold has ended it. The worker says that it
+// has met a lease file, and holds are those in the journal, under which it gets no permit.
+//
+// The leader decides this before it journals the report, so that older journals are replayed as they were.
+func (r *Record) HandedBackIfHeld(c Complete, holds hold.List) Complete {
+	metFile := c.Why == reason.TableHeld
+	lackedPermit := len(holds) > 0 && c.Why == "" && (c.Outcome == OutcomeStopped || c.Outcome == OutcomeFailed)
+	switch {
+	case r.Spec.OfRule() && metFile: // the rule orders the job again, and its lock would keep index jobs from the table meanwhile
+		c.Why = reason.TableBusy
+		c.MayRetry = false
+	case r.Spec.OfRule(), !r.WaitsForHolds(), !c.MayRetry, c.Memory > 0:
+	case metFile, lackedPermit:
+		c.HandedBack = true
+	}
+	return c
 }
 
 // MayCommitUnderHold reports whether an attempt runs that a new hold would come too late for.

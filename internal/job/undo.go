@@ -55,6 +55,9 @@ func (r *Record) mayHaveRepaired() bool {
 	if report := r.Report(); r.State == StateCommitted || report != nil && report.Repaired {
 		return true
 	}
+	if r.Permitted { // an attempt that was handed back is not listed
+		return true
+	}
 	for _, a := range r.Attempts {
 		switch a.Outcome {
 		case OutcomeNothingToDo, OutcomeStale, OutcomeDamaged, OutcomeRefused: // it ended before its first step

@@ -45,6 +45,9 @@ func (st *jobState) noteEnd(rec *job.Record, now time.Time) {
 	}
 	st.ended = d.InvocationID
 	st.ends++
+	if !rec.AwaitsStore() { // a hold may have ended the attempt
+		st.holdFiles = nil
+	}
 	lost := false
 	if n := len(rec.Attempts); n > 0 && rec.Attempts[n-1].EndedAt == d.EndedAt {
 		st.lastError, lost = rec.Attempts[n-1].Message, rec.Attempts[n-1].Code == job.CodeNoTrustedResult

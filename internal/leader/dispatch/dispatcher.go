@@ -14,6 +14,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/backendapi"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/source"
@@ -98,6 +99,9 @@ type Config struct {
 	Access func(context.Context, job.Target, source.Need) (storage.Options, error)
 	// ForWorker completes a catalog's storage options for a worker, and ends within seconds; nil: they are sent as they are.
 	ForWorker func(ctx context.Context, locator string, options map[string]string, sameMachine bool) map[string]string
+
+	// HoldFiles returns the holds that have a file in a table at a time; nil: only workers find those.
+	HoldFiles func(context.Context, job.Target, time.Time) (hold.List, error)
 
 	// LastHeld returns [backendapi.Others.Held] for a table with any of some locators; nil: none is known.
 	LastHeld func(locators ...string) [2]times.Millis

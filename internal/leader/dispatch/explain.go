@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 )
 
 // Explanation is what the dispatcher's memory says about one open job. It goes
@@ -13,6 +14,8 @@ type Explanation struct {
 	// Wait and Reason say why a PENDING job is not sent; empty for others.
 	Wait   WaitCode
 	Reason string
+	// HoldFiles are the holds that it waits for, as far as the lease files of its table tell them.
+	HoldFiles hold.List
 	// LastError is the newest error of preparing, marking or refreshing it.
 	LastError string
 	// NextTry is when the job, or its refresh, is tried again; zero: at the next
@@ -77,6 +80,9 @@ func (r *run) remembers(id job.ID) (Explanation, bool) {
 	now := time.Now()
 	if st != nil {
 		x.Wait, x.Reason, x.LastError = st.reason.code, st.reason.text, st.lastError
+		if st.reason.code == WaitTableHeld && st.holdFiles != nil {
+			x.HoldFiles = st.holdFiles.holds
+		}
 		if st.notBefore.After(now) {
 			x.NextTry = st.notBefore
 		}

@@ -61,6 +61,7 @@ func (r *run) consider(
 ) (*attempt, wait, time.Time) {
 	st := r.remembered(rec.ID)
 	st.noteEnd(rec, now)
+	st.restartDeadlineIfHeld(rec, now)
 	catalog := s.catalogs[rec.Target.Catalog]
 	_, attempted := r.attempting[rec.ID]
 	switch {
@@ -69,6 +70,7 @@ func (r *run) consider(
 	case s.settings.DispatchPaused:
 		return nil, wait{WaitPaused, "the setting dispatch.paused is true"}, time.Time{}
 	case len(s.holds.HoldsAgainst(rec)) > 0:
+		st.holdFiles = nil // what was read will be outdated when this hold ends
 		return nil, wait{WaitTableHeld, s.holds.HoldsAgainst(rec).Why().Detail}, time.Time{}
 	case now.Before(st.notBefore):
 		return nil, wait{WaitRetry, retried + st.lastError}, st.notBefore
@@ -77,6 +79,9 @@ func (r *run) consider(
 	}
 	if rule := LocalRule(rec.Target.Locator, s.settings, members); rule != "" {
 		return nil, wait{WaitLocal, rule}, time.Time{}
+	}
+	if why, again := r.awaitHoldFiles(rec, st, now); why.code != "" {
+		return nil, why, again
 	}
 	ready := st.prep.ready(catalog, now)
 	if st.prep != nil && !st.prep.done {

@@ -36,12 +36,20 @@ const (
 
 // lane groups preparations that hang together: a catalog's secrets may not resolve, and a search for clones reads its store.
 type lane struct {
-	catalog  string
-	searches bool
+	catalog   string
+	searches  bool
+	holdFiles bool // it only reads the lease files
 }
 
 func laneOf(rec *job.Record) lane {
-	return lane{rec.Target.Catalog, searchesClones(rec)}
+	return lane{catalog: rec.Target.Catalog, searches: searchesClones(rec)}
+}
+
+// leave notes that a preparation has ended. r.mu is held.
+func (r *run) leave(in lane) {
+	if r.preparing[in]--; r.preparing[in] == 0 {
+		delete(r.preparing, in)
+	}
 }
 
 // searchesClones reports whether the preparation of a job reads the catalogs.
@@ -130,9 +138,7 @@ func (r *run) beginPreparing(rec *job.Record, st *jobState, catalog *catalog.Cat
 func (r *run) prepared(rec *job.Record, p *preparation, options map[string]string, spared job.Spared, err error) {
 	id := rec.ID
 	r.mu.Lock()
-	if r.preparing[laneOf(rec)]--; r.preparing[laneOf(rec)] == 0 {
-		delete(r.preparing, laneOf(rec))
-	}
+	r.leave(laneOf(rec))
 	if err == nil {
 		p.done, p.doneAt, p.options, p.spared = true, time.Now(), options, spared
 		r.mu.Unlock()

@@ -71,6 +71,7 @@ type jobState struct {
 	lastError string // of preparing it, or of the newest proposal about it
 	notBefore time.Time
 	prep      *preparation
+	holdFiles *holdFiles // nil: they are yet to be read
 	deadline  *deadline
 	// proposeAfter holds back a sweep's proposal that failed.
 	proposeAfter time.Time

@@ -16,8 +16,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
@@ -189,6 +191,9 @@ func init() {
 		// go-on opens a gate at which something waits.
 		"go-on": func(w *world, a args) string { w.goOn(strings.Join(a.words, " ")); return "" },
 
+		// lease-files names the holds that have a file in each table from now on, and tells how often those were read.
+		"lease-files": leaseFilesVerb,
+
 		"set":       settingVerb,
 		"catalog":   catalogVerb,
 		"secret":    secretVerb,
@@ -343,10 +348,20 @@ func (w *world) report(id job.ID, a args) {
 		w.operate(job.RecordLateResult{Header: w.header(), Identity: identity, Code: code, Proof: proof, Message: "as reported"})
 		return
 	}
-	w.operate(job.Complete{
+	w.operate(rec.HandedBackIfHeld(job.Complete{
 		Header: w.header(), Identity: identity, Code: code, Proof: proof, Message: "as reported", MayRetry: a.get("again", "") != "",
-		Memory: w.bytes(a.get("memory", "0")), Outcome: outcome,
-	})
+		Memory: w.bytes(a.get("memory", "0")), Outcome: outcome, Why: reason.Code(a.get("why", "")),
+	}, nil))
+}
+
+func leaseFilesVerb(w *world, a args) string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.leaseFiles = nil
+	for _, id := range a.words {
+		w.leaseFiles = append(w.leaseFiles, hold.Hold{ID: id, Holder: "spark"})
+	}
+	return fmt.Sprintf("reads of lease files so far: %d\n", w.leaseReads)
 }
 
 func backendVerb(w *world, a args) string {

@@ -33,6 +33,9 @@ func (r *run) sweepDeadlines(s *state) time.Time {
 		if rec.Settling != "" && rec.Waiting() {
 			continue // a worker settles it, whenever one is there
 		}
+		if rec.Waiting() && r.isHeld(rec.ID) {
+			continue // its time starts again after the hold
+		}
 		now := time.Now()
 		e := r.d.cfg.Sends.find(rec.ID, rec.Dispatch.InvocationID)
 		at := r.deadlineOf(rec, e, now)

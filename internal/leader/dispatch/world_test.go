@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/backendapi"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -48,15 +49,17 @@ type world struct {
 
 	registerer prometheus.Registerer // of the nodes made from now on
 
-	lines     []line
-	logs      *logtest.Buffer
-	answers   map[string][]string // by command name: what becomes of the next proposals
-	late      []job.Command       // in the log, not applied yet
-	backends  map[job.BackendID]*fakeBackend
-	secrets   map[string]string
-	refresher string // what the refreshers do
-	store     string // how reading a table ends
-	gates     map[string]chan struct{}
+	lines      []line
+	logs       *logtest.Buffer
+	answers    map[string][]string // by command name: what becomes of the next proposals
+	late       []job.Command       // in the log, not applied yet
+	backends   map[job.BackendID]*fakeBackend
+	secrets    map[string]string
+	refresher  string    // what the refreshers do
+	store      string    // how reading a table ends
+	leaseFiles hold.List // in every table
+	leaseReads int
+	gates      map[string]chan struct{}
 
 	writes   map[job.ID]int
 	maybe    map[job.ID]bool     // written, and not refused: a worker may run
@@ -165,6 +168,7 @@ func (w *world) node(name string) *node {
 			ClockAgreement: n, Resolver: n, Clock: n, Sends: n.sends,
 			Spare:      n.spare,
 			Access:     n.access,
+			HoldFiles:  n.holdFiles,
 			Referenced: func(context.Context, *job.Record) []int64 { return nil },
 			Refreshers: refresh.NewRegistry(map[string]refresh.Refresher{"http": n}),
 			Random:     rand.NewChaCha8(sha256.Sum256([]byte(name))),
@@ -518,4 +522,11 @@ func (n *node) Size(i *backendapi.Invocation) (int, error) {
 		size += len(k) + len(v)
 	}
 	return size, nil
+}
+
+func (n *node) holdFiles(context.Context, job.Target, time.Time) (hold.List, error) {
+	n.w.mu.Lock()
+	defer n.w.mu.Unlock()
+	n.w.leaseReads++
+	return n.w.leaseFiles, nil
 }

@@ -58,7 +58,7 @@ func (x *explanation) waits() {
 		x.say(DispatchPaused, next,
 			"dispatch is paused (dispatch.paused is true%s)", x.since("dispatch.paused"))
 	}
-	for _, l := range x.holds {
+	for _, l := range x.holds.With(x.memory.HoldFiles) {
 		x.say(TableHeld, remedy.Do("wait: the job starts when the hold has ended"), "its table is under %s, since %s", l, at(l.Since))
 	}
 	if x.memory.Wait == dispatch.WaitRetry {

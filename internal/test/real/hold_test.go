@@ -3,12 +3,14 @@
 package real
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
@@ -157,4 +159,48 @@ func TestAJobThatWasSentGetsNoPermitUnderAHold(t *testing.T) {
 	if c.hasHistory("kept") {
 		t.Error("the cleanup has not gone on")
 	}
+}
+
+// The holder knows of no master, as on another machine.
+func TestAPersonsJobWaitsForALeaseFile(t *testing.T) {
+	t.Parallel()
+	tb := newTable(t, 2000, nil)
+	tb.lance("append", "40")
+	program := programs.Path(t, "lancemaster")
+	up := programs.Launch(t, "up", nil, program, "up", filepath.Dir(tb.address), "--listen", "127.0.0.1:0", "--python", python)
+	address := up.ExpectLine(`(?m)^ *export LANCEMASTER_ADDR=(\S+)`)[1]
+	unreachable := "LANCEMASTER_ADDR=unix:" + filepath.Join(t.TempDir(), "none")
+	held := tb.hold([]string{unreachable}, tb.address)
+
+	tb.env = []string{unreachable}
+	tb.answers(3, "hold "+tb.address+" -- "+program+" table compact local/items --wait --addr "+address, "TABLE_HELD", "under which this command runs")
+	tb.env = []string{"LANCEMASTER_ADDR=" + address}
+	tb.answers(0, "job show 1", "waits", "of sh on")
+	release(t, held)
+
+	tb.answers(0, "job wait 1", "COMMITTED")
+	up.Terminate()
+}
+
+// The file's time is so far from the leader's clock that only the worker takes it for a hold, as if it had begun during the job.
+func TestAnAttemptThatMeetsALeaseFileDoesNotCount(t *testing.T) {
+	t.Parallel()
+	tb := newTable(t, 2000, nil)
+	tb.lance("append", "40")
+	file := filepath.Join(tb.address, "_lancemaster", "holds", "nightly.hold")
+	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, nil, 0o644), os.Chtimes(file, time.Time{}, time.Now().Add(time.Hour))); err != nil {
+		t.Fatal(err)
+	}
+	up := programs.Launch(t, "up", nil, programs.Path(t, "lancemaster"), "up", filepath.Dir(tb.address), "--listen", "127.0.0.1:0", "--python", python, "--log-level", "info")
+	tb.env = []string{"LANCEMASTER_ADDR=" + up.ExpectLine(`(?m)^ *export LANCEMASTER_ADDR=(\S+)`)[1]}
+	tb.answers(0, "settings set job.max_attempts=1")
+
+	tb.answers(0, "table compact local/items")
+	up.ExpectLine("the table is held by")
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+
+	tb.answers(0, "job wait 1", "COMMITTED")
+	up.Terminate()
 }

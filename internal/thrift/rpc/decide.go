@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hold"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -125,6 +126,9 @@ func (s *Reports) complete(ctx context.Context, e Report, rec *job.Record) (Verd
 		c.Parts = e.Result.Parts
 		c.Remarks = e.Result.Remarks
 	}
+	var holds hold.List
+	s.cfg.State.Read(func(l *job.Live) { holds = l.HoldsAgainst(rec) })
+	c = rec.HandedBackIfHeld(c, holds)
 	_, err := s.cfg.Journal.Propose(ctx, rec.WithoutFutileRetry(c))
 	v := Verdict{Fate: fateApplied, Job: e.ID.Job, Detail: e.Result.Code.String()}
 	return s.settle(v, err)

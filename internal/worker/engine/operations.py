@@ -94,6 +94,8 @@ def run(dispatch: Mapping[str, Any], supervisor: Supervisor, cluster: Cluster | 
         index = job.index if operation.reads_data and job.request.step != Step.SETTLE else None
         failure = failures.classify(error, job.table, index)
         result = failed(job, denial.explain(failure, job.table, writes=not operation.read_only))
+    if operation.waits_for_holds:
+        result = until_hold_ends(job, result)
     if job.figures:
         result["figures"] = job.figures
     if job.measurements:
@@ -101,6 +103,16 @@ def run(dispatch: Mapping[str, Any], supervisor: Supervisor, cluster: Cluster | 
     if job.probed:
         result["probed"] = True
     return result
+
+
+def until_hold_ends(job: Job, result: Result) -> Result:
+    """Ask for another attempt if a hold has postponed any part of a person's job. A rule orders the rest by itself."""
+    held = job.writers.held if job.writers else None
+    is_orderly = result["outcome"] in (Outcome.DONE, Outcome.NOTHING_TO_DO, Outcome.CONFLICT)
+    if not held or not is_orderly or job.request.others.unattended:
+        return result
+    why = replace(held, code=Reason.TABLE_HELD).after("postponed: ")
+    return failure_result(Failure(Outcome.CONFLICT, why, retry=True))
 
 
 def perform(job: Job, operation: Operation) -> Result:

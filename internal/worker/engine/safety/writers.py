@@ -45,6 +45,7 @@ class Obstacle:
     after: float = 0  # the last commit of a writer without pauses, whose end is awaited
     patient: bool = False  # its end is worth a long wait
     recurs: bool = False  # it is followed by pauses
+    is_hold: bool = False
 
 
 def of(job: Job) -> Writers:
@@ -63,6 +64,7 @@ class Writers:
         self._reading: tuple[float, Message] | None = None
         self._awaited: set[str] = set()  # deletion files
         self.paused = 0.0  # seconds for which the job has waited for pauses
+        self.held: Message | None = None  # names the hold that has postponed the job, or a part of it
         self.commit_lock = holds.CommitLock(job.main)
         self.clear_until = -math.inf  # by the monotonic clock
         self._foreseen_until = -math.inf
@@ -86,6 +88,8 @@ class Writers:
             if not obstacle:
                 return last is not None and looked - began >= PATIENCE
             self.commit_lock.release()
+            if obstacle.is_hold:
+                self.held = obstacle.why
             now = time.monotonic()
             if now + obstacle.ends >= limit:
                 raise Postponed(obstacle.why)
@@ -110,7 +114,8 @@ class Writers:
         if holds.any_file(self.job.main):
             files = holds.listed(self.job.main)
             if holder := holds.holder(self.job.main, files, time.time() + self.commit_lock.skew(files)):
-                raise Postponed(held_by(holder))
+                self.held = held_by(holder)
+                raise Postponed(self.held)
 
     def reading_since(self) -> tuple[float, Message] | None:
         """Return from when on a running statement may have read its version, which its commit needs, and why."""
@@ -126,7 +131,7 @@ class Writers:
         now = time.time() + self.commit_lock.skew(activity.files)
         self.commit_lock.sweep(activity.files)
         if holder := holds.holder(activity.table, activity.files, now):
-            return Obstacle(held_by(holder))
+            return Obstacle(held_by(holder), is_hold=True)
         if copied := self._uncommitted.being_copied(now):
             return Obstacle(preparing(copied))
         writer = self._statements.writer(now)

@@ -13,6 +13,7 @@ import pytest
 
 from engine.lancelib import rehearsal
 from engine.lancelib.table import Table
+from engine.maintenance import compaction
 from engine.outcome import Outcome
 from engine.safety import holds, writers
 from engine.tests.test_engine import append, request, run
@@ -33,13 +34,19 @@ def commit_locks(uri: str) -> list[Path]:
     return list(Path(uri, holds.FOLDER).glob("*.commit"))
 
 
+def comes_again(ended: dict) -> bool:
+    return postponed(ended) and ended["reason"] == "TABLE_HELD" and ended["retry"]
+
+
+@pytest.mark.parametrize(("of_rule", "reason"), [(False, "TABLE_HELD"), (True, "TABLE_BUSY")])
 @pytest.mark.parametrize("job", [{}, {"erasure_json": "{}"}])
 @pytest.mark.parametrize("kind", ["COMPACT", "CLEANUP"])
-def test_a_job_waits_for_the_end_of_a_hold(uri, kind, job):
+def test_a_job_waits_for_the_end_of_a_hold(uri: str, kind: str, job: dict, of_rule: bool, reason: str) -> None:
     lance.dataset(uri).delete("id < 100")
     file, versions = hold(uri), lance.dataset(uri).versions()
-    ended = keep(uri, kind, **job)
-    assert (ended["message"], ended["reason"]) == ("postponed: the table is held by the nightlymerge", "TABLE_BUSY")
+    ended = keep(uri, kind, others_json=json.dumps({"unattended": of_rule}), **job)
+    assert (ended["message"], ended["reason"]) == ("postponed: the table is held by the nightlymerge", reason)
+    assert ended["retry"] != of_rule
     assert lance.dataset(uri).versions() == versions
     file.unlink()
     assert (keep(uri, kind, **job)["outcome"], commit_locks(uri)) == (Outcome.DONE, [])
@@ -50,7 +57,7 @@ def test_so_do_repairs_of_a_table_that_does_not_open(uri, kind):
     asked = request(uri, kind, index_name="", undoes_json='{"mutation": "REPAIR"}')
     next(Path(uri, "_versions").glob("*.manifest")).write_bytes(b"")
     hold(uri)
-    assert postponed(run(asked))
+    assert comes_again(run(asked))
 
 
 def test_a_hold_that_begins_during_a_cleanup_keeps_the_versions(uri, monkeypatch):
@@ -63,7 +70,7 @@ def test_a_hold_that_begins_during_a_cleanup_keeps_the_versions(uri, monkeypatch
     monkeypatch.setattr(writers.Writers, "check_holds", check_before_a_hold)
     lance.dataset(uri).delete("id < 100")
     versions = lance.dataset(uri).versions()
-    assert postponed(keep(uri, "CLEANUP"))
+    assert comes_again(keep(uri, "CLEANUP"))
     assert lance.dataset(uri).versions()[: len(versions)] == versions
 
 
@@ -110,8 +117,28 @@ def test_a_hold_that_begins_during_the_rewrite_stops_its_commit(uri, by_lance, m
     if by_lance:
         monkeypatch.setattr(rehearsal, "obstacle", lambda *_: "Lance commits")
     before = files(uri)
-    assert postponed(compact_while(uri, "updating indexes", lambda: hold(uri)))
+    assert comes_again(compact_while(uri, "updating indexes", lambda: hold(uri)))
     assert (files(uri), len(lance.dataset(uri).get_fragments()), commit_locks(uri)) == (before, 3, [])
+
+
+def test_a_compaction_that_a_hold_has_cut_short_is_not_done(uri: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    build(uri)
+    append(uri)
+    append(uri)
+    step = compaction.Run.step
+
+    def step_before_a_hold(self: compaction.Run, ds: lance.LanceDataset, rows_of: int) -> None:
+        step(self, ds, rows_of)
+        writers.of(self.job).clear_until = 0  # so that the next commit lists the files again
+        hold(uri)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(compaction.Run, "step", step_before_a_hold)
+        before = len(lance.dataset(uri).get_fragments())
+        assert comes_again(keep(uri, "COMPACT"))
+        assert len(lance.dataset(uri).get_fragments()) < before
+    hold(uri).unlink()
+    assert keep(uri, "COMPACT")["outcome"] == Outcome.DONE
 
 
 @pytest.mark.parametrize(("stage", "count"), [("compacting", 0), ("committing", 1)])

@@ -404,7 +404,7 @@ def test_the_delete_waits_for_a_hold(tmp_path):
     hold.parent.mkdir(parents=True, exist_ok=True)
     hold.write_text('{"holder": "a Spark job", "since_ms": 1}')
     os.utime(hold, (time.time() + 3600,) * 2)
-    ended = by_rule(uri)
+    ended = by_rule(uri, others_json='{"unattended": true}')
     assert (ended["outcome"], ended["parts"]["code"], versions(uri)[-1]) == (Outcome.CONFLICT, "TABLE_BUSY", version)
     hold.unlink()
     assert by_rule(uri)["outcome"] == Outcome.DONE
