@@ -5,14 +5,20 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
 func storedRule(m *apitest.Master, tables string) (found rule.Rule) {
@@ -102,5 +108,43 @@ func TestADryRunWithoutAPlanRefusesWhatTheEditWould(t *testing.T) {
 	const body = `{"plan": "none", "rules": [{"tables": "rooted/a", "keep_versions": "1ms"}]}`
 	if status, text := call(t, http.MethodPost, "http://"+m.Serve(t)+api.Prefix+api.EditPath(true), "", body); status != http.StatusBadRequest {
 		t.Error(status, text)
+	}
+}
+
+func TestAProtectionIsStoredWhileItsStoreHangs(t *testing.T) {
+	m := apitest.New(t)
+	answer := make(chan struct{})
+	store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		<-answer
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	defer store.Close()
+	release := sync.OnceFunc(func() { close(answer) })
+	defer release()
+	m.Must(t, job.PutCatalog{Header: head(m, "ops"), Catalog: catalog.Catalog{
+		Name: "slow", Root: "s3://slow", Refresher: catalog.Refresher{Kind: catalog.RefresherNone},
+		Options: []catalog.Option{{Key: "allow_http", Value: "true"}, {Key: "aws_endpoint", Value: store.URL}, {Key: "aws_region", Value: "us-east-1"}, {Key: "aws_skip_signature", Value: "true"}},
+	}})
+	m.Must(t, job.ChangeRules{Header: head(m, "ops"), Put: []rule.Rule{{Tables: "slow/*/x", Never: []string{"COMPACT"}}}})
+	url := "http://" + m.Serve(t) + api.Prefix + api.EditPath(false)
+	answered := make(chan string, 1)
+	go func() {
+		_, text := call(t, http.MethodPost, url, "", `{"rules": [{"tables": "slow/customers/*", "never": ["CLEANUP"]}]}`)
+		answered <- text
+	}()
+
+	await.Until(t, time.Minute, "the rule is stored", func() bool { return storedRule(m, "slow/customers/*").Tables != "" })
+	select {
+	case text := <-answered:
+		t.Fatalf("the store has not held the plan up: %s", text)
+	default:
+	}
+	if never := storedRule(m, "slow/customers/*").Never; !slices.Contains(never, "CLEANUP") || !slices.Contains(never, "COMPACT") {
+		t.Errorf("the rule forbids only %q", never)
+	}
+	release()
+	var out api.EditedRules
+	if text := <-answered; json.Unmarshal([]byte(text), &out) != nil || len(out.Rules) != 1 || len(out.Plan.Failed) != 1 {
+		t.Errorf("the answer is %s", text)
 	}
 }

@@ -158,7 +158,7 @@ func newRing(t *testing.T) *ring {
 		Metrics: http.NotFoundHandler(), Now: time.Now, Logger: slog.New(slog.DiscardHandler),
 		Heartbeats: func(job.BackendID) (backends.Status, bool) { return backends.Status{}, false },
 	})
-	r.must(job.Form{Header: head(), ClusterID: 1, Level: 1, Settings: settings.Defaults(), Members: jobtest.Members("master-1")})
+	r.must(job.Form{Header: head(), ClusterID: 1, Level: 1, Settings: settings.LevelDefaults(0, 1), Members: jobtest.Members("master-1")})
 	r.set("admission.enabled", "true")
 	for _, name := range []string{"global", "per_catalog", "per_table"} {
 		r.set("admission.max_unresolved_"+name, "100000")

@@ -27,7 +27,7 @@ func TestEachCountOfTablesLinksToAsMany(t *testing.T) {
 	b.put(rule.Rule{Tables: "lake/**"})
 	b.awaitRead("broken")
 	b.master.Pass(2 * time.Hour)
-	await.Until(t, time.Minute, "two tables are behind", func() bool { return b.master.Config.Upkeep.Summary().Conditions[report.Late] == 2 })
+	await.Until(t, time.Minute, "two tables are behind", func() bool { return b.master.Config.Upkeep.Overview().Summary("").Conditions[report.Late] == 2 })
 
 	b.see("/", 200, "<h2>Needs attention</h2>", "<h2>Behind</h2>")
 	b.lacks("Nothing is maintained yet")

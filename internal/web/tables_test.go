@@ -153,7 +153,7 @@ func BenchmarkPages(t *testing.B) {
 	b.master.Config.Upkeep.Applied(job.Change{Rules: []job.RuleChange{{}}})
 	if !await.Poll(2*time.Second, 10*time.Minute, func() bool { // seldom, as a list holds up the reading
 		b.master.Pass(time.Second)
-		l := b.master.Config.Upkeep.List(report.Query{Sort: "rows", Limit: 1})
+		l := b.master.Config.Upkeep.Overview().List(report.Query{Sort: "rows", Limit: 1})
 		return l.Summary.Tables == tables && l.Tables[0].LookedAt != 0
 	}) {
 		t.Fatal("the tables were not read")

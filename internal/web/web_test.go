@@ -141,7 +141,7 @@ func (b *browser) awaitRead(name string) {
 	b.t.Helper()
 	b.master.Config.Upkeep.Applied(job.Change{Rules: []job.RuleChange{{}}}) // which the journal tells a real master
 	await.Until(b.t, time.Minute, "the tables are read", func() bool {
-		l := b.master.Config.Upkeep.List(report.Query{Limit: 1000}).Tables
+		l := b.master.Config.Upkeep.Overview().List(report.Query{Limit: 1000}).Tables
 		return slices.ContainsFunc(l, func(t report.TableHealth) bool { return strings.HasSuffix(t.Name, name) }) &&
 			!slices.ContainsFunc(l, func(t report.TableHealth) bool { return t.LookedAt == 0 && t.Error == "" })
 	})

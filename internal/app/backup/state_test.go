@@ -40,7 +40,7 @@ func newState(t *testing.T, path string, cluster int32, jobs int) *author {
 	a := openState(t, path)
 	head := job.Header{At: 1000, Actor: "ann"}
 	a.apply(
-		job.Form{Header: head, ClusterID: cluster, Level: 1, Settings: settings.Defaults(), Members: jobtest.Members("m1", "m2", "m3")},
+		job.Form{Header: head, ClusterID: cluster, Level: 1, Settings: settings.LevelDefaults(0, 1), Members: jobtest.Members("m1", "m2", "m3")},
 		job.ChangeSettings{Header: head, Values: []settings.Value{
 			{Name: "admission.enabled", Value: "true"}, {Name: "admission.max_unresolved_global", Value: "50000"},
 		}},

@@ -200,7 +200,7 @@ func TestTheHistoryAddsUpInstancesAndOutlastsTheLeader(t *testing.T) {
 		passRound()
 
 		expect("under the next leader", 2, 1, 0, 2)
-		if seen := m.Config.Upkeep.List(report.Query{Scope: "lake/indexed", Limit: 1}).Tables[0].Observed; !seen.History.IsZero() || lookups(*seen) != 5 {
+		if seen := m.Config.Upkeep.Overview().List(report.Query{Scope: "lake/indexed", Limit: 1}).Tables[0].Observed; !seen.History.IsZero() || lookups(*seen) != 5 {
 			t.Errorf("a list has %+v", seen)
 		}
 	})

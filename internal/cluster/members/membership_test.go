@@ -264,7 +264,7 @@ func TestAnInvitedNodeRefusesReplacedDisks(t *testing.T) {
 	n.follows = true
 	for _, command := range []job.Command{job.Form{
 		Header:    job.Header{At: 1, Actor: job.ActorSystem},
-		ClusterID: 7, Level: 1, Settings: settings.Defaults(), Members: []job.Member{
+		ClusterID: 7, Level: 1, Settings: settings.LevelDefaults(0, 1), Members: []job.Member{
 			{NodeID: "a", InstanceID: "disk-a", Address: "a:1"}, {NodeID: "b", InstanceID: "disk-b", Address: "b:1"},
 		},
 	}} {

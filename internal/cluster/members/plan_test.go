@@ -166,7 +166,7 @@ func TestWhoIsAMemberDuringFormation(t *testing.T) {
 	judge(a, old, peer.KindRaft, true, "the disk of the plan")
 	// The state knows better once it knows the members.
 	a.follows = true
-	_, refusal := w.state.Apply(job.Form{Header: job.Header{At: 1, Actor: job.ActorSystem}, ClusterID: 9, Level: 1, Settings: settings.Defaults(), Members: []job.Member{
+	_, refusal := w.state.Apply(job.Form{Header: job.Header{At: 1, Actor: job.ActorSystem}, ClusterID: 9, Level: 1, Settings: settings.LevelDefaults(0, 1), Members: []job.Member{
 		{NodeID: "a", InstanceID: "disk-a", Address: "a:1"}, {NodeID: "b", InstanceID: "disk-b", Address: "b:1"},
 	}})
 	if refusal != nil {

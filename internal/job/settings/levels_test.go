@@ -8,10 +8,11 @@ import (
 )
 
 // TestLevelBringsSettings: a level's settings come with the command that raises it
-// and are refused before. This build has none beyond level 1, so the test adds one.
+// and are refused before. The test has those of level 1, and adds one.
 func TestLevelBringsSettings(t *testing.T) {
-	before := defs
-	t.Cleanup(func() { defs = before })
+	known := defs
+	t.Cleanup(func() { defs = known })
+	before := slices.DeleteFunc(slices.Clone(known), func(d Def) bool { return d.Level > 1 })
 	var newer bool
 	added := flag("zz.newer", "a setting of level 3", func(*Settings) *bool { return &newer })
 	added.Level = 3

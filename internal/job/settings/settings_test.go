@@ -1,6 +1,7 @@
 package settings_test
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 	"strings"
@@ -38,6 +39,7 @@ func TestSettingDefaults(t *testing.T) {
 		{Name: "reports.unauthenticated_termination", Value: "false"},
 		{Name: "retention.interval", Value: "1h"},
 		{Name: "retention.keep", Value: "168h"},
+		{Name: "upkeep.change_notices", Value: "false"},
 		{Name: "upkeep.interval", Value: "10m"},
 		{Name: "upkeep.paused", Value: "false"},
 		{Name: "upkeep.requests_per_second", Value: "50"},
@@ -78,8 +80,9 @@ func TestSettingDefs(t *testing.T) {
 	}
 	base, _ := settings.New(nil)
 	moved := map[string]string{}
+	laterLevels := map[string]int32{"upkeep.change_notices": 9}
 	for _, d := range defs {
-		if d.Help == "" || d.Level != 1 {
+		if d.Help == "" || d.Level != cmp.Or(laterLevels[d.Name], 1) {
 			t.Errorf("%s: help %q, level %d", d.Name, d.Help, d.Level)
 		}
 		if got, refusal := settings.Check(d.Name, d.Default); refusal != nil || got != d.Default {

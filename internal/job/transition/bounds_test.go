@@ -4,15 +4,18 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/inventory"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // liveView is a View with no history, as far as these tests need one.
 type liveView struct{ *job.Live }
 
-func (liveView) Request(string, string) (job.ID, bool)     { return 0, false }
-func (liveView) Closed(times.Millis, int) []job.ID         { return nil }
-func (liveView) TableRecord(job.TableKey) *job.TableRecord { return nil }
+func (liveView) InventoryEntry(string) *inventory.Entry            { return nil }
+func (liveView) InventoryGroup(inventory.GroupID) *inventory.Group { return nil }
+func (liveView) Request(string, string) (job.ID, bool)             { return 0, false }
+func (liveView) Closed(times.Millis, int) []job.ID                 { return nil }
+func (liveView) TableRecord(job.TableKey) *job.TableRecord         { return nil }
 
 // TestEvidenceBounded: there are fewer kinds of proofs than the bound, so this record cannot come about. The bound
 // holds anyway.

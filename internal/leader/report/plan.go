@@ -25,7 +25,7 @@ type Plan struct {
 	HaltedWhy reason.Reason `json:"halted_why,omitzero" doc:"the same, with its code"`
 	Failed    []UnreadTable `json:"failures" doc:"tables that could not be read"`
 
-	Sample *Sample `json:"sample,omitempty" doc:"the fleet is large, so tables, work, cleanups and the advice are only of some tables; missing: all were read"`
+	Sample *PlanSample `json:"sample,omitempty" doc:"the fleet is large, so tables, work, cleanups and the advice are only of some tables; missing: all were read"`
 
 	Warnings []string       `json:"warnings,omitzero" doc:"rules that match no table, or name a column that none has"`
 	Skipped  []Skipped      `json:"skipped,omitzero" doc:"tables and folders that these rules leave alone, and why; at most 1000"`
@@ -41,14 +41,14 @@ type Plan struct {
 	Cleanups     []PlannedCleanup `json:"cleanups,omitzero" doc:"those of the next two days, the largest first"`
 }
 
-// Sample says from how many tables those of a plan were drawn.
-type Sample struct {
+// PlanSample says from how many tables those of a plan were drawn.
+type PlanSample struct {
 	Listed int  `json:"listed" doc:"tables under these rules that were found"`
 	More   bool `json:"more,omitzero" doc:"the listing has stopped there"`
 }
 
 // Why says that only some tables were read.
-func (s *Sample) Why(read int) reason.Reason {
+func (s *PlanSample) Why(read int) reason.Reason {
 	all := strconv.Itoa(s.Listed)
 	if s.More {
 		all = "more than " + all

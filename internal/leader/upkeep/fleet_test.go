@@ -421,7 +421,7 @@ func TestAPreviewOfALargeFleetIsASampleThatSaysSo(t *testing.T) {
 		w.quietTables(2500)
 		all := rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "vce"}}}
 		plan, err := w.service.Plan(w.t.Context(), preview.Request{Rules: []rule.Rule{all}})
-		if err != nil || w.lists != 1 || w.reads != 100 || plan.Tables != 100 || !reflect.DeepEqual(plan.Sample, &report.Sample{Listed: 1000, More: true}) {
+		if err != nil || w.lists != 1 || w.reads != 100 || plan.Tables != 100 || !reflect.DeepEqual(plan.Sample, &report.PlanSample{Listed: 1000, More: true}) {
 			t.Errorf("after %d listings and %d readings the sample is %+v of %d tables, %v", w.lists, w.reads, plan.Sample, plan.Tables, err)
 		}
 		if !strings.Contains(plan.Warnings[0], "a sample of 100 of more than 1000") || len(plan.Unknown) > 0 {

@@ -36,7 +36,7 @@ func openBench(b testing.TB, jobs int) (m *Machine, next func() written, entry f
 	}
 	head := job.Header{At: 1000, Actor: "ann"}
 	var batch []written
-	batch = append(batch, entry(job.Form{Header: head, ClusterID: 7, Level: 1, Settings: settings.Defaults(), Members: jobtest.Members("master-1")}))
+	batch = append(batch, entry(job.Form{Header: head, ClusterID: 7, Level: 1, Settings: settings.LevelDefaults(0, 1), Members: jobtest.Members("master-1")}))
 	for _, name := range []string{"global", "per_catalog", "per_table"} {
 		batch = append(batch, entry(job.ChangeSettings{Header: head, Values: []settings.Value{
 			{Name: "admission.enabled", Value: "true"}, {Name: "admission.max_unresolved_" + name, Value: "100000"},

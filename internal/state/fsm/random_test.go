@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/inventory"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -106,7 +107,7 @@ func (a *author) head() job.Header {
 
 func (a *author) command() job.Command {
 	opening := []job.Command{
-		job.Form{Header: a.head(), ClusterID: 7, Level: a.level, Settings: settings.Defaults(), Members: jobtest.Members("master-1")},
+		job.Form{Header: a.head(), ClusterID: 7, Level: a.level, Settings: settings.LevelDefaults(0, a.level), Members: jobtest.Members("master-1")},
 		a.set("admission.enabled", "true"),
 		a.set("admission.max_unresolved_per_table", "100"),
 		a.catalog("c0"),
@@ -121,6 +122,9 @@ func (a *author) command() job.Command {
 			return c
 		}
 	}
+	if a.level >= inventory.Level && a.choose.below(5) == 0 {
+		return a.updateInventory()
+	}
 	switch n := a.choose.below(100); {
 	case n < 30:
 		return a.admit()
@@ -133,6 +137,33 @@ func (a *author) command() job.Command {
 	default:
 		return a.aboutCluster()
 	}
+}
+
+// updateInventory is about few tables, of which some have jobs.
+func (a *author) updateInventory() job.Command {
+	table := func() string {
+		if len(a.ids) > 0 && a.choose.below(2) == 0 {
+			if rec := a.model.Job(a.ids[a.choose.below(len(a.ids))]); rec != nil {
+				return rec.Target.Locator
+			}
+		}
+		return fmt.Sprint("s3://quiet/t", a.choose.below(50))
+	}
+	c := job.UpdateInventory{
+		Header: a.head(), Remove: []string{table()},
+		Polled:  []inventory.Progress{{Group: inventory.GroupID(a.choose.below(4)), PolledAt: a.now}},
+		Cursors: []inventory.Cursor{{Folder: "s3://quiet", NextAt: times.Millis(a.choose.below(2))}},
+	}
+	for range a.choose.below(4) {
+		locator := table()
+		c.Put = append(c.Put, inventory.Entry{
+			Locator: locator, Name: "c0/" + locator, Rule: "c0/**", Group: inventory.GroupID(1 + a.choose.below(3)),
+			ReadAt: times.Millis(a.choose.below(2)), DueAt: times.Millis(a.choose.below(3)), Row: []byte{0xFF, byte(a.choose.below(2))},
+			Counts: inventory.Counts{{Name: fmt.Sprint("c", a.choose.below(2)), N: int64(1 + a.choose.below(9))}},
+			Ranks:  []inventory.Rank{{List: "worst", Key: []byte{byte(a.choose.below(3))}}},
+		})
+	}
+	return c
 }
 
 func (a *author) set(name, value string) job.Command {

@@ -205,7 +205,7 @@ func TestRefusedSnapshotsLeaveTheState(t *testing.T) {
 func foreignForm(t *testing.T) written {
 	t.Helper()
 	data, err := journal.Encode(job.Form{
-		Header: job.Header{At: 1, Actor: "ann"}, ClusterID: 8, Level: 1, Settings: settings.Defaults(),
+		Header: job.Header{At: 1, Actor: "ann"}, ClusterID: 8, Level: 1, Settings: settings.LevelDefaults(0, 1),
 		Members: jobtest.Members("master-1"),
 	})
 	if err != nil {

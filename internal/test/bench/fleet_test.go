@@ -3,20 +3,14 @@
 package bench
 
 import (
-	"context"
 	"fmt"
-	"net/http/httptest"
+	"net/http"
 	"os"
-	"path/filepath"
-	"regexp"
-	"strconv"
-	"strings"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -27,172 +21,258 @@ import (
 const (
 	// busyLag is the rule of the busy tables. The default of an hour could not be exceeded in a run of this length.
 	busyLag = 10 * time.Minute
-	// steadyTime holds one listing of all tables, and one optimize of each busy table.
-	steadyTime = 5 * time.Minute
+	// idleTime is for how long the cost of an idle fleet is measured, and sampleTime how long a new leader is watched.
+	idleTime, sampleTime = 45 * time.Second, 15 * time.Second
 	// readLimit bounds the reading of all tables.
-	readLimit = 30 * time.Minute
+	readLimit = 40 * time.Minute
+	// woken is how many quiet tables are written before each kill.
+	woken = 20
 )
 
-// BenchmarkFleet has three masters with default settings maintain 100,000 tables with 1,000 workers, in real time. The
-// masters are processes; the store and the workers are simulated in this one. It needs Linux, and -timeout 1h.
-func BenchmarkFleet(b *testing.B) {
-	tables, workers := scaled(b, 100_000), scaled(b, 1000)
-	l, c := newLake(tables), startCluster(b)
-	c.addWorkers(workers, simworker.Config{Slots: 1, ShortSlots: 2, Work: l.work, Ended: l.ended})
-	l.forgetReads()
-	c.maintain(l)
-	go l.write(b.Context())
+// These have three masters with default settings maintain a fleet, in real time. The masters are processes; the store and the
+// workers are simulated in this one. They need Linux.
 
-	leader := c.leader()
-	first := watch(b, "first reading", leader, l, l.allRead)
-	steady := watch(b, "steady", leader, l, func() bool { return time.Since(first.ended) >= steadyTime })
-	leader.Kill()
-	l.forgetReads()
-	failover := watch(b, "failover", c.leader(), l, l.allRead)
-	c.checkHealth(tables)
+func BenchmarkFleetOfTenThousand(b *testing.B) { newFleet(b, scaled(b, 10_000)).measure() }
 
-	work := fmt.Sprintf("%d tables, 1 %% busy, %d workers: ", tables, workers)
-	figure(work+"the leader's CPU", fmt.Sprintf("%.2f cores when steady", steady.cores),
-		fmt.Sprintf("%.2f in the %s of the first reading, %.2f in the %s after a failover", first.cores, seconds(first.took), failover.cores, seconds(failover.took)),
-		"under one core")
-	figure(work+"the leader's peak resident memory", fmt.Sprintf("%d MB", max(steady.peakMB, failover.peakMB)),
-		fmt.Sprintf("%d MB in the first leader, %d MB in the second", steady.peakMB, failover.peakMB), "under 500 MB")
-	figure(work+"the longest lag, across a failover",
-		fmt.Sprintf("%s; %s for rows written during the first reading", seconds(l.longestLag(first.ended, failover.ended)), seconds(l.longestLag(time.Time{}, first.ended))),
-		seconds(busyLag)+" by the rule", "within the rule")
+func BenchmarkFleetOfAHundredThousand(b *testing.B) { newFleet(b, scaled(b, 100_000)).measure() }
+
+// The journal is prepared from that of a few tables, since reading a million takes an hour.
+func BenchmarkFleetOfAMillion(b *testing.B) {
+	f := newFleet(b, 2000)
+	f.keep()
+	f.readAll()
+	f.multiply(max(scaled(b, 1_000_000), 2000))
+	f.measureSteady()
 }
 
-func seconds(d time.Duration) string { return times.FormatDuration(d.Round(time.Second)) }
-
-// phase is what a leader has used in a part of the run.
-type phase struct {
-	ended  time.Time
-	took   time.Duration
-	cores  float64
-	peakMB int64 // since the process started
+// fleet is a cluster and its lake.
+type fleet struct {
+	*cluster
+	lake   *lake
+	woken  int   // quiet tables
+	peakMB int64 // of any leader
 }
 
-// watch measures a leader until a phase is done, and prints its progress each minute.
-func watch(b *testing.B, name string, leader *programs.Process, l *lake, done func() bool) (p phase) {
+func newFleet(b *testing.B, tables int) *fleet {
 	b.Helper()
-	began, before := time.Now(), cpuOf(b, leader)
-	tick := time.NewTicker(time.Second)
+	f := &fleet{cluster: startCluster(b), lake: newLake(max(tables, 4*woken))}
+	f.addWorkers(10, simworker.Config{Slots: 1, ShortSlots: 2, Work: f.lake.work, Ended: f.lake.ended})
+	f.serve(f.lake)
+	return f
+}
+
+func (f *fleet) figure(work, measured, baseline, goal string) {
+	figure(fmt.Sprintf("%d quiet tables: %s", f.lake.quiet, work), measured, baseline, goal)
+}
+
+func seconds(d time.Duration) string { return times.FormatDuration(d.Round(100 * time.Millisecond)) }
+
+func (f *fleet) measure() {
+	leader := f.leader()
+	began, cpu, entries := time.Now(), cpuOf(f.b, leader.Process), f.applied()
+	stored, answered := f.keep()
+	f.figure("keep --never cleanup", "stored after "+seconds(stored), "answered after "+seconds(answered), "stored within 2s")
+	f.readAll()
+	took, n, tables := time.Since(began), f.lake.counted(), float64(f.lake.quiet)
+	f.figure("the first pass", fmt.Sprintf("%s with %.2f cores", seconds(took), (cpuOf(f.b, leader.Process)-cpu).Seconds()/took.Seconds()),
+		"", "100,000 in 20 minutes, on one core")
+	f.figure("a table that is new", fmt.Sprintf("%.1f requests, %.2f journal entries", float64(n.requests)/tables, float64(f.applied()-entries)/tables),
+		fmt.Sprintf("%d jobs in all, for the sample", n.jobs), "6 requests, and no job")
+	f.measureSteady()
+}
+
+func (f *fleet) measureSteady() {
+	f.addBusy()
+	began := time.Now()
+	f.measureIdle("without change notices")
+	f.measureQueries()
+	f.failOver("the first failover", 3*time.Second) // the inventory is written lazily
+	f.set("upkeep.change_notices", "true")
+	f.failOver("the second failover, right after change notices", 0)
+	f.measureIdle("with change notices")
+	for n := range f.woken {
+		if got := f.lake.optimizes(n); got != 1 {
+			f.b.Errorf("%s was optimized %d times", quietName(n), got)
+		}
+	}
+	f.checkHealth()
+	leader := f.leader()
+	f.notePeak(leader)
+	state, err := os.Stat(leader.stateFile())
+	must(f.b, err)
+	f.figure("a leader's peak resident memory", fmt.Sprintf("%d MB", f.peakMB),
+		fmt.Sprintf("%d MB at the end without mapped files; the state file has %d MB", megabytes(f.b, leader.Process, "RssAnon"), state.Size()/1e6), "500 MB with a million")
+	f.figure("the longest lag of a busy table", seconds(f.lake.longestLag(began, time.Now())), seconds(busyLag)+" by the rule", "within the rule")
+}
+
+func (f *fleet) notePeak(leader *member) {
+	f.peakMB = max(f.peakMB, megabytes(f.b, leader.Process, "VmHWM"))
+}
+
+func (f *fleet) applied() uint64 {
+	node, err := f.Node(f.b.Context(), f.leader().api)
+	must(f.b, err)
+	return node.AppliedIndex
+}
+
+// keep saves the rule as the command does, and returns when it was in the journal and when the answer came.
+func (f *fleet) keep() (stored, answered time.Duration) {
+	began := time.Now()
+	done := make(chan error, 1)
+	go func() {
+		edit := rule.Edit{Tables: "lake/quiet/**", Never: []string{"CLEANUP"}}
+		_, err := f.EditRules(f.b.Context(), api.EditRulesBody{Rules: []rule.Edit{edit}}, false)
+		answered = time.Since(began)
+		done <- err
+	}()
+	programs.Eventually(f.b, patience, func() string {
+		if all, err := f.Rules(f.b.Context()); err != nil || len(all.Rules) == 0 {
+			return "the rule is not stored"
+		}
+		return ""
+	})
+	stored = time.Since(began)
+	must(f.b, <-done)
+	return stored, answered
+}
+
+func (f *fleet) addBusy() {
+	_, err := f.ChangeRules(f.b.Context(), api.RulesBody{Rules: []rule.Rule{{Tables: "lake/busy/*", KeepVersions: rule.UsualRetention, Lag: times.Duration(busyLag)}}})
+	must(f.b, err)
+	go f.lake.write(f.b.Context())
+}
+
+func (f *fleet) summary() report.Summary {
+	list, err := f.Tables(f.b.Context(), report.Query{Limit: 1})
+	must(f.b, err)
+	return list.Summary
+}
+
+// readAll waits for the first pass, and prints its progress each minute.
+func (f *fleet) readAll() {
+	began := time.Now()
+	tick := time.NewTicker(2 * time.Second)
 	defer tick.Stop()
-	for n, over := 1, false; !over; n++ {
+	for n := 1; ; n++ {
 		<-tick.C
-		over, p.ended, p.took = done(), time.Now(), time.Since(began)
-		p.cores, p.peakMB = (cpuOf(b, leader)-before).Seconds()/p.took.Seconds(), megabytes(b, leader, "VmHWM")
-		if over || n%60 == 0 {
-			fmt.Printf("%s, %s: %.2f cores, %d MB and %d MB of mapped files, peak %d MB; %s\n",
-				name, seconds(p.took), p.cores, megabytes(b, leader, "RssAnon"), megabytes(b, leader, "RssFile"), p.peakMB, l)
+		s := f.summary()
+		if s.Tables == f.lake.quiet && !s.Incomplete {
+			return
 		}
-		if p.took > readLimit {
-			b.Fatalf("%s takes more than %s: %s", name, readLimit, l)
+		if n%30 == 0 {
+			fmt.Printf("%s: %d tables, %d unread, %d MB\n", seconds(time.Since(began)), s.Tables, s.Unread, megabytes(f.b, f.leader().Process, "VmRSS"))
 		}
-	}
-	return p
-}
-
-func procFile(b *testing.B, p *programs.Process, name string) string {
-	b.Helper()
-	text, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(p.Pid()), name))
-	must(b, err)
-	return string(text)
-}
-
-func cpuOf(b *testing.B, p *programs.Process) time.Duration {
-	b.Helper()
-	const utime, tick = 13, 10 * time.Millisecond
-	var user, system int64
-	_, err := fmt.Sscan(strings.Join(strings.Fields(procFile(b, p, "stat"))[utime:], " "), &user, &system)
-	must(b, err)
-	return time.Duration(user+system) * tick
-}
-
-func megabytes(b *testing.B, p *programs.Process, field string) int64 {
-	b.Helper()
-	kib, err := strconv.ParseInt(regexp.MustCompile(field + `:\s*(\d+)`).FindStringSubmatch(procFile(b, p, "status"))[1], 10, 64)
-	must(b, err)
-	return kib * 1024 / 1e6
-}
-
-// cluster is three masters.
-type cluster struct {
-	*client.Client
-	b       *testing.B
-	masters map[string]*programs.Process // by the address of their API
-}
-
-func startCluster(b *testing.B) *cluster {
-	b.Helper()
-	at := programs.FreeAddresses(b, 9)
-	apis, reports, peers := at[:3], at[3:6], at[6:]
-	c := &cluster{b: b, masters: map[string]*programs.Process{}}
-	env := []string{"AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=simulated", "AWS_SECRET_ACCESS_KEY=simulated"}
-	for n, address := range apis {
-		name := fmt.Sprint("m", n)
-		c.masters[address] = programs.Launch(b, name, env, programs.Path(b, "lancemaster"), "serve", "--node-id", name,
-			"--data-dir", filepath.Join(b.TempDir(), "data"), "--cluster-members", fmt.Sprintf("m0=%s,m1=%s,m2=%s", peers[0], peers[1], peers[2]),
-			"--http-listen", address, "--report-listen", reports[n], "--raft-listen", peers[n], "--http-debug-listen", "127.0.0.1:0")
-	}
-	var err error
-	c.Client, err = client.New(client.Config{Addresses: apis, Timeout: patience})
-	must(b, err)
-	b.Cleanup(c.Close)
-	c.leader()
-	return c
-}
-
-// leader waits until there is one.
-func (c *cluster) leader() (p *programs.Process) {
-	programs.Eventually(c.b, patience, func() string {
-		for address, m := range c.masters {
-			if !m.Running() {
-				continue
-			}
-			if node, err := c.Node(c.b.Context(), address); err == nil && node.Ready {
-				p = m
-				return ""
-			}
+		if time.Since(began) > readLimit {
+			f.b.Fatalf("the first pass takes more than %s: %+v", readLimit, s)
 		}
-		return "no master leads"
-	})
-	return p
-}
-
-func (c *cluster) addWorkers(n int, cfg simworker.Config) {
-	for range n {
-		w, err := simworker.Start(cfg)
-		must(c.b, err)
-		c.b.Cleanup(func() { must(c.b, w.Stop(context.Background())) })
-		_, err = c.RegisterWorker(c.b.Context(), w.Address())
-		must(c.b, err)
 	}
 }
 
-// maintain serves a lake on loopback, and puts its tables under rules.
-func (c *cluster) maintain(l *lake) {
-	ctx, store := c.b.Context(), httptest.NewServer(l)
-	c.b.Cleanup(store.Close)
-	_, err := c.ChangeSettings(ctx, map[string]*string{"admission.enabled": new("true")})
-	must(c.b, err)
-	_, err = c.PutCatalog(ctx, catalog.Catalog{
-		Name: "lake", Root: lakeRoot, Refresher: catalog.Refresher{Kind: catalog.RefresherNone},
-		Options: []catalog.Option{{Key: "allow_http", Value: "true"}, {Key: "aws_endpoint", Value: store.URL}},
-	})
-	must(c.b, err)
-	_, err = c.ChangeRules(ctx, api.RulesBody{Rules: []rule.Rule{
-		{Tables: "lake/**", KeepVersions: rule.UsualRetention},
-		{Tables: "lake/busy/*", KeepVersions: rule.UsualRetention, Lag: times.Duration(busyLag)},
-	}})
-	must(c.b, err)
+// pass lets real time go by.
+func (f *fleet) pass(d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	<-timer.C
+}
+
+func (f *fleet) measureIdle(how string) {
+	leader := f.leader()
+	cpu, before := cpuOf(f.b, leader.Process), f.lake.counted()
+	f.pass(idleTime)
+	cores := (cpuOf(f.b, leader.Process) - cpu).Seconds() / idleTime.Seconds()
+	s := f.summary()
+	f.figure("idle, "+how, fmt.Sprintf("%.2f cores, %.0f requests a second", cores, float64(f.lake.counted().requests-before.requests)/idleTime.Seconds()),
+		fmt.Sprintf("it estimates %.2f USD a day; the budget allows a lag of %s", s.Requests.USD, s.Polling.Lag), "")
+}
+
+// measureQueries counts all that the leader does meanwhile, also its polls.
+func (f *fleet) measureQueries() {
+	ctx, leader := f.b.Context(), f.leader()
+	list := func(q report.Query) func() {
+		return func() {
+			_, err := f.Tables(ctx, q)
+			must(f.b, err)
+		}
+	}
+	hold := func(tables string) func() {
+		return func() {
+			h, err := f.TakeHold(ctx, api.NewHold{Tables: []string{tables}})
+			must(f.b, err)
+			must(f.b, f.ReleaseHold(ctx, h.ID))
+		}
+	}
+	for _, q := range []struct {
+		name, goal string
+		ask        func()
+	}{
+		{"a scrape", "50ms", func() { f.send(leader, http.MethodGet, "/metrics", "") }},
+		{"status", "50ms", func() {
+			_, err := f.Status(ctx)
+			must(f.b, err)
+		}},
+		{"a page of table list", "50ms", list(report.Query{Limit: 100})},
+		{"a hold on a table, and its release", "50ms", hold("lake/" + quietName(7))},
+		{"a hold on all tables, and its release", "50ms", hold("lake/quiet/**")},
+		{"a page by size", "", list(report.Query{Sort: "size", Descending: true, Limit: 100})},
+		{"a search by name", "", list(report.Query{Search: "t0000077", Limit: 100})},
+	} {
+		took := make([]time.Duration, 19)
+		cpu := cpuOf(f.b, leader.Process)
+		for i := range took {
+			began := time.Now()
+			q.ask()
+			took[i] = time.Since(began)
+		}
+		cpu = (cpuOf(f.b, leader.Process) - cpu) / time.Duration(len(took))
+		slices.Sort(took)
+		f.figure(q.name, fmt.Sprintf("%d ms of the leader's CPU", cpu.Milliseconds()),
+			fmt.Sprintf("the answer takes %d ms, and %d ms at most", took[len(took)/2].Milliseconds(), took[len(took)-1].Milliseconds()), q.goal)
+	}
+}
+
+// wake writes the next quiet table, and sends its notice.
+func (f *fleet) wake(leader *member) (n int) {
+	n = f.woken
+	f.woken++
+	f.lake.wake(n)
+	f.send(leader, http.MethodPost, api.Prefix+"/tables/changed", fmt.Sprintf(`{"tables": ["lake/%s"]}`, quietName(n)))
+	return n
+}
+
+// failOver kills the leader some time after tables were written, and measures the next one.
+func (f *fleet) failOver(name string, delay time.Duration) {
+	old := f.leader()
+	for range woken {
+		f.wake(old)
+	}
+	f.pass(delay)
+	f.notePeak(old)
+	old.Kill()
+	before := f.lake.counted()
+	next := f.leader()
+	elected := time.Now()
+	n := f.wake(next)
+	var polled time.Duration
+	for time.Since(elected) < sampleTime {
+		if f.pass(50 * time.Millisecond); polled == 0 && f.lake.counted().requests > before.requests {
+			polled = time.Since(elected)
+		}
+	}
+	if f.lake.firstRead(n).IsZero() {
+		f.b.Errorf("%s: a notice was not served in %s", name, sampleTime)
+	}
+	polls := "no poll was due"
+	if polled > 0 {
+		polls = "polls after " + seconds(polled)
+	}
+	f.figure(name, fmt.Sprintf("a notice is served after %s, %s", seconds(f.lake.firstRead(n).Sub(elected)), polls),
+		fmt.Sprintf("%d quiet tables were read in %s, for their daily turn", f.lake.counted().readings-before.readings, sampleTime), "10s, and none is read again")
+	f.launch(old)
 }
 
 // checkHealth fails a run in which the leader had less to do, because it could not use some tables.
-func (c *cluster) checkHealth(tables int) {
-	list, err := c.Tables(c.b.Context(), report.Query{Search: "lake/busy/", Limit: 1})
-	must(c.b, err)
-	if s := list.Summary; s.Tables != tables || s.Unreadable > 0 || s.Wrong > 0 {
-		c.b.Errorf("not all of %d tables are maintained: %+v", tables, list)
+func (f *fleet) checkHealth() {
+	if s := f.summary(); s.Tables != f.lake.quiet+busyTables || s.Unread+s.Unreadable+s.Wrong > 0 {
+		f.b.Errorf("not all of %d tables are maintained: %+v", f.lake.quiet+busyTables, s)
 	}
 }

@@ -12,58 +12,105 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
-	"github.com/lancemaster/lancemaster/internal/objectstore"
+	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/test/simworker"
 )
 
 const (
 	lakeRoot = "s3://lake"
-	// appendRows are added to each busy table in each appendEvery.
-	appendRows, appendEvery = 1000, time.Minute
-	jobTime                 = 5 * time.Second
-	// quietFor is how long ago the other tables were written. The leader then polls each within 15 minutes, twice as often
-	// as in the long run, so that their polls fall into a short steady phase.
-	quietFor = 150 * time.Minute
+	// appendRows are added to each of busyTables in each appendEvery.
+	busyTables, appendRows, appendEvery = 50, 1000, time.Minute
+	jobTime                             = 2 * time.Second
+	// quietFor is how long ago the other tables were written.
+	quietFor = 72 * time.Hour
 )
 
 // lake is a bucket of simulated tables, with their writers and what workers do to them. It knows the true lag of each row.
+// The quiet tables mirror a single one until they are written, so a million take no memory.
 type lake struct {
-	folders []string // of all tables, sorted, each with a slash at the end
-	busy    []*table
+	busy   []*table
+	mirror *table
 
-	mu       sync.Mutex
-	tables   map[string]*table // by folder
-	unread   map[*table]bool   // of which no manifest was fetched since forgetReads
-	requests map[objectstore.Request]int
-	jobs     map[string]int
-	indexed  []indexing
+	mu      sync.Mutex
+	quiet   int               // how many there are
+	tables  map[string]*table // by folder; those that are no mirror
+	counts  counts
+	read    map[string]time.Time // when a manifest of each of tables was first fetched
+	jobs    map[string]int       // by kind and folder
+	sampled map[string]bool      // the folders of the mirrors that have had a job, and so are busy
+	indexed []indexing
 }
+
+// counts are about the tables that mirror.
+type counts struct{ requests, readings, jobs int }
 
 // indexing is when an append was written, and when it was indexed.
 type indexing struct{ written, indexed time.Time }
 
-// newLake makes tables whose rows are all indexed. One in a hundred is busy. Those start at different distances from their
-// next compaction.
-func newLake(tables int) *lake {
-	l := &lake{tables: map[string]*table{}, requests: map[objectstore.Request]int{}, jobs: map[string]int{}}
-	for n := range tables {
-		t, folder, at := &table{}, fmt.Sprintf("quiet/t%06d.lance/", n), time.Now().Add(-quietFor)
-		t.append(1_000_000, at)
-		t.commit(at)
-		t.optimize(at, at)
-		if n%100 == 0 {
-			folder, at = fmt.Sprintf("busy/t%06d.lance/", n), time.Now()
-			for range len(l.busy) % 48 {
-				t.append(appendRows, at)
-			}
-			t.optimize(at, at)
-			l.busy = append(l.busy, t)
-		}
-		t.commit(at)
-		l.tables[folder], l.folders = t, append(l.folders, folder)
+func quietName(n int) string { return fmt.Sprintf("quiet/t%07d", n) }
+
+func busyName(n int) string { return fmt.Sprintf("busy/t%07d", n) }
+
+func folderOf(name string) string { return name + lance.Suffix + "/" }
+
+func indexedTable(at time.Time) *table {
+	t := &table{}
+	t.append(1_000_000, at)
+	t.commit(at)
+	t.optimize(at, at)
+	t.commit(at)
+	return t
+}
+
+// newLake makes tables whose rows are all indexed.
+func newLake(quiet int) *lake {
+	l := &lake{
+		quiet: quiet, mirror: indexedTable(time.Now().Add(-quietFor)), tables: map[string]*table{},
+		read: map[string]time.Time{}, jobs: map[string]int{}, sampled: map[string]bool{},
 	}
-	slices.Sort(l.folders)
+	for n := range busyTables {
+		t := indexedTable(time.Now())
+		l.busy = append(l.busy, t)
+		l.tables[folderOf(busyName(n))] = t
+	}
 	return l
+}
+
+// folder returns that of the nth table, in the order of their keys.
+func (l *lake) folder(n int) string {
+	if n < busyTables {
+		return folderOf(busyName(n))
+	}
+	return folderOf(quietName(n - busyTables))
+}
+
+// wake appends so many rows to a quiet table that an optimize is due at once.
+func (l *lake) wake(n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := *l.mirror
+	t.objects, t.fragments, t.segments = slices.Clone(t.objects), slices.Clone(t.fragments), slices.Clone(t.segments)
+	t.append(200_000, time.Now())
+	t.commit(time.Now())
+	l.tables[folderOf(quietName(n))] = &t
+}
+
+func (l *lake) counted() counts {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.counts
+}
+
+func (l *lake) firstRead(n int) time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.read[folderOf(quietName(n))]
+}
+
+func (l *lake) optimizes(n int) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.jobs[mutation.Optimize.String()+folderOf(quietName(n))]
 }
 
 // write appends to the busy tables in turn. It sends no notices.
@@ -90,8 +137,13 @@ func (l *lake) work(d *simworker.Dispatch) (time.Duration, *simworker.Report) {
 func (l *lake) ended(d *simworker.Dispatch, r *simworker.Report) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t, kind, now := l.tables[strings.TrimPrefix(d.DatasetURI, lakeRoot+"/")+"/"], d.MutationType.String(), time.Now()
-	l.jobs[kind]++
+	folder := strings.TrimPrefix(d.DatasetURI, lakeRoot+"/") + "/"
+	t, kind, now := l.tables[folder], d.MutationType.String(), time.Now()
+	l.jobs[kind+folder]++
+	if t == nil {
+		l.counts.jobs++
+		l.sampled[folder] = true
+	}
 	var amount, written int64
 	switch kind {
 	case mutation.Optimize.String():
@@ -128,26 +180,4 @@ func (l *lake) longestLag(from, to time.Time) (longest time.Duration) {
 		}
 	}
 	return longest
-}
-
-func (l *lake) forgetReads() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.unread = map[*table]bool{}
-	for _, t := range l.tables {
-		l.unread[t] = true
-	}
-}
-
-func (l *lake) allRead() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.unread) == 0
-}
-
-// String has the totals so far.
-func (l *lake) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return fmt.Sprintf("%d tables unread, requests %v, jobs %v", len(l.unread), l.requests, l.jobs)
 }

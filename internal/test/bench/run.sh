@@ -33,7 +33,9 @@ measure Event leader/upkeep
 measure Day leader/upkeep
 measure Admissions test/bench
 measure EndedJobs test/bench
-measure Fleet test/bench
+measure FleetOfTenThousand test/bench
+measure FleetOfAHundredThousand test/bench
+measure FleetOfAMillion test/bench
 measure Stop test/faults
 measure DiskFailure test/faults
 measure MaintenanceLag test/real

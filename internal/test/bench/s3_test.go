@@ -8,13 +8,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/lance"
-	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
 // ServeHTTP answers what masters ask of S3: ListObjectsV2, HEAD and ranged GET. It checks no signature.
@@ -34,34 +33,45 @@ func (l *lake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // tableOf returns nil for a key outside of all tables.
 func (l *lake) tableOf(key string) (t *table, folder string) {
-	name, _, _ := strings.Cut(key, lance.Suffix+"/")
-	folder = name + lance.Suffix + "/"
-	return l.tables[folder], folder
+	name, _, inside := strings.Cut(key, lance.Suffix+"/")
+	folder = folderOf(name)
+	if t = l.tables[folder]; t == nil && inside && name >= quietName(0) && name < quietName(l.quiet) {
+		l.counts.requests++
+		return l.mirror, folder
+	}
+	return t, folder
 }
 
 func (l *lake) object(key, method string) (object, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.requests[objectstore.Request(strings.ToLower(method))]++
 	t, folder := l.tableOf(key)
 	if t == nil {
 		return object{}, false
 	}
 	i, found := t.find(strings.TrimPrefix(key, folder))
-	if !found {
+	switch {
+	case !found:
 		return object{}, false
-	}
-	if method == http.MethodGet {
-		delete(l.unread, t)
+	case method != http.MethodGet:
+	case t != l.mirror:
+		l.read[folder] = cmp.Or(l.read[folder], time.Now())
+	case i == l.newestOfMirror() && !l.sampled[folder]:
+		l.counts.readings++
 	}
 	return t.objects[i], true
+}
+
+// newestOfMirror is the place of its newest manifest, whose name sorts first.
+func (l *lake) newestOfMirror() int {
+	i, _ := l.mirror.find(lance.VersionsDir)
+	return i
 }
 
 // list has the files within a table, and the folders above the tables. A continuation token is the next key.
 func (l *lake) list(q url.Values) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.requests[objectstore.List]++
 	prefix := q.Get("prefix")
 	from := cmp.Or(q.Get("continuation-token"), prefix)
 	left, _ := strconv.Atoi(cmp.Or(q.Get("max-keys"), "1000")) // the client sends a number
@@ -84,9 +94,16 @@ func (l *lake) list(q url.Values) []byte {
 			}
 		}
 	} else {
-		for i, _ := slices.BinarySearch(l.folders, from); i < len(l.folders); i, _ = slices.BinarySearch(l.folders, from) {
-			name, _, _ := strings.Cut(strings.TrimPrefix(l.folders[i], prefix), "/")
-			if !strings.HasPrefix(l.folders[i], prefix) || !add(prefix+name+"/", "<CommonPrefixes><Prefix>%s</Prefix></CommonPrefixes>") {
+		all := busyTables + l.quiet
+		seek := func(after int) int {
+			if after+1 < all && l.folder(after+1) >= from {
+				return after + 1
+			}
+			return sort.Search(all, func(n int) bool { return l.folder(n) >= from })
+		}
+		for i := seek(all); i < all; i = seek(i) {
+			name, _, _ := strings.Cut(strings.TrimPrefix(l.folder(i), prefix), "/")
+			if !strings.HasPrefix(l.folder(i), prefix) || !add(prefix+name+"/", "<CommonPrefixes><Prefix>%s</Prefix></CommonPrefixes>") {
 				break
 			}
 			from = prefix + name + "/\xff"

@@ -29,7 +29,7 @@ type table struct {
 	fragments []fragment
 	indexed   int // the index covers so many of the first fragments
 	segments  []segment
-	lastID    uint32
+	nextID    uint32
 }
 
 type object struct {
@@ -62,9 +62,10 @@ func (t *table) put(o object) {
 }
 
 func (t *table) newFragment(rows int64, now time.Time) fragment {
-	t.lastID++
-	t.put(object{key: fmt.Sprintf("data/%d.lance", t.lastID), size: rows * rowBytes, written: now})
-	return fragment{t.lastID, rows, now}
+	id := t.nextID
+	t.nextID++
+	t.put(object{key: fmt.Sprintf("data/%d.lance", id), size: rows * rowBytes, written: now})
+	return fragment{id, rows, now}
 }
 
 func (t *table) newSegment(covered []fragment, now time.Time) segment {

@@ -201,7 +201,7 @@ func (d *Draft) choose(ctx context.Context, out *report.Plan) (listed, read []ta
 		return g.tables, g.tables
 	}
 	read = sample(g.tables)
-	out.Sample = &report.Sample{Listed: len(g.tables), More: len(g.unlisted) > 0}
+	out.Sample = &report.PlanSample{Listed: len(g.tables), More: len(g.unlisted) > 0}
 	out.Warn(out.Sample.Why(len(read)))
 	return g.tables, read
 }
