@@ -20,6 +20,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/discovery"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/overview"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/pace"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/policy"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/tracker"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/unwatched"
@@ -149,10 +150,13 @@ func (s *Service) Applied(c job.Change) {
 // Changed says that tables were written; see [tracker.Tracker.Changed].
 func (s *Service) Changed(ctx context.Context, locators []string) (int, error) {
 	t := s.current.Load()
-	if !t.leads {
-		return 0, fmt.Errorf("%w: this master does not lead", job.ErrNotAppended)
+	if t.leads {
+		return t.tracker.Changed(ctx, locators)
 	}
-	return t.tracker.Changed(ctx, locators)
+	if len(locators) == 0 || len(policy.Read(s.env.State).Rules) == 0 {
+		return 0, nil
+	}
+	return 0, fmt.Errorf("%w: this master does not lead", job.ErrNotAppended) // so that the sender repeats it
 }
 
 // Reported takes in a report of learn, which the journal may not have. A table that it names is not left to the next listing.
