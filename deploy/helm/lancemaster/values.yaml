@@ -79,7 +79,7 @@ worker:
     behavior:
       # A burst may be over before a new pod has started.
       scaleUp: {stabilizationWindowSeconds: 60}
-      # Builds mostly follow each other, and a new leader knows the backlog only once it has read the tables.
+      # Builds mostly follow each other, and a new leader knows the backlog only once it has read the busy tables.
       scaleDown: {stabilizationWindowSeconds: 600}
   # Has ca.crt, worker.crt, worker.key and token.
   secret: lanceworker

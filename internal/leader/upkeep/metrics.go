@@ -81,7 +81,7 @@ var (
 	worstRows   = gauge("table_unindexed_rows", "Unindexed rows of the 20 worst tables. Only on the leader.", "table")
 	worstLag    = gauge("table_overdue_seconds", "The time by which an index lags longer than its rule allows, of the 20 worst tables. Only on the leader.", "table")
 
-	unreadDesc   = gauge("unread_tables", "Tables under a rule that this leader has not read yet. They are reported as the journal remembers them. Only on the leader.")
+	unreadDesc   = gauge("unread_tables", "Tables under a rule that are new, or were busy at a failover, and that the leader has not read yet. They are reported as the journal remembers them. Only on the leader.")
 	troubledDesc = gauge("troubled_tables", "Tables that need attention, are behind or have refused work, by reason code. Only on the leader.", "reason")
 	troubleDesc  = gauge("table_trouble", "1 for each of the 20 worst tables of each reason code. Only on the leader.", "catalog", "table", "reason", "condition")
 	catalogDesc  = gauge("catalog_trouble", "1 for a catalog whose tables cannot be listed; at most 20 for each reason code. Only on the leader.", "catalog", "reason")

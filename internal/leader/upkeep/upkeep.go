@@ -153,7 +153,7 @@ func (s *Service) Changed(ctx context.Context, locators []string) (int, error) {
 	if t.leads {
 		return t.tracker.Changed(ctx, locators)
 	}
-	if len(locators) == 0 || len(policy.Read(s.env.State).Rules) == 0 {
+	if !policy.Read(s.env.State).Settings.UpkeepNotices { // a poll finds the change
 		return 0, nil
 	}
 	return 0, fmt.Errorf("%w: this master does not lead", job.ErrNotAppended) // so that the sender repeats it
