@@ -43,14 +43,15 @@ type Entry struct {
 	Changed bool `cbor:"8,keyasint,omitzero"`
 	// ReadAt is when it was read, or failed to be. 0: it has only been listed.
 	ReadAt times.Millis `cbor:"9,keyasint,omitzero"`
-	// DueAt is when its first task is due, or 0.
-	DueAt times.Millis `cbor:"10,keyasint,omitzero"`
+	// BuildAt is when its first build is due, and DueAt when anything else is. 0: there is none.
+	DueAt   times.Millis `cbor:"10,keyasint,omitzero"`
+	BuildAt times.Millis `cbor:"11,keyasint,omitzero"`
 
-	Counts Counts `cbor:"11,keyasint,omitzero"` // its share of its group's
-	Ranks  []Rank `cbor:"12,keyasint,omitzero"`
+	Counts Counts `cbor:"12,keyasint,omitzero"` // its share of its group's
+	Ranks  []Rank `cbor:"13,keyasint,omitzero"`
 	// Row has the figures by which lists sort it, and Seen the identity of its manifest and what reports say of it.
-	Row  []byte `cbor:"13,keyasint,omitzero"`
-	Seen []byte `cbor:"14,keyasint,omitzero"`
+	Row  []byte `cbor:"14,keyasint,omitzero"`
+	Seen []byte `cbor:"15,keyasint,omitzero"`
 }
 
 // Rank is the place of a table in one list of its group. Tables with the same key are sorted by name.
@@ -69,8 +70,9 @@ type List struct {
 const (
 	Changed = "changed"
 	Unread  = "unread"
-	Due     = "due"   // by DueAt
-	Polls   = "polls" // by Phase
+	Due     = "due"    // by DueAt
+	Builds  = "builds" // by BuildAt
+	Polls   = "polls"  // by Phase
 )
 
 // ByName has the tables of all groups.
@@ -90,7 +92,7 @@ func (p Posting) Name() string { return p.Key[:len(p.Key)-len(p.Locator)-1] }
 // Phase spreads the polls of tables evenly over any period.
 func Phase(locator string) uint64 { return xxhash.Sum64String(locator) }
 
-// NumberKey is the beginning of a key in Due or Polls.
+// NumberKey is the beginning of a key in Due, Builds or Polls.
 func NumberKey(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }
 
 // NumberIn returns the number that such a key begins with.
@@ -116,6 +118,9 @@ func (e *Entry) Postings() []Posting {
 	}
 	if e.DueAt > 0 {
 		add(Due, NumberKey(uint64(e.DueAt))+e.Locator)
+	}
+	if e.BuildAt > 0 {
+		add(Builds, NumberKey(uint64(e.BuildAt))+e.Locator)
 	}
 	for _, r := range e.Ranks {
 		add(r.List, string(r.Key)+byName)

@@ -3,6 +3,7 @@ package upkeep
 import (
 	"encoding/json/jsontext"
 	"encoding/json/v2"
+	"errors"
 	"fmt"
 	"reflect"
 	"regexp"
@@ -20,6 +21,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/pace"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/policy"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/tracker"
 	"github.com/lancemaster/lancemaster/internal/state/store"
@@ -282,6 +284,76 @@ func TestAnOutageBringsFewTablesIntoMemory(t *testing.T) {
 	})
 }
 
+func TestATableThatFailedIsTriedAgainLessAndLessOften(t *testing.T) {
+	const tables = 30
+	for outage, err := range map[time.Duration]error{5 * time.Second: errors.New("no luck"), time.Hour: &lance.Error{Denied: true}} {
+		play(t, func(w *world) {
+			w.set("upkeep.change_notices", "true")
+			w.largeFleet(tables)
+			w.locked(func() { w.down = func(string) error { return err } })
+			w.keepAsItIs(rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "id"}}})
+			w.wait(outage)
+			w.locked(func() { w.down = nil })
+			if w.entries > 10*tables {
+				t.Errorf("an outage of %s has written %d entries", outage, w.entries)
+			}
+			w.wait(outage + 15*time.Minute)
+			w.expectTroubles(0)
+			if jobs := w.jobs(); len(jobs) != tables {
+				t.Errorf("after an outage of %s, %d tables got their index", outage, len(jobs))
+			}
+		})
+	}
+}
+
+func TestATableThatTheJournalCannotHoldKeepsNoOtherFromItsPolls(t *testing.T) {
+	play(t, func(w *world) {
+		w.largeFleet(30)
+		long := strings.Repeat("100%25/", 150) + "x"
+		w.write(long, 5)
+		for range 2 {
+			w.wait(time.Hour)
+			w.write(nameOf(7), 10_000)
+			w.expect(2*time.Hour, "optimize "+nameOf(7), 1)
+			w.expectTables(31)
+			w.locked(func() { w.done = nil })
+		}
+		w.locked(func() { delete(w.tables, "s3://lake/"+long+".lance") })
+		w.wait(2 * time.Hour)
+		w.expectTables(30)
+	})
+}
+
+func TestAStatusThatHasChangedUnheardIsPlannedOnce(t *testing.T) {
+	play(t, func(w *world) {
+		w.largeFleet(30)
+		w.write(nameOf(7), 1)
+		w.notify(locatorOf(7))
+		w.wait(time.Minute)
+		key := job.TargetIn(policy.Read(w).Catalogs, locatorOf(7)).TableKey()
+		stored, _ := w.TableRecord(key)
+		w.must(job.NoteTable{Header: w.head(job.ActorSystem), Store: key.Store, Locator: key.Locator, Status: stored.PlannerStatus().Clone().Next()})
+		w.wait(25 * time.Minute)
+		if w.entries > 5 {
+			t.Errorf("one table has written %d entries", w.entries)
+		}
+	})
+}
+
+func TestBuildsThatWaitKeepNoShortJobWaiting(t *testing.T) {
+	play(t, func(w *world) {
+		w.short = 2
+		w.largeFleet(200)
+		for n := range 100 {
+			put(&w.slow, nameOf(n), 20*time.Minute)
+		}
+		w.keepAsItIs(rule.Rule{Tables: "lake/t00*", Indexes: []rule.Index{{Column: "id"}}})
+		w.wait(10 * time.Minute)
+		w.write(nameOf(150), 10)
+		w.expect(time.Hour, "optimize "+nameOf(150), 1)
+	})
+}
+
 func TestANewLeaderGoesOnWithAListing(t *testing.T) {
 	const tables, page = 300, 10
 	play(t, func(w *world) {
@@ -432,6 +504,30 @@ func TestAPreviewOfALargeFleetIsASampleThatSaysSo(t *testing.T) {
 			if plan, err := w.service.Plan(w.t.Context(), ask); err != nil || plan.Sample != nil || plan.Tables != 2500 {
 				t.Errorf("%s has read %d tables, %v", name, plan.Tables, err)
 			}
+		}
+	})
+}
+
+func TestAPreviewFindsTheTablesOfANarrowRule(t *testing.T) {
+	play(t, func(w *world) {
+		w.quietTables(1400)
+		w.keepAsItIs(rule.Rule{Tables: "lake/**", Never: []string{"CLEANUP"}})
+		plan := func(rules ...rule.Rule) report.Plan {
+			plan, err := w.service.Plan(w.t.Context(), preview.Request{Rules: rules})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return plan
+		}
+		late := rule.Rule{Tables: "lake/t13*", KeepVersions: rule.UsualRetention}
+		if got := plan(late); got.Tables != 100 || got.Sample != nil || len(got.Lost) == 0 {
+			t.Errorf("%d tables lose %v", got.Tables, got.Lost)
+		}
+		got := plan(late, rule.Rule{Tables: "lake/t00*", Never: []string{"CLEANUP"}}) // the first page has enough for a sample
+		if !slices.ContainsFunc(got.Warnings, func(s string) bool {
+			return strings.Contains(s, "not listed may lose") && strings.HasSuffix(s, "never cleanup")
+		}) {
+			t.Errorf("it warns of %q", got.Warnings)
 		}
 	})
 }

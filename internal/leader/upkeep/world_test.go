@@ -249,6 +249,7 @@ func (w *world) Propose(_ context.Context, c job.Command) (job.Answer, error) {
 	if isUpdate {
 		if _, err := journal.Encode(c); err != nil {
 			w.t.Error(err)
+			return job.Answer{}, err
 		}
 	}
 	w.mu.Lock()

@@ -158,7 +158,8 @@ func (a *author) updateInventory() job.Command {
 		locator := table()
 		c.Put = append(c.Put, inventory.Entry{
 			Locator: locator, Name: "c0/" + locator, Rule: "c0/**", Group: inventory.GroupID(1 + a.choose.below(3)),
-			ReadAt: times.Millis(a.choose.below(2)), DueAt: times.Millis(a.choose.below(3)), Row: []byte{0xFF, byte(a.choose.below(2))},
+			ReadAt: times.Millis(a.choose.below(2)), DueAt: times.Millis(a.choose.below(3)), BuildAt: times.Millis(a.choose.below(2)),
+			Row:    []byte{0xFF, byte(a.choose.below(2))},
 			Counts: inventory.Counts{{Name: fmt.Sprint("c", a.choose.below(2)), N: int64(1 + a.choose.below(9))}},
 			Ranks:  []inventory.Rank{{List: "worst", Key: []byte{byte(a.choose.below(3))}}},
 		})

@@ -89,6 +89,7 @@ func (f *fleet) measureSteady() {
 	f.failOver("the first failover", 3*time.Second) // the inventory is written lazily
 	f.set("upkeep.change_notices", "true")
 	f.failOver("the second failover, right after change notices", 0)
+	f.awaitWork()
 	f.measureIdle("with change notices")
 	for n := range f.woken {
 		if got := f.lake.optimizes(n); got != 1 {
@@ -201,6 +202,7 @@ func (f *fleet) measureQueries() {
 			must(f.b, f.ReleaseHold(ctx, h.ID))
 		}
 	}
+	f.awaitGains()
 	for _, q := range []struct {
 		name, goal string
 		ask        func()
@@ -217,6 +219,9 @@ func (f *fleet) measureQueries() {
 		{"a search by name", "", list(report.Query{Search: "t0000077", Limit: 100})},
 	} {
 		took := make([]time.Duration, 19)
+		if q.goal == "" { // it compares all tables
+			took = took[:3]
+		}
 		cpu := cpuOf(f.b, leader.Process)
 		for i := range took {
 			began := time.Now()
@@ -228,6 +233,24 @@ func (f *fleet) measureQueries() {
 		f.figure(q.name, fmt.Sprintf("%d ms of the leader's CPU", cpu.Milliseconds()),
 			fmt.Sprintf("the answer takes %d ms, and %d ms at most", took[len(took)/2].Milliseconds(), took[len(took)-1].Milliseconds()), q.goal)
 	}
+}
+
+// awaitGains waits for the totals of the last month, which the first status has the leader work out in the background.
+func (f *fleet) awaitGains() {
+	began := time.Now()
+	programs.Eventually(f.b, patience, func() string {
+		if f.pass(100 * time.Millisecond); f.gainsArePending() {
+			return "the totals are not known"
+		}
+		return ""
+	})
+	f.figure("the totals of the last month", "known "+seconds(time.Since(began))+" after the first status", "", "")
+}
+
+func (f *fleet) gainsArePending() bool {
+	s, err := f.Status(f.b.Context())
+	must(f.b, err)
+	return s.Gains.Pending
 }
 
 // wake writes the next quiet table, and sends its notice.
@@ -267,7 +290,32 @@ func (f *fleet) failOver(name string, delay time.Duration) {
 	}
 	f.figure(name, fmt.Sprintf("a notice is served after %s, %s", seconds(f.lake.firstRead(n).Sub(elected)), polls),
 		fmt.Sprintf("%d quiet tables were read in %s, for their daily turn", f.lake.counted().readings-before.readings, sampleTime), "10s, and none is read again")
+	launched := time.Now()
 	f.launch(old)
+	programs.Eventually(f.b, patience, func() string {
+		if _, err := f.Node(f.b.Context(), old.api); err != nil {
+			return err.Error()
+		}
+		return ""
+	})
+	f.figure("the start of the master that was killed", seconds(time.Since(launched)), "", "")
+}
+
+// awaitWork waits for the jobs of the tables that were written, and for the new leader's search for damaged tables. A job that a
+// leader was about to send as it was killed goes to another worker only after the timeout of that call.
+func (f *fleet) awaitWork() {
+	programs.Eventually(f.b, 4*patience, func() string {
+		f.pass(time.Second)
+		for n := range f.woken {
+			if f.lake.optimizes(n) == 0 {
+				return quietName(n) + " was not optimized"
+			}
+		}
+		if f.summary().Incomplete {
+			return "the summary is incomplete"
+		}
+		return ""
+	})
 }
 
 // checkHealth fails a run in which the leader had less to do, because it could not use some tables.

@@ -66,7 +66,7 @@ func (f *fleet) addTables(m *member, tables int) {
 	var record *job.TableRecord
 	var group *inventory.Group
 	must(f.b, s.Read(func(r *store.Reader) (err error) {
-		for n := f.lake.quiet - 1; err == nil && (record == nil || record.HasJobs() || entry.Changed || entry.DueAt != 0); n-- {
+		for n := f.lake.quiet - 1; err == nil && (record == nil || record.HasJobs() || entry.Changed || entry.DueAt+entry.BuildAt != 0); n-- {
 			if entry, err = r.InventoryEntry(lakeRoot + "/" + quietName(n) + lance.Suffix); err == nil {
 				record, err = r.TableRecord(job.TableKey{Store: entry.Store, Locator: entry.Locator})
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/visit"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/workers"
 )
 
 // The lists that reports take their worst tables from. Each has only the tables that it is about. Like the names of the
@@ -42,22 +43,19 @@ func Listed(t *visit.Table, store string, group inventory.GroupID, now time.Time
 	return describe(&visit.Table{Table: report.Table{Locator: t.Locator, Name: t.Name, Rule: t.Rule}, Alias: t.Alias}, store, group, now)
 }
 
-// Read returns the entry of a table whose last poll has ended, with success or not.
-func Read(t *visit.Table, store string, group inventory.GroupID, now time.Time) *inventory.Entry {
+// Read returns the entry of a table whose last poll has ended, with success or not. old is its present one, or nil.
+func Read(t *visit.Table, old *inventory.Entry, store string, group inventory.GroupID, now time.Time) *inventory.Entry {
 	plain := *t
 	plain.Outlook.Holds = nil // the journal has them
 	e := describe(&plain, store, group, now)
-	e.Revision = t.Outlook.Revision
-	e.ReadAt = times.MillisOf(now)
-	switch t.Failed.Code {
-	case "":
+	if t.Failed.Code == "" {
 		e.ReadAt = times.MillisOf(t.Cache.ReadAt)
-		e.DueAt = dueAt(t.Outlook.Tasks, now)
-	case reason.StoreUnreachable:
-		e.DueAt = times.MillisOf(now.Add(recheck))
-	default: // it may last, so the table waits for its next poll
+		e.DueAt = dueAt(t.Outlook.Tasks, workers.Short, now)
+		e.BuildAt = dueAt(t.Outlook.Tasks, workers.Build, now)
+	} else {
+		e.ReadAt, e.DueAt = retry(t.Failed, old, now)
 	}
-	if e.DueAt != 0 && !e.DueAt.Time().After(now) {
+	if IsDue(e, workers.Short, now) || IsDue(e, workers.Build, now) {
 		e.Counts = e.Counts.Plus([]inventory.Count{{Name: waitingCount, N: 1}}, 1)
 	}
 	if seen, err := plain.Save(); err == nil && len(seen) <= maxSeen {
@@ -66,14 +64,43 @@ func Read(t *visit.Table, store string, group inventory.GroupID, now time.Time) 
 	return e
 }
 
+// DueLists has the list of the tables that wait for each kind of slot, so that builds keep no short job waiting.
+var DueLists = [workers.Kinds]string{workers.Build: inventory.Builds, workers.Short: inventory.Due}
+
+// IsDue reports whether the time has come for a table in one of the DueLists.
+func IsDue(e *inventory.Entry, kind workers.Kind, now time.Time) bool {
+	at := e.DueAt
+	if kind == workers.Build {
+		at = e.BuildAt
+	}
+	return at != 0 && !at.Time().After(now)
+}
+
 // recheck is when a table is looked at again that waits for a hold or for its store. Nothing tells it of their end.
 const recheck = 10 * time.Minute
 
-// dueAt returns when the first of some tasks can begin, or 0.
-func dueAt(tasks []planner.Task, now time.Time) times.Millis {
+// retry returns since when a table waits to be tried again, and until when. The pause doubles, since a fault of the table
+// itself may last. The tracker tries only a few tables at a time while a store is down, so that pause need not grow.
+func retry(why reason.Reason, old *inventory.Entry, now time.Time) (since, until times.Millis) {
+	pause := time.Minute
+	switch {
+	case why.Code == reason.StoreUnreachable:
+		pause = recheck
+	case old == nil || old.Counts.Of(unreadableCount) == 0:
+	case old.DueAt.Time().After(now):
+		return old.ReadAt, old.DueAt
+	default:
+		pause = min(max(2*old.DueAt.Time().Sub(old.ReadAt.Time()), pause), times.Day)
+	}
+	return times.MillisOf(now), times.MillisOf(now.Add(pause))
+}
+
+// dueAt returns when the first of the tasks for one kind of slot can begin, or 0.
+func dueAt(tasks []planner.Task, kind workers.Kind, now time.Time) times.Millis {
 	var all []times.Millis
 	for i := range tasks {
 		switch c := &tasks[i]; {
+		case workers.KindFor(c.Mutation) != kind:
 		case c.AwaitsHold():
 			all = append(all, max(c.At, times.MillisOf(now.Add(recheck))))
 		case !c.State.Stopped():

@@ -14,12 +14,14 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/inventory"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/pace"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/policy"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/visit"
+	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
 // State is what is read of the replicated state.
@@ -145,35 +147,56 @@ func (s *Store) Leave(e *inventory.Entry) {
 	g.rewind(e)
 }
 
-// Put stores the entry of a table, unless the old one says the same. It returns the one that counts.
+// Put stores the entry of a table, unless the old one says the same. It returns the one that counts, or nil if the
+// journal cannot hold it.
 func (s *Store) Put(e, old *inventory.Entry, now time.Time) *inventory.Entry {
+	isSame := old != nil && alike(*e, *old, times.MillisOf(now))
+	if !isSame && !fits(job.UpdateInventory{Put: []inventory.Entry{*e}}) {
+		return nil
+	}
 	if s.groups[e.Group] == nil {
 		s.groups[e.Group] = &Group{Group: inventory.GroupOf(e), nextPoll: times.MillisOf(now) + 1, taken: map[string]place{}}
 		s.pace()
 	}
-	if old != nil && alike(*e, *old, times.MillisOf(now)) {
+	if isSame {
 		return old
 	}
 	s.pending[e.Locator] = e
 	return e
 }
 
+// fits reports whether the journal takes a command. One item that it does not take would hold up all others for ever.
+func fits(c job.UpdateInventory) bool {
+	_, err := journal.Encode(c)
+	return err == nil
+}
+
 // alike reports whether two entries differ only in when their table was read.
 func alike(a, b inventory.Entry, now times.Millis) bool {
 	for _, e := range []*inventory.Entry{&a, &b} {
 		e.ReadAt = min(e.ReadAt, 1)
-		if e.DueAt != 0 {
-			e.DueAt = max(e.DueAt, now)
+		for _, at := range []*times.Millis{&e.DueAt, &e.BuildAt} {
+			if *at != 0 {
+				*at = max(*at, now)
+			}
 		}
 	}
 	return reflect.DeepEqual(a, b)
 }
 
 // Remove forgets a table that is in memory.
-func (s *Store) Remove(locator string) { s.pending[locator] = nil }
+func (s *Store) Remove(locator string) {
+	if fits(job.UpdateInventory{Remove: []string{locator}}) {
+		s.pending[locator] = nil
+	}
+}
 
 // SetCursor stores how far a listing is. It is written after the entries that were put before.
-func (s *Store) SetCursor(c inventory.Cursor) { s.cursors[c.Folder] = c }
+func (s *Store) SetCursor(c inventory.Cursor) {
+	if fits(job.UpdateInventory{Cursors: []inventory.Cursor{c}}) {
+		s.cursors[c.Folder] = c
+	}
+}
 
 // Snapshot returns a view that stays as it is, and so needs no lock. loaded has the tables that are in memory now.
 func (s *Store) Snapshot(loaded func(locator string) bool) View {

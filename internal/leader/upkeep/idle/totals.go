@@ -22,13 +22,13 @@ const (
 // plainTotals returns the numbers of a summary that simply add up, by their names.
 func plainTotals(s *report.Summary) (counts map[string]*int, sizes map[string]*int64) {
 	counts = map[string]*int{
-		"late": &s.Late, "unreadable": &s.Unreadable, "wrong": &s.Wrong, "low_recall": &s.LowRecall, "unread": &s.Unread,
+		"late": &s.Late, unreadableCount: &s.Unreadable, "wrong": &s.Wrong, "low_recall": &s.LowRecall, "unread": &s.Unread,
 		Warned: &s.AllWarnings, Delayed: &s.AllDelays,
 	}
 	return counts, map[string]*int64{"rows": &s.Rows, "bytes": &s.Bytes, "stored": &s.Stored, reclaimableCount: &s.Reclaimable}
 }
 
-const reclaimableCount = "reclaimable"
+const reclaimableCount, unreadableCount = "reclaimable", "unreadable"
 
 // countsOf returns a table's share of the totals. own is the summary of this table alone.
 func countsOf(t *visit.Table, own *report.Summary) inventory.Counts {

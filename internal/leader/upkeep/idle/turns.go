@@ -1,6 +1,7 @@
 package idle
 
 import (
+	"slices"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/inventory"
@@ -82,7 +83,7 @@ type place struct {
 }
 
 // Next yields the tables of one of a group's lists that it has not yielded before, unless they have left memory since. Of
-// the list of tables with work, it yields those that are due. It returns when there is more.
+// a list of tables with work, it yields those that are due. It returns when there is more.
 func (s *Store) Next(g *Group, list string, now time.Time, take func(locator string) (more bool)) time.Time {
 	at := g.taken[list]
 	if at.until.After(now) {
@@ -90,7 +91,7 @@ func (s *Store) Next(g *Group, list string, now time.Time, take func(locator str
 	}
 	at.until = background.Never
 	for p := range s.stored(inventory.List{Group: g.ID, Name: list}, at.after) {
-		if list == inventory.Due {
+		if slices.Contains(DueLists[:], list) {
 			if due := times.Millis(inventory.NumberIn(p.Key)).Time(); due.After(now) {
 				at.until = due
 				break

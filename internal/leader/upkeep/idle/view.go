@@ -74,7 +74,7 @@ func (v *View) Table(locator string) (*visit.Table, time.Duration) {
 	return v.restore(e, &v.Groups[i]), v.Groups[i].Period
 }
 
-// restore returns nil for a table without a rule. One whose entry says nothing, or is outdated, has not been polled.
+// restore returns nil for a table without a rule. One whose entry says nothing, or is marked as changed, has not been polled.
 func (v *View) restore(e *inventory.Entry, g *Group) *visit.Table {
 	target, name, rule := v.policy.Ruled(e.Locator, e.Alias)
 	if rule == nil {

@@ -76,7 +76,7 @@ func page(in *selection, q report.Query) (rows []report.Row, more int) {
 }
 
 // firstIdle returns the first n rows of the tables that are not in memory, and how many the query selects, if a list of the
-// inventory has them in its order. Otherwise all rows must be compared, which takes about half a second for a million.
+// inventory has them in its order. Otherwise all rows must be compared, which takes seconds for a million.
 func firstIdle(in *selection, q report.Query, n int) (rows []report.Row, all int, indexed bool) {
 	if q.Search != "" || q.Descending || in.split {
 		return nil, 0, false

@@ -26,6 +26,7 @@ type memo[T any] struct {
 }
 
 type answer[T any] struct {
+	began time.Time
 	ready chan struct{} // closed when the rest is set
 	value T
 	err   error
@@ -45,7 +46,7 @@ func (m *memo[T]) get(ctx context.Context, o *Overview, work func(context.Contex
 }
 
 func (m *memo[T]) start(o *Overview, work func(context.Context) (T, error)) {
-	a := &answer[T]{ready: make(chan struct{})}
+	a := &answer[T]{began: o.env.Now(), ready: make(chan struct{})}
 	m.last = a
 	o.term.Go(func() { a.workOut(o, work) })
 }
@@ -74,17 +75,16 @@ func (a *answer[T]) workOut(o *Overview, work func(context.Context) (T, error)) 
 	defer close(a.ready)
 	ctx, cancel := context.WithTimeout(o.term.Context(), memoTime)
 	defer cancel()
-	began := o.env.Now()
 	a.value, a.err = work(ctx)
-	took := o.env.Now().Sub(began)
-	a.staleAt = began.Add(staleFactor * took)
+	took := o.env.Now().Sub(a.began)
+	a.staleAt = a.began.Add(staleFactor * took)
 	if took > cheap {
-		a.until = began.Add(min(keepFactor*took, took+discovery.ListEvery))
+		a.until = a.began.Add(min(keepFactor*took, took+discovery.ListEvery))
 	}
 }
 
 // latest returns the newest answer that there is, and has the next one worked out in the background once that is old. It
-// waits only for the first one, and only briefly.
+// waits only for the first one, and only just after that has begun.
 func (m *memo[T]) latest(ctx context.Context, o *Overview, work func(context.Context) (T, error)) (_ T, found bool) {
 	m.mu.Lock()
 	if a := m.last; a != nil && a.isReady() && a.err == nil {
@@ -99,7 +99,7 @@ func (m *memo[T]) latest(ctx context.Context, o *Overview, work func(context.Con
 	if done != nil {
 		return done.value, true
 	}
-	ctx, cancel := context.WithTimeout(ctx, firstWait)
+	ctx, cancel := context.WithTimeout(ctx, firstWait-o.env.Now().Sub(first.began))
 	defer cancel()
 	value, err := first.wait(ctx, o)
 	return value, err == nil

@@ -3,6 +3,7 @@ package preview
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -30,6 +31,16 @@ const (
 	mostConfirmed = 20_000
 )
 
+// enough says where a listing ends: once so many tables have the given rules, or so many were listed in all.
+type enough struct{ ruled, listed int }
+
+var (
+	firstPage    = enough{1, 1}
+	forSample    = enough{sampled, mostConfirmed}
+	forConfirmed = enough{mostConfirmed, 25 * mostConfirmed}
+	allPages     = enough{math.MaxInt, math.MaxInt}
+)
+
 // gathered is the tables under some rules.
 type gathered struct {
 	tables []tables.Found
@@ -37,14 +48,21 @@ type gathered struct {
 	unlisted []string
 }
 
-// gather lists the tables under some rules, and says what else it finds, or fails to. Once it has listed more than a number of
-// tables, it follows no further page.
-func (s *Previews) gather(ctx context.Context, p policy.Policy, given []*rule.Rule, most int, out *report.Plan) (g gathered) {
+// gather lists the tables under some rules, and says what else it finds, or fails to. Once it has enough, it follows no further
+// page.
+func (s *Previews) gather(ctx context.Context, p policy.Policy, given []*rule.Rule, most enough, out *report.Plan) (g gathered) {
 	unmatched := slices.Clone(given)
-	listed := 0
+	goesOn := func(page []tables.Found) bool {
+		most.listed -= len(page)
+		for _, f := range page {
+			if _, _, rule := p.Ruled(f.Locator, f.Alias); slices.Contains(given, rule) {
+				most.ruled--
+			}
+		}
+		return most.listed > 0 && most.ruled > 0
+	}
 	for _, place := range p.Folders(given) {
-		below, left, err := s.list(ctx, place, most-listed)
-		listed += len(below)
+		below, left, err := s.list(ctx, place, goesOn)
 		g.unlisted = append(g.unlisted, left...)
 		if err != nil && (lance.CodeOf(err) != lance.DatasetMissing || place.Locator == p.Catalog(place.Catalog).Root) {
 			out.Failed = append(out.Failed, report.Unread(place.Locator, "", report.ReasonOf(err)))
@@ -84,7 +102,7 @@ func (s *Previews) gather(ctx context.Context, p policy.Policy, given []*rule.Ru
 }
 
 // list returns the tables in a folder, and the folders whose further pages it has left out because it had enough.
-func (s *Previews) list(ctx context.Context, folder job.Target, enough int) (found []tables.Found, unlisted []string, err error) {
+func (s *Previews) list(ctx context.Context, folder job.Target, goesOn func(page []tables.Found) bool) (found []tables.Found, unlisted []string, err error) {
 	var mu sync.Mutex
 	pages := []inventory.Page{{Folder: folder.Locator}}
 	var isLarge atomic.Bool
@@ -105,7 +123,7 @@ func (s *Previews) list(ctx context.Context, folder job.Target, enough int) (fou
 		more, failure := s.env.Tables.List(ctx, job.Target{Catalog: folder.Catalog, Locator: page.Folder}, effort)
 		found = append(found, more...)
 		err = cmp.Or(err, failure)
-		if len(found) >= enough {
+		if !goesOn(more) {
 			break
 		}
 	}

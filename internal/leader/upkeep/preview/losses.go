@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -25,10 +26,7 @@ func lostProtections(before, after policy.Policy, found []tables.Found) (list []
 		if old == nil {
 			continue
 		}
-		for _, what := range next.Lacks(old) {
-			if (what == rule.NoCompaction || what == rule.NoCleanup) && (old.IsImplied() || old.Tables == next.Tables) { // the caller has asked for just that
-				continue
-			}
+		for _, what := range losses(old, next) {
 			i := slices.IndexFunc(list, func(l report.LostProtection) bool { return l.Protection == what && l.Rule == old.Tables })
 			if i < 0 {
 				i = len(list)
@@ -41,6 +39,33 @@ func lostProtections(before, after policy.Policy, found []tables.Found) (list []
 		}
 	}
 	return list
+}
+
+// mayOverride returns the present rules from which a given one may take tables, as far as patterns tell.
+func (d *Draft) mayOverride(next *rule.Rule) []*rule.Rule {
+	return slices.DeleteFunc(slices.Clone(d.before.Rules), func(r *rule.Rule) bool {
+		return r.IsImplied() || !rule.MayShareTables(next.Tables, r.Tables) || !rule.MoreSpecific(next.Tables, r.Tables)
+	})
+}
+
+// warnOfUnlisted names the protections that no listed table loses, but another may.
+func (d *Draft) warnOfUnlisted(out *report.Plan) {
+	for _, next := range d.given {
+		for _, old := range append(d.mayOverride(next), cmp.Or(d.before.Rule(next.Tables), next)) {
+			for _, what := range losses(old, next) {
+				if !slices.ContainsFunc(out.Lost, func(l report.LostProtection) bool { return l.Protection == what && l.Rule == old.Tables }) {
+					out.Warn(reason.PlanSampled.Withf("tables that were not listed may lose this protection of the rule for %s: %s", old.Tables, what))
+				}
+			}
+		}
+	}
+}
+
+// losses names the protections that a table loses with a change of its rule, except those that the caller has asked to end.
+func losses(old, next *rule.Rule) []string {
+	return slices.DeleteFunc(next.Lacks(old), func(what string) bool {
+		return (what == rule.NoCompaction || what == rule.NoCleanup) && (old.IsImplied() || old.Tables == next.Tables)
+	})
 }
 
 // countTime bounds the counting for one request, so that its caller gets an answer.

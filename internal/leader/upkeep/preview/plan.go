@@ -4,7 +4,6 @@ package preview
 import (
 	"cmp"
 	"context"
-	"math"
 	"slices"
 	"time"
 
@@ -176,6 +175,9 @@ func (d *Draft) Plan(ctx context.Context) (report.Plan, error) {
 		out.Warn(report.DeletionPauseWarning(d.after.DeletionPause, d.Asked))
 	}
 	out.Lost = lostProtections(d.before, d.after, listed)
+	if out.Sample != nil && out.Sample.More {
+		d.warnOfUnlisted(&out)
+	}
 	out.Cleanups = d.count(ctx, out.Cleanups)
 	finish(&out)
 	return out, ctx.Err()
@@ -186,17 +188,17 @@ func (d *Draft) Plan(ctx context.Context) (report.Plan, error) {
 func (d *Draft) choose(ctx context.Context, out *report.Plan) (listed, read []tables.Found) {
 	switch {
 	case d.Confirm:
-		g := d.gather(ctx, d.after, d.given, mostConfirmed, out)
+		g := d.gather(ctx, d.after, d.given, forConfirmed, out)
 		why := reason.PlanSampled.With("it has more tables than can be read for a preview; the rules apply to all of them").Then(remedy.Step{})
 		for _, folder := range g.unlisted {
 			out.Failed = append(out.Failed, report.Unread(folder, "", why))
 		}
 		return g.tables, g.tables
 	case d.Prune || d.CatchUp:
-		g := d.gather(ctx, d.after, d.given, math.MaxInt, out)
+		g := d.gather(ctx, d.after, d.given, allPages, out)
 		return g.tables, g.tables
 	}
-	g := d.gather(ctx, d.after, d.given, 1, out)
+	g := d.gather(ctx, d.after, d.given, forSample, out)
 	if len(g.unlisted) == 0 && len(g.tables) <= manyTables {
 		return g.tables, g.tables
 	}
@@ -237,16 +239,14 @@ func (s *Previews) Overridden(ctx context.Context, next rule.Rule, isUrgent bool
 		defer cancel()
 	}
 	var listing report.Plan
-	g := s.gather(ctx, d.after, d.given, 1, &listing)
+	g := s.gather(ctx, d.after, d.given, firstPage, &listing)
 	listing.Lost = lostProtections(d.before, d.after, g.tables)
 	patterns = listing.Overridden()
 	if len(g.unlisted)+len(listing.Failed) == 0 {
 		return patterns, nil
 	}
-	for _, r := range d.before.Rules {
-		if !r.IsImplied() && rule.MayShareTables(next.Tables, r.Tables) && rule.MoreSpecific(next.Tables, r.Tables) {
-			patterns = append(patterns, r.Tables)
-		}
+	for _, r := range d.mayOverride(&next) {
+		patterns = append(patterns, r.Tables)
 	}
 	return patterns, nil
 }
@@ -257,7 +257,7 @@ func (s *Previews) PauseDeletionsIfBehind(ctx context.Context) error {
 	if p.DeletionPause.Active() {
 		return nil
 	}
-	return s.readMarks(ctx, p, s.gather(ctx, p, p.Rules, mostConfirmed, &report.Plan{}).tables)
+	return s.readMarks(ctx, p, s.gather(ctx, p, p.Rules, forConfirmed, &report.Plan{}).tables)
 }
 
 // readMarks skips a table whose marks cannot be read, since no rule deletes from it until they can.

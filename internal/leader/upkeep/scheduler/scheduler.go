@@ -49,7 +49,8 @@ type Ticket struct {
 	PutOff   int // submissions in a row that were postponed
 
 	state  ticketState
-	table  *visit.Table // as it was offered
+	needs  [workers.Kinds]bool // as it was offered
+	table  *visit.Table        // as it was offered
 	target job.Target
 }
 
@@ -71,14 +72,14 @@ type Scheduler struct {
 
 	lanes     [workers.Kinds]lane
 	throttled map[string]*queue.Queue[Ticket] // by catalog; each by Ticket.DueSince
-	waiting   map[string]int                  // the queued and throttled tickets of each catalog
+	waiting   [workers.Kinds]map[string]int   // the queued and throttled tickets of each catalog
 	ordering  [workers.Kinds]int              // jobs that are being submitted
 	started   time.Time
 }
 
 // New returns an empty scheduler.
 func New(heartbeats workers.Heartbeats) *Scheduler {
-	return &Scheduler{heartbeats: heartbeats, throttled: map[string]*queue.Queue[Ticket]{}, waiting: map[string]int{}}
+	return &Scheduler{heartbeats: heartbeats, throttled: map[string]*queue.Queue[Ticket]{}, waiting: [workers.Kinds]map[string]int{{}, {}}}
 }
 
 // lane has the tables that wait for one kind of slot.
@@ -103,8 +104,16 @@ func (l *lane) remove(t *Ticket) {
 // Started is when a job was last submitted.
 func (s *Scheduler) Started() time.Time { return s.started }
 
-// Waiting counts the tables of a catalog whose tasks wait.
-func (s *Scheduler) Waiting(catalog string) int { return s.waiting[catalog] }
+// Waiting counts the tables of a catalog whose tasks wait for one kind of slot.
+func (s *Scheduler) Waiting(catalog string, kind workers.Kind) int { return s.waiting[kind][catalog] }
+
+func (s *Scheduler) countWaiting(t *Ticket, sign int) {
+	for kind, isNeeded := range t.needs {
+		if isNeeded {
+			s.waiting[kind][t.target.Catalog] += sign
+		}
+	}
+}
 
 // Idle reports whether a pass would find nothing to do.
 func (s *Scheduler) Idle() bool {
@@ -125,13 +134,15 @@ func (s *Scheduler) Offer(t *Ticket, table *visit.Table, target job.Target, now 
 	t.target = target
 	t.DueSince = cmp.Or(t.DueSince, now)
 	t.state = queued
-	s.waiting[target.Catalog]++
+	clear(t.needs[:])
 	rows := slices.MaxFunc(t.Ready, func(a, b planner.Task) int { return cmp.Compare(a.Rows, b.Rows) }).Rows
 	for _, c := range t.Ready {
-		l := &s.lanes[workers.KindFor(c.Mutation)]
-		l.byRows.Put(t, -rows)
-		l.byAge.Put(t, t.DueSince.UnixNano())
+		kind := workers.KindFor(c.Mutation)
+		t.needs[kind] = true
+		s.lanes[kind].byRows.Put(t, -rows)
+		s.lanes[kind].byAge.Put(t, t.DueSince.UnixNano())
 	}
+	s.countWaiting(t, 1)
 	return true
 }
 
@@ -146,7 +157,7 @@ func (s *Scheduler) Withdraw(t *Ticket) {
 		return
 	}
 	t.state = idle
-	s.waiting[t.target.Catalog]--
+	s.countWaiting(t, -1)
 }
 
 func (s *Scheduler) leaveLanes(t *Ticket) {

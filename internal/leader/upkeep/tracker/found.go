@@ -101,7 +101,7 @@ func (k *Tracker) add(locator, alias string, now time.Time) {
 	}
 	known := &visit.Table{Table: report.Table{Locator: locator, Name: name, Rule: rule}, Alias: alias}
 	e := k.putEntry(idle.Listed(known, target.Store, k.idle.GroupFor(rule, target.Catalog), now), nil, now)
-	if k.count() < k.limits.Quiet || k.hasRoom(target.Catalog, backlog) || k.catchUps.cover(discover.Table{Locator: locator, Alias: alias}) {
+	if e == nil || k.count() < k.limits.Quiet || k.hasRoom(target.Catalog, backlog) || k.catchUps.cover(discover.Table{Locator: locator, Alias: alias}) {
 		k.admit(locator, alias, now)
 	} else {
 		k.idle.Leave(e)

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/background"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/idle"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/visit"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/workers"
 )
 
 const (
@@ -95,7 +96,10 @@ func (k *Tracker) load(e *inventory.Entry, in lane, now time.Time) *table {
 	if known.Polled.IsZero() && known.Failed.Code == "" {
 		k.remember(t)
 	}
-	isDue := e.DueAt != 0 && !e.DueAt.Time().After(now) && (in == backlog || k.hasRoomForWork(target.Catalog))
+	isDue := false
+	for kind := range workers.Kinds {
+		isDue = isDue || idle.IsDue(e, kind, now) && (in == backlog || k.hasRoomForWork(target.Catalog, kind))
+	}
 	isCurrent := !known.Polled.IsZero() && known.Failed.Code == "" && e.Group == k.idle.GroupFor(known.Rule, target.Catalog)
 	if isDue || !isCurrent || k.catchUps.cover(discover.Table{Locator: e.Locator, Alias: e.Alias}) {
 		t.events.Plan = visit.PlanOutdated
@@ -105,8 +109,9 @@ func (k *Tracker) load(e *inventory.Entry, in lane, now time.Time) *table {
 }
 
 // hasMemory leaves the background lanes some room beyond the busy tables. There is none while the journal takes no entries.
+// A catch-up may fill the memory by itself, and must not keep the other tables from their polls.
 func (k *Tracker) hasMemory() bool {
-	return len(k.tables) < k.limits.Busy+8*k.limits.Loading && k.idle.Pending() < mostPending
+	return (len(k.tables) < k.limits.Busy+8*k.limits.Loading || len(k.catchUps) > 0) && k.idle.Pending() < mostPending
 }
 
 func (k *Tracker) hasRoom(catalog string, in lane) bool {
@@ -115,8 +120,8 @@ func (k *Tracker) hasRoom(catalog string, in lane) bool {
 }
 
 // hasRoomForWork leaves a margin, so that a table which comes for its work is not sent back.
-func (k *Tracker) hasRoomForWork(catalog string) bool {
-	return k.scheduler.Waiting(catalog) <= k.limits.Waiting/2
+func (k *Tracker) hasRoomForWork(catalog string, kind workers.Kind) bool {
+	return k.scheduler.Waiting(catalog, kind) <= k.limits.Waiting/2
 }
 
 // loadDue brings the tables into memory whose time has come, as far as there is room.
@@ -133,7 +138,9 @@ func (k *Tracker) loadDue(now time.Time) time.Time {
 	}
 	for _, g := range groups {
 		hasRoom := func() bool { return l.hasRoom(g, backlog) }
-		l.list(g, inventory.Due, func() bool { return hasRoom() && k.hasRoomForWork(g.Catalog) })
+		for _, kind := range []workers.Kind{workers.Short, workers.Build} {
+			l.list(g, idle.DueLists[kind], func() bool { return hasRoom() && k.hasRoomForWork(g.Catalog, kind) })
+		}
 		if g.Outdated { // each of them is planned again, which is a poll, too
 			l.list(g, inventory.Polls, hasRoom)
 		} else {

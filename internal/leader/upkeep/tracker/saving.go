@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/idle"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/pace"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/visit"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/workers"
 )
 
 const (
@@ -50,12 +51,19 @@ func (k *Tracker) settle(t *table, now time.Time) {
 		return
 	}
 	target := k.target(t)
-	e := idle.Read(t.Table, target.Store, k.idle.GroupFor(t.Rule, target.Catalog), now)
-	if t.Failed.Code != "" { // its next poll plans it in any case
-		stored, _ := k.env.State.TableRecord(target.TableKey()) // else the entry is marked as changed
-		e.Revision = stored.PlannerStatus().Rev()
+	stored, _ := k.env.State.TableRecord(target.TableKey()) // else the entry is marked as changed
+	revision := stored.PlannerStatus().Rev()
+	if t.Failed.Code == "" && t.Outlook.Revision != revision { // after a failure, its next poll plans it in any case
+		k.refresh(t, now.Add(pace.SoonestPoll))
+		return
 	}
-	e = k.putEntry(e, k.idle.Entry(t.Locator), now)
+	old := k.idle.Entry(t.Locator)
+	e := idle.Read(t.Table, old, target.Store, k.idle.GroupFor(t.Rule, target.Catalog), now)
+	e.Revision = revision
+	if e = k.putEntry(e, old, now); e == nil { // it stays in memory
+		k.markChanged(t, now)
+		return
+	}
 	t.entry = entryCurrent
 	if leaves {
 		k.untrack(t)
@@ -68,7 +76,9 @@ func (k *Tracker) settle(t *table, now time.Time) {
 func (k *Tracker) mustStay(t *table) (must bool) {
 	awaitsPlan := t.events.Outdated() && (!t.unreachable || t.events.Ended != visit.NoJob)
 	awaitsPoll := t.active.After(t.Polled) && t.Failed.Code == "" && t.entry == entryChanged // a notice came during this one
-	awaitsWorker := len(t.ticket.Ready) > 0 && k.scheduler.Waiting(t.catalog.name) <= k.limits.Waiting
+	awaitsWorker := slices.ContainsFunc(t.ticket.Ready, func(c planner.Task) bool {
+		return k.scheduler.Waiting(t.catalog.name, workers.KindFor(c.Mutation)) <= k.limits.Waiting
+	})
 	if awaitsPlan || awaitsPoll || awaitsWorker || t.ticket.Submitting() || t.auditing || t.Outlook.Usage != nil {
 		return true
 	}

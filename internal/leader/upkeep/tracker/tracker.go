@@ -34,7 +34,7 @@ type Limits struct {
 	Quiet int
 	// Busy ones stay up to this number. Beyond it only those stay that have a job or a catch-up, or wait for a worker.
 	Busy int
-	// Waiting is how many tables of one catalog may wait in memory for a worker.
+	// Waiting is how many tables of one catalog may wait in memory for each kind of slot.
 	Waiting int
 	// Loading is how many tables of one catalog may wait in memory for a poll, in each of its background lanes.
 	Loading int

@@ -1,7 +1,9 @@
 package visit
 
 import (
+	"bytes"
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -15,7 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
-// SavedFormat changes with the meaning of what is saved. All tables are then read again, so no other format is ever decoded.
+// SavedFormat changes with the meaning of what is saved. It is the first byte of that. All tables of another format are read again.
 const SavedFormat = 1
 
 // saved is what outlasts a table's stay in memory: the identity of its manifest, and what reports say of it. It has no time of a
@@ -71,11 +73,16 @@ func (t *Table) Save() ([]byte, error) {
 			task.At = 0
 		}
 	}
-	return encoding.Marshal(s)
+	data, err := encoding.Marshal(s)
+	return append([]byte{SavedFormat}, data...), err
 }
 
 // Restore takes in what Save has returned, of a table that was read at one time, and found unchanged at another.
 func (t *Table) Restore(data []byte, read, polled time.Time) error {
+	data, isCurrent := bytes.CutPrefix(data, []byte{SavedFormat})
+	if !isCurrent {
+		return errors.New("the table was saved in another format")
+	}
 	var s saved
 	if err := decoding.Unmarshal(data, &s); err != nil {
 		return err
