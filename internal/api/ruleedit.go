@@ -116,7 +116,8 @@ func (s *Server) prepareEdit(ctx context.Context, body EditRulesBody) (e edit, _
 		planned = changed
 	}
 	if body.Plan != PlanNone && len(planned) > 0 {
-		e.draft, err = s.cfg.Upkeep.Draft(PlanBody{Rules: planned, Prune: body.Prune, CatchUp: body.CatchUp}.request())
+		ask := PlanBody{Rules: planned, Prune: body.Prune, CatchUp: body.CatchUp}
+		e.draft, err = s.cfg.Upkeep.Draft(ask.request())
 	}
 	return e, err
 }
@@ -132,8 +133,9 @@ func (s *Server) describeEdit(ctx context.Context, e edit) (out EditedRules, err
 }
 
 // saveEdit stores an edit while it is described. Once it is stored, a plan that fails only says so.
-func (s *Server) saveEdit(ctx context.Context, e edit) (out EditedRules, _ error) {
+func (s *Server) saveEdit(ctx context.Context, e edit) (EditedRules, error) {
 	describing, cancel := context.WithCancel(ctx)
+	var out EditedRules
 	var undescribed error
 	described := make(chan struct{})
 	go func() {

@@ -137,7 +137,7 @@ type PlanBody struct {
 	Asked   []rule.Asked `json:"asked,omitzero" doc:"as in that catch-up"`
 }
 
-func (b PlanBody) request() preview.Request {
+func (b *PlanBody) request() preview.Request {
 	if b.Prune || !b.CatchUp {
 		return preview.Request{Rules: b.Rules, Prune: b.Prune}
 	}

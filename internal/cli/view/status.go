@@ -106,7 +106,7 @@ func attentionText(out *output.Page, s *local.Session, status api.Status) {
 	case status.Fine():
 		out.Line("Nothing needs attention.")
 	case status.Summary.Incomplete:
-		out.Line("Not all tables were read yet.")
+		out.Line(notAllRead)
 	}
 	out.FewNotices(warningNotices(s, status.Warnings, true))
 	conditionText(out, s, status, report.Attention)

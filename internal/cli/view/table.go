@@ -140,6 +140,9 @@ func Tables(out *output.Page, l report.Listing, q report.Query) {
 	}
 	if s.Tables > 0 {
 		out.Printf("%s.\n", tableCounts(s))
+		if s.Unread > 0 && s.Incomplete {
+			out.Line(notAllRead)
+		}
 		halted(out, s.HaltedWhy)
 	}
 	if r := s.Requests; r.List > 0 {
@@ -150,6 +153,8 @@ func Tables(out *output.Page, l report.Listing, q report.Query) {
 		out.Printf("%d are not shown; see them with --limit\n", l.More)
 	}
 }
+
+const notAllRead = "Not all tables were read yet."
 
 // tableCounts says how many tables under rules are in each state.
 func tableCounts(s report.Summary) string {

@@ -254,15 +254,20 @@ func (s *search) descend(ctx context.Context, p place, listed tablefs.Page) (mor
 			more = append(more, p.child(name))
 		}
 	}
-	for _, name := range listed.Links {
+	return append(more, p.linked(listed.Links)...)
+}
+
+// linked returns the children that are links to folders, or broken links with the name of a table.
+func (p place) linked(links []string) (children []place) {
+	for _, name := range links {
 		child := p.child(name)
 		path, _ := uri.LocalPath(child.locator)
 		if info, err := os.Stat(path); err == nil && info.IsDir() || err != nil && strings.HasSuffix(name, lance.Suffix) {
 			child.link = true
-			more = append(more, child)
+			children = append(children, child)
 		}
 	}
-	return more
+	return children
 }
 
 func isTable(p tablefs.Page) bool {

@@ -70,11 +70,10 @@ func (p *planner) measure(builds []Task) (list []Task) {
 func (p *planner) checkOf(st job.IndexStatus) Task {
 	c := Task{Mutation: mutation.Check, Index: st.Name, Text: "measure the recall of " + st.Name, Options: job.Options{Routine: job.Routine{Target: p.quality(st.Name).Target}}}
 	last := st.Quality.Newest()
-	if last == nil && !p.isWorthMeasuring(st) {
-		return c
-	}
 	if last == nil || last.Version == 0 {
-		c.Reason = "it has not been measured"
+		if p.isWorthMeasuring(st) {
+			c.Reason = "it has not been measured"
+		}
 		return c
 	}
 	filters := p.quality(st.Name).Filters
@@ -102,8 +101,8 @@ func (p *planner) checkOf(st job.IndexStatus) Task {
 	return c
 }
 
-// isWorthMeasuring reports whether an index that has never been measured is to be: if somebody has asked for a recall, if it
-// is new or has changed much since its table was first seen, or if the table is in today's sample.
+// isWorthMeasuring reports whether an index that has never been measured is to be: if that was tried, if somebody has asked
+// for a recall, if it is new or has changed much since its table was first seen, or if the table is in today's sample.
 func (p *planner) isWorthMeasuring(st job.IndexStatus) bool {
 	q := p.quality(st.Name)
 	isAsked := q.Target != 0 || len(q.Filters) > 0 || p.Usage != nil
@@ -112,7 +111,7 @@ func (p *planner) isWorthMeasuring(st job.IndexStatus) bool {
 	firstSeen := st.TrainedAt.Time()
 	hasChanged := float64(p.changedSince(st, st.TrainedRows, 0)) >= max(checkShare*float64(p.report.Rows), 1) ||
 		p.Written.After(firstSeen) && p.Now.Sub(firstSeen) >= checkAnyway
-	return isAsked || isNew || hasChanged || p.Lot < sampledChecks
+	return st.Quality.Newest() != nil || isAsked || isNew || hasChanged || p.Lot < sampledChecks
 }
 
 // changedSince returns about how many rows were added to an index, deleted or updated, since the table had some rows and

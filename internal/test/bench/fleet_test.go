@@ -119,11 +119,12 @@ func (f *fleet) applied() uint64 {
 // keep saves the rule as the command does, and returns when it was in the journal and when the answer came.
 func (f *fleet) keep() (stored, answered time.Duration) {
 	began := time.Now()
+	var answeredAt time.Time
 	done := make(chan error, 1)
 	go func() {
 		edit := rule.Edit{Tables: "lake/quiet/**", Never: []string{"CLEANUP"}}
 		_, err := f.EditRules(f.b.Context(), api.EditRulesBody{Rules: []rule.Edit{edit}}, false)
-		answered = time.Since(began)
+		answeredAt = time.Now()
 		done <- err
 	}()
 	programs.Eventually(f.b, patience, func() string {
@@ -134,7 +135,7 @@ func (f *fleet) keep() (stored, answered time.Duration) {
 	})
 	stored = time.Since(began)
 	must(f.b, <-done)
-	return stored, answered
+	return stored, answeredAt.Sub(began)
 }
 
 func (f *fleet) addBusy() {

@@ -85,6 +85,7 @@ func addIdle(s *report.Summary, in *selection) {
 	for _, g := range in.groups {
 		g.AddTo(s)
 		g.AddTo(&totals)
+		s.Incomplete = s.Incomplete || in.Policy.Rule(g.Rule) == nil // its tables may have another rule, or none
 	}
 	lists := []string{idle.ByRecall, idle.ByLag, idle.Warned, idle.Delayed}
 	for code := range totals.Troubled {

@@ -26,8 +26,9 @@ func (k *Tracker) Tracked(locators ...string) []bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	tracked := make([]bool, len(locators))
-	for i, e := range k.idleEntries(locators) {
-		tracked[i] = e != nil || k.tables[locators[i]] != nil
+	entries := k.idleEntries(locators)
+	for i, locator := range locators {
+		tracked[i] = entries[i] != nil || k.tables[locator] != nil
 	}
 	return tracked
 }

@@ -26,16 +26,20 @@ func (k *Tracker) Applied(c job.Change) {
 	}
 	k.observed(c.Observed)
 	for _, j := range c.Jobs {
-		if j.Old == nil && j.New != nil {
-			k.catchUps.admitted(j.New, k.tables[j.New.Target.Locator])
-		}
-		if j.Old == nil || j.New == nil {
-			continue
-		}
-		ended := !j.Old.State.Terminal() && j.New.State.Terminal()
-		if ended || j.Old.HoldsFence() && !j.New.HoldsFence() || j.Old.HoldsSlot() && !j.New.HoldsSlot() {
-			k.released(j.New, ended)
-		}
+		k.jobChanged(j.Old, j.New)
+	}
+}
+
+// jobChanged follows a job that is admitted, ends or gives something up. One that is new has no old record.
+func (k *Tracker) jobChanged(old, rec *job.Record) {
+	switch {
+	case rec == nil: // the journal has forgotten it
+	case old == nil:
+		k.catchUps.admitted(rec, k.tables[rec.Target.Locator])
+	case !old.State.Terminal() && rec.State.Terminal():
+		k.released(rec, true)
+	case old.HoldsFence() && !rec.HoldsFence(), old.HoldsSlot() && !rec.HoldsSlot():
+		k.released(rec, false)
 	}
 }
 
