@@ -26,6 +26,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/tracker"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/long"
 )
 
 // cramped are limits under which a few hundred tables are a large fleet.
@@ -73,6 +74,7 @@ func (w *world) expectTables(n int) {
 }
 
 func TestAQuietTableThatIsNewCostsAFewRequestsAndNoJob(t *testing.T) {
+	long.Test(t)
 	const tables = 2000
 	play(t, func(w *world) {
 		measuring(w)
@@ -123,6 +125,7 @@ func TestRecallIsMeasuredWhereItCanHaveChanged(t *testing.T) {
 }
 
 func TestAnUnchangedTableIsPolledInTurnAndWritesNothing(t *testing.T) {
+	long.Test(t)
 	const tables = 60
 	playEveryRound(t, func(w *world) {
 		w.largeFleet(tables)
@@ -398,6 +401,7 @@ func TestTheInventoryBeginsWithItsFeatureLevel(t *testing.T) {
 }
 
 func TestABudgetThatIsTooSmallSaysWhatLagItAllows(t *testing.T) {
+	long.Test(t)
 	const tables = 1500
 	play(t, func(w *world) {
 		w.largeFleet(tables)
