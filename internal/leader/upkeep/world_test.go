@@ -323,7 +323,7 @@ func (w *world) TableRecordsAfter(after job.TableKey, limit int) ([]*job.TableRe
 }
 
 // EachTableWithJobs calls f with those records.
-func (w *world) EachTableWithJobs(f func(*job.TableRecord) error) error {
+func (w *world) EachTableWithJobs(_ context.Context, f func(*job.TableRecord) error) error {
 	var all []*job.TableRecord
 	w.locked(func() { all = w.state.TableRecords() })
 	for _, stored := range slices.DeleteFunc(all, func(c *job.TableRecord) bool { return !c.HasJobs() }) {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -419,8 +420,8 @@ func (m *Machine) TableRecordsAfter(after job.TableKey, limit int) (page []*job.
 }
 
 // EachTableWithJobs is [store.Reader.EachTableWithJobs].
-func (m *Machine) EachTableWithJobs(f func(*job.TableRecord) error) error {
-	return m.read(func(r *store.Reader) error { return r.EachTableWithJobs(f) })
+func (m *Machine) EachTableWithJobs(ctx context.Context, f func(*job.TableRecord) error) error {
+	return m.read(func(r *store.Reader) error { return r.EachTableWithJobs(ctx, f) })
 }
 
 // Hash sums what must be equal on every node that has applied the same commands.

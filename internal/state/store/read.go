@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -235,9 +236,13 @@ func (r *Reader) TableRecordsAfter(after job.TableKey, limit int) (page []*job.T
 	return page, nil
 }
 
-// EachTableWithJobs calls f with each record that [job.TableRecord.HasJobs], until that fails.
-func (r *Reader) EachTableWithJobs(f func(*job.TableRecord) error) error {
+// EachTableWithJobs calls f with each record that [job.TableRecord.HasJobs], until that fails. It passes over all
+// others, which takes many seconds for a million.
+func (r *Reader) EachTableWithJobs(ctx context.Context, f func(*job.TableRecord) error) error {
 	for k, v := range r.bucket(bucketTables).all() {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		if traces, err := journal.Peek[job.JobTraces](v); err == nil && !traces.HasJobs() {
 			continue
 		}

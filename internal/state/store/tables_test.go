@@ -1,6 +1,8 @@
 package store
 
 import (
+	"context"
+	"errors"
 	"reflect"
 	"testing"
 
@@ -34,4 +36,16 @@ func TestRulesAndTableRecords(t *testing.T) {
 		}
 	}
 	check(t, w.s)
+}
+
+func TestASearchForTablesWithJobsEndsWithItsContextThoughItFindsNone(t *testing.T) {
+	w := &writer{s: open(t)}
+	key := job.TableKey{Store: "s3", Locator: "s3://lake/a.lance"}
+	w.write(t, job.Change{Tables: []job.TableChange{{Table: key, New: &job.TableRecord{Store: key.Store, Locator: key.Locator}}}})
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	err := w.s.Read(func(r *Reader) error { return r.EachTableWithJobs(ctx, func(*job.TableRecord) error { return nil }) })
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("it has ended with %v", err)
+	}
 }

@@ -50,7 +50,8 @@ type fleet struct {
 	*cluster
 	lake   *lake
 	woken  int   // quiet tables
-	peakMB int64 // of any leader
+	peakMB int64 // of any leader, with the pages of its state file that the kernel has cached
+	ownMB  int64 // of any master, without those
 }
 
 func newFleet(b *testing.B, tables int) *fleet {
@@ -101,13 +102,22 @@ func (f *fleet) measureSteady() {
 	f.notePeak(leader)
 	state, err := os.Stat(leader.stateFile())
 	must(f.b, err)
-	f.figure("a leader's peak resident memory", fmt.Sprintf("%d MB", f.peakMB),
-		fmt.Sprintf("%d MB at the end without mapped files; the state file has %d MB", megabytes(f.b, leader.Process, "RssAnon"), state.Size()/1e6), "500 MB with a million")
+	f.figure("a master's peak memory", fmt.Sprintf("%d MB", f.ownMB),
+		fmt.Sprintf("%d MB with the cached pages of its files; the state file has %d MB", f.peakMB, state.Size()/1e6), "500 MB with a million")
 	f.figure("the longest lag of a busy table", seconds(f.lake.longestLag(began, time.Now())), seconds(busyLag)+" by the rule", "within the rule")
 }
 
 func (f *fleet) notePeak(leader *member) {
 	f.peakMB = max(f.peakMB, megabytes(f.b, leader.Process, "VmHWM"))
+}
+
+// sampleMemory is needed since the kernel keeps no peak without the mapped files.
+func (f *fleet) sampleMemory() {
+	for _, m := range f.masters {
+		if m.Running() {
+			f.ownMB = max(f.ownMB, megabytes(f.b, m.Process, "RssAnon"))
+		}
+	}
 }
 
 func (f *fleet) applied() uint64 {
@@ -153,10 +163,8 @@ func (f *fleet) summary() report.Summary {
 // readAll waits for the first pass, and prints its progress each minute.
 func (f *fleet) readAll() {
 	began := time.Now()
-	tick := time.NewTicker(2 * time.Second)
-	defer tick.Stop()
 	for n := 1; ; n++ {
-		<-tick.C
+		f.pass(2 * time.Second)
 		s := f.summary()
 		if s.Tables == f.lake.quiet && !s.Incomplete {
 			return
@@ -172,9 +180,11 @@ func (f *fleet) readAll() {
 
 // pass lets real time go by.
 func (f *fleet) pass(d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	<-timer.C
+	tick := time.NewTicker(min(d, 250*time.Millisecond))
+	defer tick.Stop()
+	for end := time.Now().Add(d); time.Now().Before(end); f.sampleMemory() {
+		<-tick.C
+	}
 }
 
 func (f *fleet) measureIdle(how string) {
@@ -228,6 +238,7 @@ func (f *fleet) measureQueries() {
 			began := time.Now()
 			q.ask()
 			took[i] = time.Since(began)
+			f.sampleMemory()
 		}
 		cpu = (cpuOf(f.b, leader.Process) - cpu) / time.Duration(len(took))
 		slices.Sort(took)

@@ -56,13 +56,13 @@ func (o *Overview) tally(ctx context.Context, scope rule.Scope) (report.Gains, e
 	snap := o.tracker.Snapshot()
 	p := policy.Read(o.env.State)
 	since := times.MillisOf(snap.Now.Add(-GainsPeriod))
-	err := o.env.State.EachTableWithJobs(func(c *job.TableRecord) error {
+	err := o.env.State.EachTableWithJobs(ctx, func(c *job.TableRecord) error {
 		known, isWatched := snap.Table(c.Locator)
 		if !isWatched {
 			known.Table = &visit.Table{Table: report.Table{Name: catalog.TableName(p.Catalogs, c.Locator)}}
 		}
 		if !scope.Has(known.Name) {
-			return ctx.Err()
+			return nil
 		}
 		t.AddRecord(known.Name, c, since)
 		t.SetUse(c, o.observedOf(known.Table))
@@ -75,7 +75,7 @@ func (o *Overview) tally(ctx context.Context, scope rule.Scope) (report.Gains, e
 		if !isWatched && len(unwatched) < mostUnwatched && c.Status.IsMeasured() {
 			unwatched = append(unwatched, c)
 		}
-		return ctx.Err()
+		return nil
 	})
 	if err == nil {
 		o.forgetOutdated(ctx, &t, p, unwatched)

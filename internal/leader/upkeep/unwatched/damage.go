@@ -76,10 +76,10 @@ func (k *Keeper) Loading() bool {
 }
 
 func (k *Keeper) load() {
-	err := k.env.State.EachTableWithJobs(func(stored *job.TableRecord) error {
+	err := k.env.State.EachTableWithJobs(k.term.Context(), func(stored *job.TableRecord) error {
 		key := job.TableKey{Store: stored.Store, Locator: stored.Locator}
 		if damageOf(stored.Status).Code == "" {
-			return k.term.Context().Err()
+			return nil
 		}
 		k.mu.Lock()
 		defer k.mu.Unlock()

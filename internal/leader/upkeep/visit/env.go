@@ -26,7 +26,7 @@ type State interface {
 	Job(job.ID) (*job.Record, error)
 	TableRecord(job.TableKey) (*job.TableRecord, error)
 	TableRecordsAfter(after job.TableKey, limit int) ([]*job.TableRecord, error)
-	EachTableWithJobs(func(*job.TableRecord) error) error
+	EachTableWithJobs(context.Context, func(*job.TableRecord) error) error
 	ReadInventory(func(inventory.Reader) error) error
 }
 
