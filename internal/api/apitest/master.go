@@ -44,7 +44,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/webhook"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
-	_ "github.com/lancemaster/lancemaster/internal/test/hermetic"
+	_ "github.com/lancemaster/lancemaster/internal/test/hermetic" // for the tests that use this package
 )
 
 // Master is a formed cluster of one. A test may change its fields before the first request.
