@@ -38,7 +38,7 @@ func BenchmarkFleetOfAHundredThousand(b *testing.B) { newFleet(b, scaled(b, 100_
 
 // The journal is prepared from that of a few tables, since reading a million takes an hour.
 func BenchmarkFleetOfAMillion(b *testing.B) {
-	f := newFleet(b, 2000)
+	f := newFleet(b, 1100)
 	f.keep()
 	f.readAll()
 	f.multiply(max(scaled(b, 1_000_000), 2000))
@@ -180,7 +180,7 @@ func (f *fleet) readAll() {
 
 // pass lets real time go by.
 func (f *fleet) pass(d time.Duration) {
-	tick := time.NewTicker(min(d, 250*time.Millisecond))
+	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for end := time.Now().Add(d); time.Now().Before(end); f.sampleMemory() {
 		<-tick.C
