@@ -158,7 +158,7 @@ func (d *Discovery) Adopt(p, was policy.Policy) {
 // resume takes up the listings where the last leader has left them.
 func (d *Discovery) resume() {
 	var cursors []inventory.Cursor
-	_ = d.env.State.ReadInventory(func(r inventory.Reader) (err error) { // else they begin anew
+	_ = d.env.State.ReadInventory(func(r inventory.Reader) (err error) { // else the listings restart
 		cursors, err = r.InventoryCursors()
 		return err
 	})
