@@ -241,17 +241,6 @@ func (c *TableRecord) add(m mutation.Kind, done Complete) {
 // HasJobs reports whether any job on the table has left a trace in its record.
 func (c *TableRecord) HasJobs() bool { return len(c.Days) > 0 || len(c.Timeline.Marks) > 0 }
 
-// JobTraces is the part of a stored TableRecord that answers HasJobs. Reading only this is ten times as fast.
-type JobTraces struct {
-	Days     []struct{} `cbor:"3,keyasint"`
-	Timeline struct {
-		Marks []struct{} `cbor:"2,keyasint"`
-	} `cbor:"11,keyasint"`
-}
-
-// HasJobs is that of the whole record.
-func (t JobTraces) HasJobs() bool { return len(t.Days) > 0 || len(t.Timeline.Marks) > 0 }
-
 // SafetyFacts returns the facts of a table, which may have no record.
 func (c *TableRecord) SafetyFacts() SafetyFacts {
 	if c == nil {

@@ -122,12 +122,6 @@ func DecodeRecord[T any](data []byte) (T, error) {
 	return v, inForce(v)
 }
 
-// Peek reads those fields of a record that T has, and checks nothing else.
-func Peek[T any](data []byte) (part T, err error) {
-	err = cbor.Unmarshal(data, &part)
-	return part, err
-}
-
 // nameOf names a record by its type: job.Record.
 func nameOf(v any) string { return "a " + reflect.TypeOf(v).String() }
 

@@ -47,7 +47,7 @@ func (t *tally) add(key, value []byte) {
 }
 
 // indexes are the buckets whose entries follow from the records, byte for byte.
-var indexes = []int{bucketWatch, bucketRequests, bucketClosed, bucketPostings, bucketLists}
+var indexes = []int{bucketWatch, bucketRequests, bucketClosed, bucketPostings, bucketLists, bucketTablesWithJobs}
 
 func (c *checkup) fault(format string, args ...any) {
 	if len(c.faults) < maxFaults {
@@ -102,6 +102,7 @@ func (r *Reader) check(n int, run func(parts []func()), exact bool) error {
 	}
 	c.owners()
 	c.inventory()
+	c.tables()
 	c.counts()
 	c.states()
 	c.others()
@@ -330,9 +331,6 @@ func (c *checkup) registry() {
 		if newest, err := c.r.RulesHistory(v.Tables, 1); err != nil || len(newest) == 1 && !rule.Same(newest[0].Change.New, v) {
 			c.fault("the rule for %s is not what its history ends with (%v)", v.Tables, err)
 		}
-	}
-	if _, err := readAll[*job.TableRecord](c.r.bucket(bucketTables)); err != nil {
-		c.fault("care: %w", err)
 	}
 	members, err := c.r.Members()
 	if err != nil {

@@ -28,6 +28,7 @@
 //	observed          table name                           -> what its application was seen to do
 //	rules_history     raft index, n                        -> change; the newest 1000
 //	care              len, store, locator                  -> what upkeep did for a table
+//	tables_with_jobs  len, store, locator                  -> nothing; the records in care that tell of a job
 //	inventory         locator                              -> what the leader last saw of a table under a rule
 //	inventory_lists   group, len, list, key, locator       -> length of the locator, figures
 //	inventory_groups  group                                -> totals of its tables, and how far their polls are

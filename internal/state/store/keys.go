@@ -32,6 +32,7 @@ const (
 	bucketLists
 	bucketGroups
 	bucketCursors
+	bucketTablesWithJobs
 	bucketCount
 )
 
@@ -45,6 +46,7 @@ var bucketNames = [bucketCount][]byte{
 	bucketRules: []byte("rules"), bucketRulesHistory: []byte("rules_history"), bucketTables: []byte("care"),
 	bucketObserved: []byte("observed"), bucketInventory: []byte("inventory"), bucketLists: []byte("inventory_lists"),
 	bucketGroups: []byte("inventory_groups"), bucketCursors: []byte("inventory_cursors"),
+	bucketTablesWithJobs: []byte("tables_with_jobs"),
 }
 
 // Keys of the meta bucket.

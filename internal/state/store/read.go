@@ -1,7 +1,6 @@
 package store
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -215,55 +214,6 @@ func (r *Reader) Observed() (usage.Tables, error) {
 // Rules returns all rules of upkeep, by pattern.
 func (r *Reader) Rules() ([]*rule.Rule, error) {
 	return readAll[*rule.Rule](r.bucket(bucketRules))
-}
-
-// TableRecords returns what is known of all tables.
-func (r *Reader) TableRecords() ([]*job.TableRecord, error) {
-	return readAll[*job.TableRecord](r.bucket(bucketTables))
-}
-
-// TableRecordsAfter returns up to limit of them, from behind one table on. The zero key is before all.
-func (r *Reader) TableRecordsAfter(after job.TableKey, limit int) (page []*job.TableRecord, _ error) {
-	for k, v := range r.bucket(bucketTables).walk(search{from: tableRecordKey(after), strict: true}) {
-		stored, err := journal.DecodeRecord[*job.TableRecord](v)
-		if err != nil {
-			return nil, fmt.Errorf("%q: %w", k, err)
-		}
-		if page = append(page, stored); len(page) == limit {
-			break
-		}
-	}
-	return page, nil
-}
-
-// EachTableWithJobs calls f with each record that [job.TableRecord.HasJobs], until that fails. It passes over all
-// others, which takes many seconds for a million.
-func (r *Reader) EachTableWithJobs(ctx context.Context, f func(*job.TableRecord) error) error {
-	for k, v := range r.bucket(bucketTables).all() {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if traces, err := journal.Peek[job.JobTraces](v); err == nil && !traces.HasJobs() {
-			continue
-		}
-		stored, err := journal.DecodeRecord[*job.TableRecord](v)
-		if err != nil {
-			return fmt.Errorf("%q: %w", k, err)
-		}
-		if err := f(stored); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// TableRecord returns what the journal keeps of a table, or nil.
-func (r *Reader) TableRecord(t job.TableKey) (*job.TableRecord, error) {
-	v := r.bucket(bucketTables).get(tableRecordKey(t))
-	if v == nil {
-		return nil, nil
-	}
-	return journal.DecodeRecord[*job.TableRecord](v)
 }
 
 // Settings returns for each setting, by name, the change that set it.

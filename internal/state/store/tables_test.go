@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/inventory"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
@@ -48,4 +50,38 @@ func TestASearchForTablesWithJobsEndsWithItsContextThoughItFindsNone(t *testing.
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("it has ended with %v", err)
 	}
+}
+
+func TestTablesWithJobsAreFoundBeforeAndAfterTheirIndexBegins(t *testing.T) {
+	w := &writer{s: open(t)}
+	put := func(name string, days int) job.Change {
+		key := job.TableKey{Store: "s3", Locator: name}
+		return job.Change{Tables: []job.TableChange{{Table: key, New: &job.TableRecord{Store: key.Store, Locator: name, Days: make([]job.MaintenanceDay, days)}}}}
+	}
+	expect := func(indexed int, want ...string) {
+		t.Helper()
+		check(t, w.s)
+		var found []string
+		keys := read(t, w.s, func(r *Reader) (keys int, _ error) {
+			for range r.bucket(bucketTablesWithJobs).all() {
+				keys++
+			}
+			return keys, r.EachTableWithJobs(t.Context(), func(stored *job.TableRecord) error {
+				found = append(found, stored.Locator)
+				return nil
+			})
+		})
+		if keys != indexed || !slices.Equal(found, want) {
+			t.Errorf("it finds %v, with %d keys in the index", found, keys)
+		}
+	}
+
+	w.write(t, job.Change{Cluster: &job.Cluster{Level: inventory.Level - 1}}, put("a", 1), put("b", 0), put("c", 2))
+	expect(0, "a", "c")
+
+	w.write(t, put("d", 1), job.Change{Cluster: &job.Cluster{Level: inventory.Level}}, put("e", 1))
+	expect(4, "a", "c", "d", "e")
+
+	w.write(t, put("a", 0), put("b", 1), job.Change{Tables: []job.TableChange{{Table: job.TableKey{Store: "s3", Locator: "c"}}}})
+	expect(3, "b", "d", "e")
 }

@@ -72,7 +72,7 @@ func (t *Tx) Write(pos job.Position, c job.Change) {
 		}
 	}
 	if c.Cluster != nil {
-		t.putRecord(bucketMeta, metaCluster, c.Cluster.ClusterID, c.Cluster)
+		t.putCluster(c.Cluster)
 		t.urgent = t.urgent || len(c.Jobs) == 0
 	}
 	t.putSettings(pos, c.Settings)
@@ -98,9 +98,7 @@ func (t *Tx) Write(pos job.Position, c job.Change) {
 	for _, v := range c.Observed {
 		putEntry(t, bucketObserved, []byte(v.Table), v.Table, v.New)
 	}
-	for _, v := range c.Tables {
-		putEntry(t, bucketTables, tableRecordKey(v.Table), v.Table.Locator, v.New)
-	}
+	t.putTables(c.Tables)
 	t.putInventory(c.Inventory)
 }
 
