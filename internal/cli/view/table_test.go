@@ -37,3 +37,13 @@ func TestStatusNamesWorkThatWaits(t *testing.T) {
 		t.Errorf("the page is:\n%s", page)
 	}
 }
+
+func TestTheListSaysWhileTablesAreUnread(t *testing.T) {
+	for _, unread := range []int{0, 3} {
+		var out output.Page
+		Tables(&out, report.Listing{Summary: report.Summary{Rules: 1, Tables: 5, Unread: unread, Incomplete: unread > 0}}, report.Query{})
+		if page := out.String(); strings.Contains(page, "Not all tables were read yet.") != (unread > 0) {
+			t.Errorf("with %d unread tables the page is:\n%s", unread, page)
+		}
+	}
+}

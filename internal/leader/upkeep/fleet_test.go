@@ -16,6 +16,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/inventory"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -24,6 +25,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/policy"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/preview"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/tracker"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/visit"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/test/long"
@@ -262,6 +264,66 @@ func TestACatchUpIsAboutTheTablesOutsideOfMemoryToo(t *testing.T) {
 		w.wait(2 * time.Hour)
 		if n := w.inMemory(); n > cramped.Quiet {
 			t.Errorf("%d tables have stayed in memory", n)
+		}
+	})
+}
+
+func TestACatchUpThatFillsTheMemoryKeepsNoOtherTableFromItsPolls(t *testing.T) {
+	play(t, func(w *world) {
+		filling := cramped.Busy + 10*cramped.Loading
+		for n := range filling {
+			w.write(fmt.Sprint("batch/", n), 10)
+		}
+		w.quietTables(30)
+		w.limits = cramped
+		w.restart()
+		w.keepAsItIs(rule.Rule{Tables: "lake/**"})
+		w.wait(time.Hour)
+
+		w.write(nameOf(7), 10_000)
+		ask := report.CatchUp{Folder: "s3://lake/batch"}
+		for range 360 { // its caller keeps it open for an hour
+			b, err := w.service.CatchUp(ask)
+			if err != nil {
+				t.Fatal(err)
+			}
+			ask.Since = b.Since
+			w.wait(10 * time.Second)
+		}
+		if n := w.inMemory(); n < filling {
+			t.Fatalf("only %d tables are in memory", n)
+		}
+		w.expect(0, "optimize "+nameOf(7), 1)
+	})
+}
+
+func TestEntriesThatAnotherBuildHasSavedAreReadAgainOnce(t *testing.T) {
+	const tables = 30
+	play(t, func(w *world) {
+		w.largeFleet(tables)
+		var foreign job.UpdateInventory
+		err := w.ReadInventory(func(r inventory.Reader) error {
+			for n := range tables {
+				e, err := r.InventoryEntry(locatorOf(n))
+				if err != nil {
+					return err
+				}
+				e.Group++ // its digest covers the format
+				e.Seen[0] = visit.SavedFormat + 1
+				foreign.Put = append(foreign.Put, *e)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		foreign.Header = w.head(job.ActorSystem)
+		w.must(foreign)
+		w.restart()
+		w.wait(5 * time.Minute)
+		w.expectTables(tables)
+		if w.reads != tables || len(w.jobs()) > 0 {
+			t.Errorf("%d tables were read %d times, and got the jobs %v", tables, w.reads, w.jobs())
 		}
 	})
 }
