@@ -1,8 +1,6 @@
 package uri
 
-import (
-	"strings"
-)
+import "strings"
 
 // Scheme returns the scheme of a normalized locator, or nothing.
 func Scheme(locator string) string {

@@ -1,9 +1,7 @@
 // Package queue has a priority queue whose members can be moved and removed.
 package queue
 
-import (
-	"container/heap"
-)
+import "container/heap"
 
 // Queue holds each member at most once, the one with the lowest rank first. The zero value is empty.
 type Queue[T any] struct{ ranks ranks[T] }
