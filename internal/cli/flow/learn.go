@@ -192,7 +192,7 @@ func (l *Learner) saveAndReport(ctx context.Context, deadline time.Time) error {
 	if err := l.save(ctx, false); err != nil {
 		return err
 	}
-	l.result.Changed = l.changed || l.Taken.Changed || l.Posts() && slices.ContainsFunc(l.tables, (*watchedTable).isSeen)
+	l.result.Changed = l.hasChanged() || l.Posts() && slices.ContainsFunc(l.tables, (*watchedTable).isSeen)
 	l.result.Saved = l.result.Changed
 	if l.Posts() {
 		return l.report()

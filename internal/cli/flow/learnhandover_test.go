@@ -150,3 +150,25 @@ func TestLearnMakesItsRuleWhileUpStarts(t *testing.T) {
 		})
 	}
 }
+
+func TestTheSameCallsChangeNothingAlsoIfTheyWentThroughTheInbox(t *testing.T) {
+	long.Test(t)
+	b := newBesideUp(t)
+	b.must(b.up.Stop(t.Context()))
+	for _, isNew := range []bool{true, false} {
+		options := LearnOptions{Folder: b.dir, Log: planlog.NewReader(nil), Yes: true, Wrapped: true, Seen: func(*LearnResult) error { return nil }}
+		l := instance{Learner: NewLearner(&Session{Session: new(*b.session)}, options)}
+		l.lookUp("indexed", 0)
+		b.must(l.backgroundRound(t.Context(), inBackground, l.saveNews))
+		if inbox.Of(b.data).IsEmpty() {
+			t.Fatal("the first report did not go to the inbox")
+		}
+
+		result, err := l.Finish(t.Context())
+
+		b.must(err)
+		if result.Changed != isNew || len(result.Rules) != 1 {
+			t.Errorf("with calls that are new: %t, the result is %+v", isNew, result)
+		}
+	}
+}

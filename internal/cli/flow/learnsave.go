@@ -29,6 +29,7 @@ type saving struct {
 	pending inbox.Entries
 	unsure  inbox.Entries // a master may have them, so nothing is added to them
 	savedAt time.Time     // when nothing was left
+	posted  []string      // tables whose first report was left in the inbox
 
 	followed bool // a round has begun before the end
 	changed  bool
@@ -149,7 +150,9 @@ func (l *Learner) save(ctx context.Context, ifNew bool) (err error) {
 	}
 	if l.Posts() {
 		if err = l.Inbox.Post(slices.Concat(l.unsure, l.pending)); err == nil {
-			l.changed = l.changed || slices.ContainsFunc(l.pending, func(e inbox.Entry) bool { return e.Adopt })
+			for _, e := range only(l.pending, func(e inbox.Entry) bool { return e.Adopt }) {
+				l.posted = append(l.posted, e.Table)
+			}
 			l.unsure = nil
 			l.pending = nil
 		}
@@ -169,6 +172,12 @@ func (l *Learner) save(ctx context.Context, ifNew bool) (err error) {
 		l.savedAt = time.Now()
 	}
 	return nil
+}
+
+// hasChanged reports whether a rule or what was learned has. A first report counts unless a master has said what came of it.
+func (l *Learner) hasChanged() bool {
+	isUnanswered := func(table string) bool { return !slices.Contains(l.Taken.First, table) }
+	return l.changed || l.Taken.Changed || slices.ContainsFunc(l.posted, isUnanswered)
 }
 
 func (l *Learner) noteReceipt(r *inbox.Receipt) {

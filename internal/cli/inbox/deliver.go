@@ -22,6 +22,7 @@ const (
 // Receipt is what masters have made of some entries.
 type Receipt struct {
 	Changed   bool     // a rule, or what was learned
+	First     []string // tables whose first report was among them
 	Unruled   []string // tables that get no index
 	Forbidden []job.ForbiddenJob
 }
@@ -86,6 +87,9 @@ func (r *Receipt) send(ctx context.Context, c *client.Client, list Entries, ifNe
 	answer, err := c.Observe(ctx, body)
 	r.Changed = r.Changed || answer.Learned
 	r.Unruled = append(r.Unruled, answer.Unruled...)
+	if answer.Saved {
+		r.First = append(r.First, body.Adopt...)
+	}
 	return answer.Saved, err
 }
 
