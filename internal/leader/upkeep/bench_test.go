@@ -20,6 +20,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep/discovery"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/pace"
 	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
@@ -63,6 +64,7 @@ func TestBenchEvent(t *testing.T) {
 		play(t, func(w *world) {
 			w.set("upkeep.requests_per_second", "10000")
 			w.fleet(tables, 0)
+			w.wait(discovery.ListEvery / 2) // a listing is part of the idle cost, and would be charged to these few seconds
 			runtime.GC()
 			began := cpuTime()
 			for n := range events {
