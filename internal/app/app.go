@@ -439,7 +439,7 @@ func (a *App) Ready() (ok bool, reason string) {
 		return true, ""
 	}
 	if waits := a.members.Waiting(); waits != "" {
-		return false, "this node is waiting: " + waits
+		return false, a.withRefusals("this node is waiting: " + waits)
 	}
 	if removed := a.members.RemovedText(); removed != "" {
 		return false, removed
@@ -447,11 +447,15 @@ func (a *App) Ready() (ok bool, reason string) {
 	if id, _ := a.node.Leader(); id != "" && id != a.cfg.NodeID {
 		return false, "this node does not lead; the leader is " + id
 	}
-	reason = "no leader: the cluster has not elected one, or the new one has not passed its barrier"
+	return false, a.withRefusals("no leader: the cluster has not elected one, or the new one has not passed its barrier")
+}
+
+// withRefusals adds the refusals between this master and others to a reason for waiting, since no wait ends those.
+func (a *App) withRefusals(reason string) string {
 	if refused := a.members.RefusedText(); refused != "" {
-		reason += "; " + refused
+		return reason + "; " + refused
 	}
-	return false, reason
+	return reason
 }
 
 // WaitReady returns once the node leads and serves.

@@ -1,6 +1,8 @@
 package testcluster
 
 import (
+	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -8,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/app/datadir"
 )
 
 // A master that comes back with an old copy of its data directory is refused. The error says how it is taken in again.
@@ -29,9 +32,16 @@ func TestAnOldCopyOfADiskIsRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		if !Until(time.Minute, follows) {
+			t.Fatal("the master does not follow")
+		}
 		old := filepath.Join(c.cfg.Dir, "old")
-		synctest.Wait() // nobody writes now
-		if err := copyDir(m.dir, old); err != nil {
+		early := filepath.Join(c.cfg.Dir, "early") // from before its first entry
+		synctest.Wait()                            // nobody writes now
+		if err := errors.Join(
+			copyDir(m.dir, old), copyDir(m.dir, early),
+			os.RemoveAll(filepath.Join(early, datadir.RaftDir)), os.Remove(filepath.Join(early, datadir.StateFile)),
+		); err != nil {
 			t.Fatal(err)
 		}
 		c.journal(t, 80)
@@ -47,11 +57,13 @@ func TestAnOldCopyOfADiskIsRefused(t *testing.T) {
 		}
 
 		sleepUntil(time.Now().Add(2 * time.Second)) // the others ask each second how far it is
-		startOn(old)
-		var why string
-		if !Until(time.Minute, func() bool { _, why = c.ready(t, m); return strings.Contains(why, "(OLD_DISK)") }) ||
-			!strings.Contains(why, "run: lancemaster cluster replace "+m.Name) {
-			t.Fatalf("the master on an old copy says: %s", why)
+		for _, dir := range []string{old, early} {
+			startOn(dir)
+			var why string
+			if !Until(time.Minute, func() bool { _, why = c.ready(t, m); return strings.Contains(why, "(OLD_DISK)") }) ||
+				!strings.Contains(why, "run: lancemaster cluster replace "+m.Name) {
+				t.Fatalf("the master on the %s copy says: %s", filepath.Base(dir), why)
+			}
 		}
 
 		startOn(filepath.Join(c.cfg.Dir, "empty"))
