@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/cli/inbox"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
@@ -202,6 +203,23 @@ func TestTheHistoryAddsUpInstancesAndOutlastsTheLeader(t *testing.T) {
 		expect("under the next leader", 2, 1, 0, 2)
 		if seen := m.Config.Upkeep.Overview().List(report.Query{Scope: "lake/indexed", Limit: 1}).Tables[0].Observed; !seen.History.IsZero() || lookups(*seen) != 5 {
 			t.Errorf("a list has %+v", seen)
+		}
+	})
+}
+
+func TestANewRuleIsAChangeThoughNoColumnWasLearned(t *testing.T) {
+	withRaftMaster(t, func(t *testing.T, m *raftMaster) {
+		master, _ := m.connect()
+		upserts := usage.Seen{Calls: []usage.Call{{Kind: usage.Upsert, Count: 1, LastAt: times.MillisOf(m.Now())}}}
+		for _, isNew := range []bool{true, false} {
+			entry := inbox.Entry{Report: usage.Report{Seen: upserts, Table: "lake/indexed", ID: client.NewRequestID()}, Adopt: true}
+			var receipt inbox.Receipt
+
+			_, err := receipt.Deliver(t.Context(), master, inbox.Entries{entry}, false)
+
+			if err != nil || receipt.Changed != isNew {
+				t.Errorf("with a table that is new: %t, the receipt is %+v, %v", isNew, receipt, err)
+			}
 		}
 	})
 }

@@ -85,7 +85,7 @@ func (r *Receipt) send(ctx context.Context, c *client.Client, list Entries, ifNe
 		}
 	}
 	answer, err := c.Observe(ctx, body)
-	r.Changed = r.Changed || answer.Learned
+	r.Changed = r.Changed || answer.Learned || len(answer.NewRules) > 0
 	r.Unruled = append(r.Unruled, answer.Unruled...)
 	if answer.Saved {
 		r.First = append(r.First, body.Adopt...)
