@@ -5,21 +5,22 @@ from __future__ import annotations
 import re
 
 from engine.damage import archive, diagnosis
-from engine.lancelib import access, disk, errors
+from engine.lancelib import access, disk, errors, relative
 from engine.lancelib.errors import DENIED, THROTTLED, UNREACHABLE, UNWRITABLE, brief
 from engine.lancelib.table import Table
 from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome
 from engine.safety import formats
 
+FILL = "fill it with vectors first"
 PROVIDE_DICTIONARY = "copy the application's language models to each worker, and name them in LANCE_LANGUAGE_MODEL_HOME"
 
 
-def classify(error: BaseException, table: Table, index: str | None) -> Failure:
-    """Turn an error into a failure. For the index, see diagnosis.find."""
+def classify(error: BaseException, table: Table, index: str | None, column: str = "") -> Failure:
+    """Turn an error into a failure. For the index, see diagnosis.find. `column` is that of a build."""
     if isinstance(error, Failure):
         return error
-    if failure := told(error, table):
+    if failure := untrainable(error, table, index, column) or told(error, table) or relative.explain(error):
         return failure
     if errors.says(error, errors.NO_DICTIONARY):
         why = f"the worker lacks the dictionary of a full-text index: {brief(error)}"
@@ -29,6 +30,26 @@ def classify(error: BaseException, table: Table, index: str | None) -> Failure:
     if errors.says(error, errors.NEWER, UNWRITABLE):
         return formats.too_new(brief(error))
     return Failure(Outcome.FAILED, unexplained(error, table), retry=True)
+
+
+def untrainable(error: BaseException, table: Table, index: str | None, column: str) -> Failure | None:
+    """Say what a column has in the place of the vectors that Lance has missed."""
+    if not index or not errors.says(error, errors.NO_VECTORS, errors.FEW_VECTORS):
+        return None
+    from engine.quality import blanks  # noqa: PLC0415  # it takes numpy, which short jobs do not load
+
+    try:
+        ds = table.open()
+        column = column or next((d.field_names[0] for d in ds.describe_indices() if d.name == index), "")
+    except (Failure, OSError, ValueError):
+        return None
+    found = blanks.of(ds, column) if column else None
+    if not found:
+        return None
+    why = f"the column has {'no' if found.are_all else 'too few'} vectors to train on: {found}"
+    if blanks.ZEROS in found.kinds:
+        why += ", and a vector of zeros has no cosine distance"
+    return Failure(Outcome.FAILED, Message(Reason.TOO_FEW_ROWS, why, FILL))
 
 
 def is_fault_of_lance(error: BaseException, table: Table) -> bool:
@@ -70,8 +91,8 @@ def told(error: BaseException, table: Table) -> Failure | None:
         state = "throttling requests" if throttled else "unreachable"
         return Failure(Outcome.UNREACHABLE, f"the store of {table.uri} is {state}: {cause}", retry=True)
     if errors.says(error, errors.NO_VECTORS):
-        why = "the column has no vectors to train on: all are null or NaN"
-        return Failure(Outcome.FAILED, Message(Reason.TOO_FEW_ROWS, why, "fill it first"))
+        why = f"the column has too few usable vectors to train on: {cause}"
+        return Failure(Outcome.FAILED, Message(Reason.TOO_FEW_ROWS, why, FILL))
     if errors.says(error, errors.NAME_TAKEN):
         return Failure(Outcome.FAILED, cause)
     return None

@@ -13,13 +13,13 @@ import lance
 from engine import commit, failures, pin
 from engine.commit import Change
 from engine.job import Cluster, Job
-from engine.lancelib import disk
+from engine.lancelib import disk, relative
 from engine.maintenance import marks
 from engine.maintenance.overwritten import caught_up
 from engine.message import Message, Reason, Severity
 from engine.outcome import Failure, LackOfMemory, Outcome, Refusal
 from engine.protocol import Result, Supervisor, failure_result
-from engine.request import Step, decode, merging_of
+from engine.request import BuildRequest, Step, decode, merging_of
 from engine.safety import compatibility, denial, diskwatch, formats, owner, readers, writers
 
 Run = Callable[[Job[Any]], Result]
@@ -80,6 +80,7 @@ def offered() -> list[str]:
     return [name for name, operation in OPERATIONS.items() if operation.read_only and not operation.on_damage]
 
 
+@relative.linked()
 def run(dispatch: Mapping[str, Any], supervisor: Supervisor, cluster: Cluster | None = None) -> Result:
     """Do what the worker has sent, and say how it ended."""
     kind = dispatch["mutation_type"]
@@ -92,7 +93,8 @@ def run(dispatch: Mapping[str, Any], supervisor: Supervisor, cluster: Cluster | 
             result = perform(job, operation)
     except BaseException as error:  # a panic in Lance is no Exception
         index = job.index if operation.reads_data and job.request.step != Step.SETTLE else None
-        failure = failures.classify(error, job.table, index)
+        column = job.request.column_name if isinstance(job.request, BuildRequest) else ""
+        failure = failures.classify(error, job.table, index, column)
         result = failed(job, denial.explain(failure, job.table, writes=not operation.read_only))
     if operation.waits_for_holds:
         result = until_hold_ends(job, result)

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import ParamSpec, TypeVar, cast
 
 from engine.damage.structure import CorruptError
+from engine.lancelib import relative
 from engine.outcome import Failure, Outcome
 
 CRASHES = (signal.SIGABRT, signal.SIGSEGV, signal.SIGBUS, signal.SIGILL)  # a lack of memory is a SIGKILL
@@ -97,4 +98,5 @@ def serve() -> None:
 
 
 if __name__ == "__main__":
-    serve()
+    with relative.linked():
+        serve()

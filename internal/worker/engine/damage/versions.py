@@ -14,7 +14,7 @@ from lance import LanceDataset, Transaction
 from lance.fragment import DeletionFile, FragmentMetadata, LanceFragment
 
 from engine.damage.structure import CorruptError, File, decoding, unchecked
-from engine.lancelib import access, disk, protobuf
+from engine.lancelib import access, disk, protobuf, relative
 from engine.lancelib.errors import NEWER, SENSELESS, UNDECODABLE
 from engine.lancelib.files import Store, open_store
 from engine.lancelib.manifest import NEWEST_FOOTER, ManifestFile, StoredSegment, format_of, hinted, version_of
@@ -39,11 +39,15 @@ class Roots:
 
     def __getitem__(self, root: str) -> Store:
         if root not in self._places:
+            if relative.is_relative(root):  # split has resolved the others
+                raise relative.not_found(root)
             self._places[root] = open_store(root, self.table.options)
         return self._places[root]
 
     def split(self, base: str) -> tuple[str, str]:
         """Return the root and the prefix of a base. That of a branch is the table itself, or another branch."""
+        if relative.is_relative(base):
+            base = relative.source_of(base) or base
         ours, theirs = (str(p.resolve()) if (p := disk.local(uri)) else uri.rstrip("/") for uri in (self.own.uri, base))
         if theirs == ours or theirs.startswith(f"{ours}/tree/"):
             return self.own.uri, f"{theirs}/".removeprefix(f"{ours}/")

@@ -196,8 +196,8 @@ class Survey:
 
     def _check_base(self, root: str) -> None:
         folder = disk.local(root)
-        if folder and not (folder.is_absolute() and folder.is_dir()):
-            why = f"the table has files in {root}, which is not there or a relative path"
+        if folder and folder.is_absolute() and not folder.is_dir():  # Roots says why a relative one was not found
+            why = f"the table has files in {root}, which is not there"
             raise Failure(Outcome.UNREACHABLE, why).then("make it available here")
 
     def _check_manifests(self, history: History) -> None:

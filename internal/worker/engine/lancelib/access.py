@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Any
 import lance
 from lance import LanceDataset, Transaction
 
+from engine.lancelib import relative
+
 if TYPE_CHECKING:  # lance.namespace takes longer to load than all of the engine, and only vended keys need it
     from lance.namespace import RestNamespace
 
@@ -61,7 +63,7 @@ def dataset(uri: str | Path, options: Options, version: int | None = None, **mor
     """Open a table at a URI. With a namespace, `lance.dataset` would take none."""
     if is_vended(options):
         return LanceDataset(uri, version, **arguments(options), **more)
-    return lance.dataset(uri, version, storage_options=options, **more)
+    return relative.follow(str(uri), lance.dataset(uri, version, storage_options=options, **more))
 
 
 def commit(address: str, options: Options, tx: Transaction, **more: Any) -> LanceDataset:

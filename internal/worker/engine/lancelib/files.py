@@ -28,7 +28,7 @@ import pyarrow as pa
 from lance import LanceDataset
 from lance.file import LanceFileReader, LanceFileSession, LanceFileWriter
 
-from engine.lancelib import access, disk, durability, errors
+from engine.lancelib import access, disk, durability, errors, relative
 from engine.outcome import Failure, Outcome
 
 # Patterns for a listing.
@@ -65,7 +65,7 @@ class Entry:
 
 
 def open_store(uri: str, options: dict[str, str] | None, upload: ConditionalPut | None = None) -> Store:
-    folder = disk.local(uri)
+    folder = disk.local(relative.source_of(uri) or uri)
     return LocalStore(uri, options, folder) if folder else Store(uri, options, upload)
 
 

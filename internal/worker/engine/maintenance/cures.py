@@ -101,7 +101,7 @@ def rebuild(job: Job, name: str) -> int:
     except (OSError, RuntimeError) as error:
         if not may_be_empty or not errors.says(error, errors.NO_VECTORS, errors.FEW_VECTORS):
             raise
-    return rebuilds.empty(job, job.table.open(), name)  # the other vectors are not finite
+    return rebuilds.empty(job, job.table.open(), name)  # the other vectors are not finite, or zeros under cosine
 
 
 def retrain(job: Job, name: str) -> int:

@@ -20,7 +20,7 @@ from engine.lancelib.errors import brief
 from engine.message import Message, Reason
 from engine.outcome import share
 from engine.protocol import FilteredRecall, Measurement
-from engine.quality import cold, columns, limits, moves, sampling, scores, timing, truth
+from engine.quality import blanks, cold, columns, limits, moves, sampling, scores, timing, truth
 from engine.quality.query import K, Query
 from engine.quality.space import CURRENT, FIXED_PROBES, Space
 from engine.quality.truth import Graded, Recall
@@ -114,7 +114,8 @@ def is_exact(space: Space, index: IndexDescription) -> bool:
 def measure(request: Request, space: Space, index: IndexDescription, workload: Workload) -> Measurement:
     """Query the index without options. Errors of the store pass as exceptions."""
     if not workload.plain:
-        return columns.untested("the column has too few different vectors")
+        why, blank = "the column has too few different vectors", blanks.of(space.ds, space.column)
+        return columns.untested(f"{why}, since {blank}" if blank else why)
     try:
         found = examine(request, space, index, workload)
     except BaseException as error:  # a panic in Lance is no Exception
