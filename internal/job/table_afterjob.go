@@ -44,6 +44,9 @@ func (c *Change) NoteEnd(v View) {
 		if v.Cluster().Level >= UnsafeLevel {
 			status.noteUnsafe(r)
 		}
+		if v.Cluster().Level >= slowsWritesLevel {
+			status.noteSlowedWrites(r)
+		}
 		if r.hasUndone() {
 			status.undone(r, v.Job(r.Spec.Undoes.Job), RuleOf(v.Rules(), v.Catalogs(), r.Target))
 		}

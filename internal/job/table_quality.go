@@ -60,6 +60,9 @@ type Quality struct {
 	// that a log had shown to send whole rows.
 	StandsIn bool `cbor:"18,keyasint,omitzero" level:"7"`
 	HadProof bool `cbor:"19,keyasint,omitzero" level:"7"`
+
+	// SlowsWrites says how many more bytes upserts have written through the index, as the newest check has found.
+	SlowsWrites string `cbor:"20,keyasint,omitzero" level:"9"`
 }
 
 // Author says who has wanted an index. Empty: nobody has looked yet.
@@ -185,6 +188,27 @@ func (q Quality) Voided() Quality {
 		history[i].Version = 0
 	}
 	return Quality{Goal: q.Goal, History: history, ChosenRows: q.ChosenRows, MetricSource: q.MetricSource}
+}
+
+// Without returns the quality without what was measured in some versions of the table.
+func (q Quality) Without(isDiscarded func(version int64) bool) Quality {
+	goes := func(s Sample) bool { return isDiscarded(s.Version) }
+	if q.Baseline != nil && goes(*q.Baseline) {
+		q.Baseline = nil
+	}
+	if q.OwnQueries != nil && goes(*q.OwnQueries) {
+		q.OwnQueries = nil
+	}
+	if newest := q.Newest(); newest == nil || !goes(*newest) {
+		return q
+	}
+	q.History = slices.DeleteFunc(slices.Clone(q.History), goes)
+	if newest := q.Newest(); newest != nil && q.Wrong != "" { // it may have found the same, so measure again
+		newest.Version = 0
+	}
+	q.Wrong = ""
+	q.SlowsWrites = ""
+	return q
 }
 
 func (q Quality) with(s Sample) Quality {

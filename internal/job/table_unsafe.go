@@ -12,6 +12,9 @@ import (
 // UnsafeLevel is the first feature level with Quality.Unsafe.
 const UnsafeLevel int32 = 6
 
+// slowsWritesLevel is the first feature level with Quality.SlowsWrites.
+const slowsWritesLevel int32 = 9
+
 // SafeUpserts is the oldest Lance whose upserts treat NULL keys and primary keys alike with and without an index.
 var SafeUpserts = readers.Lance(15, 0)
 
@@ -47,6 +50,24 @@ func (s *PlannerStatus) noteUnsafe(r *Record) {
 		if i := slices.IndexFunc(m.Remarks, isUnsafe); i >= 0 {
 			x.Quality.Unsafe = safetext.Cut(m.Remarks[i].Parts.Detail, maxSampleText)
 			x.Quality.Accepted = x.Quality.Accepted || r.Spec.Mutation.Builds() && r.Creator != ActorSystem
+		}
+	}
+}
+
+// noteSlowedWrites keeps what a check has found of the upserts through each index. It follows After.
+func (s *PlannerStatus) noteSlowedWrites(r *Record) {
+	if r.Result == nil || !r.WentWell() {
+		return
+	}
+	slowsWrites := func(remark reason.Remark) bool { return remark.Code == reason.IndexSlowsWrites }
+	for _, m := range r.Result.Measurements {
+		x := s.Index(m.Index)
+		if x == nil {
+			continue
+		}
+		x.Quality.SlowsWrites = ""
+		if i := slices.IndexFunc(m.Remarks, slowsWrites); i >= 0 {
+			x.Quality.SlowsWrites = safetext.Cut(m.Remarks[i].Parts.Detail, maxSampleText)
 		}
 	}
 }

@@ -41,7 +41,8 @@ type Outline struct {
 
 	Segments       []Segment      // of all indexes
 	Added, Removed []Segment      // by a CreateIndex
-	RewrittenRows  int64          // whose columns an Update has replaced in place; not read with the refs
+	Restored       int64          // the version that a Restore has brought back
+	Rewritten      Rewritten      // by an Update that has replaced columns in place; not read with the refs
 	Engine         readers.Engine // that has made an Update; likewise
 }
 
@@ -182,15 +183,18 @@ func (o *outliner) file(ctx context.Context, object Object, withRefs bool) error
 	section(6, func(field int32) bool { return field == 1 }, func(field int32, v value) error { return o.index(field, v, withRefs) })
 	for _, transaction := range []int32{21, 23} { // the second since Lance 15
 		section(transaction, o.noteOperation, func(field int32, v value) error {
-			if field == OpCreateIndex {
+			switch field {
+			case OpCreateIndex:
 				o.createIndex(o.fields(v))
+			case OpRestore:
+				o.Restored = signed(o.fields(v).number(1))
 			}
 			return o.err
 		})
 		if err == nil && o.Operation == OpUpdate && !withRefs {
 			section(transaction, func(field int32) bool { return field == OpUpdate }, func(field int32, v value) error {
 				if field == OpUpdate {
-					o.RewrittenRows = rewrittenRows(v)
+					o.Rewritten = rewrittenBy(v)
 					o.Engine = engineOf(v, o.Writer)
 				}
 				return nil
@@ -208,7 +212,7 @@ func (o *outliner) noteOperation(field int32) bool {
 	if field >= OpFirst {
 		o.Operation = cmp.Or(o.Operation, field)
 	}
-	return field == OpCreateIndex
+	return field == OpCreateIndex || field == OpRestore
 }
 
 // Millis returns the time of the commit, which is never 0.

@@ -24,7 +24,7 @@ var (
 		"enlarge the disk, or free space with", "reclaim", "FOLDER")
 	IndexWrong = define("INDEX_WRONG", "an index returns wrong rows or distances",
 		"see how to rebuild it with", "table", "show", remedy.Table)
-	IndexSlowsWrites = define("INDEX_SLOWS_WRITES", "an index makes the application's upserts rewrite whole fragments",
+	IndexSlowsWrites = define("INDEX_SLOWS_WRITES", "the application's upserts write more bytes with an index than without",
 		"see how to drop it with", "table", "show", remedy.Table)
 	IndexUnsafe = define("INDEX_UNSAFE", "with this index, the application's Lance loses writes or misses rows",
 		"upgrade the application, or drop the index")

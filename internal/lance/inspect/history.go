@@ -20,6 +20,7 @@ type History struct {
 	Newer       job.Writer     // of the last commit of any kind by a newer Lance than the workers'
 	Created     times.Millis   // 0: version 1 was not seen
 	Overwritten times.Millis   // when its content was last replaced, which drops all indexes
+	Rollbacks   Rollbacks      // it is replaced, never changed
 	Rewrite     ColumnRewrite  // the newest large one
 	AutoCleanup bool           // the table has Lance clean up within commits
 	Engine      readers.Engine // that has changed its rows
@@ -37,15 +38,15 @@ type History struct {
 // heedsPartitionSize is the first Lance whose optimize goes by the target size of an index's partitions.
 var heedsPartitionSize = readers.Lance(12, 0)
 
-// LargeRewrite is from how many rows a ColumnRewrite counts.
-const LargeRewrite = 5000
+// A ColumnRewrite counts from so many bytes, or rows, since those may have blobs.
+const largeRewriteBytes, largeRewriteRows = 1_000_000, 5000
 
-// ColumnRewrite is an upsert that has written some columns again for all rows of the fragments in which it matched any.
+// ColumnRewrite is an upsert that has written some columns again for all rows of the fragments in which it matched any. Only a
+// worker can tell how many it has matched, and so whether whole rows would have been less to write.
 type ColumnRewrite struct {
 	Version int64
 	At      times.Millis
 	Writer  readers.LanceVersion
-	Rows    int64
 	Indexes []string // that the table had
 }
 
@@ -165,8 +166,12 @@ func addCommit(o *lance.Outline, h *History) {
 	if o.Version == 1 || o.Operation == lance.OpOverwrite {
 		h.Overwritten = max(h.Overwritten, at)
 	}
-	if o.RewrittenRows >= LargeRewrite && at > h.Rewrite.At {
-		h.Rewrite = ColumnRewrite{Version: o.Version, At: at, Writer: o.Writer, Rows: o.RewrittenRows}
+	if o.Operation == lance.OpRestore && o.Restored > 0 {
+		h.Rollbacks = h.Rollbacks.with(Rollback{Version: o.Version, To: o.Restored, At: at})
+	}
+	isLarge := o.Rewritten.Bytes >= largeRewriteBytes || o.Rewritten.Rows >= largeRewriteRows
+	if isLarge && at > h.Rewrite.At {
+		h.Rewrite = ColumnRewrite{Version: o.Version, At: at, Writer: o.Writer}
 		for _, s := range o.Segments {
 			h.Rewrite.Indexes = append(h.Rewrite.Indexes, s.Name)
 		}

@@ -79,6 +79,14 @@ func (t *table) observeLateDelete() {
 	st.Question(times.MillisOf(t.Now), lateDeleteSeen)
 }
 
+// observeRollback calls for a verification if the application may have discarded the version in which damage was found.
+func (t *table) observeRollback() {
+	st := &t.status.Integrity
+	if t.verifies() && st.Last.Damage != nil && max(st.Last.At, st.Doubt.Since) < t.rolledBack() {
+		st.Question(times.MillisOf(t.Now), "the table was rolled back")
+	}
+}
+
 // appliesLateDeletes returns which late deletes the rule's repair is to apply, or nothing. Those that a compaction of ours
 // has caused are our duty under any rule. An undo need not stop them, since it gives up the delete in the table.
 func (p *planner) appliesLateDeletes(found *job.Damage) integrity.LateDeletes {

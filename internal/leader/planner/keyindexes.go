@@ -96,7 +96,7 @@ func (p *planner) dropUnsafe() []Task {
 		}
 	}
 	if index := p.ownSlowIndex(); index != "" { // the trial of its successor finds those upserts
-		return p.dropIndex(index, "it slows upserts down", "upserts of some columns have rewritten whole fragments through it")
+		return p.dropIndex(index, "it slows upserts down", p.index(index).Quality.SlowsWrites)
 	}
 	return nil
 }

@@ -50,6 +50,8 @@ func (p *planner) measure(builds []Task) (list []Task) {
 		c := p.safetyCheck(x)
 		if hasVectors(p.Manifest, st.Column) {
 			c = p.checkOf(*st)
+		} else if weighs := p.upsertCheck(x.Name); weighs.Reason != "" {
+			c = weighs
 		}
 		if c.Reason != "" {
 			c.notBefore(p.paced(p.last(mutation.Check), p.interval()), reason.Interval.With("the last check was less than "+times.FormatDuration(p.interval())+" ago"))

@@ -26,6 +26,7 @@ func observed(stored *table, indexes comparison) *table {
 	t.observeCompaction(&s.Compaction)
 	t.observeSymptom(t.Loss.String())
 	t.observeLateDelete()
+	t.observeRollback()
 	t.observeUndos()
 	t.observeErasure()
 	s.Backoffs = t.currentBackoffs()
@@ -72,7 +73,7 @@ func (t *table) currentBackoffs() []job.Backoff {
 
 // reconfigured is when something last happened after which earlier failures prove nothing.
 func (t *table) reconfigured() times.Millis {
-	return min(max(t.Rule.UpdatedAt, t.Usage.Value().LearnedAt, t.CatalogChanged, t.overwritten()), times.MillisOf(t.Now))
+	return min(max(t.Rule.UpdatedAt, t.Usage.Value().LearnedAt, t.CatalogChanged, t.overwritten(), t.rolledBack()), times.MillisOf(t.Now))
 }
 
 // overwritten is when the table last was, or 0. A writer's clock may be ahead, and then all would seem to be from before.
@@ -81,6 +82,14 @@ func (t *table) overwritten() times.Millis {
 		return 0
 	}
 	return t.History.Overwritten
+}
+
+// rolledBack is when the application last called restore(), or 0, also if its clock is ahead.
+func (t *table) rolledBack() times.Millis {
+	if at := t.History.Rollbacks.Last(); at <= times.MillisOf(t.Now) {
+		return at
+	}
+	return 0
 }
 
 // observeTraining notes the definition, and starts the count of rows for an index that somebody else has built.
@@ -95,6 +104,7 @@ func (t *table) observeTraining(st *job.IndexStatus, x health.IndexHealth, index
 		st.Type, st.Set = kind, set
 	}
 	t.observeQuality(st, redefined)
+	st.Quality = st.Quality.Without(t.History.Rollbacks.Discard)
 	if st.TrainedAt == 0 || redefined || st.TrainedAt < t.overwritten() || st.TrainedRows == 0 && t.covered(x) > 0 {
 		st.TrainedAt, st.TrainedRows, st.AddedRows, st.CoveredRows = times.MillisOf(t.Now), t.covered(x), t.legacyAddedRows(x), t.covered(x)
 	}

@@ -105,7 +105,7 @@ func (p *planner) check(c *Task) {
 		if c.choosesNew() || p.optimizesBloomFilter(c) { // a cron job would do no better
 			c.refuse(c.Why)
 		}
-	} else if c.Mutation == mutation.Create && p.Record.SafetyFacts().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten)) {
+	} else if c.Mutation == mutation.Create && p.Record.SafetyFacts().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten, p.History.Rollbacks.Last())) {
 		why := reason.IndexVanishes.With("it vanished twice after it was built: a program drops it, or one with an older Lance erases it")
 		c.Escalate(why.Then(remedy.Run("once that is fixed, change the rule or run", hint.CreateCommand(p.Table, c.build.Column, c.Index))))
 	}

@@ -80,6 +80,9 @@ func (p *planner) safetyCheck(x health.IndexHealth) Task {
 	checked := cmp.Or(st.Quality.Newest(), &job.Sample{}).At
 	optimized := times.MillisOf(x.At) > max(checked, st.TrainedAt, st.OptimizedAt, p.Record.Last(mutation.Compact))
 	switch {
+	case st.Quality.Unsafe != "" && checked < p.rolledBack():
+		c.Reason = "it may have been unsafe only in a version that was rolled back"
+		return c
 	case st.Quality.Unsafe == "" && p.builtByJob(x.Name) && optimized:
 		c.Reason = "the application has optimized it, and some rows would make it unsafe"
 	case st.Quality.Unsafe != "" && !p.mayMeetFinding(x):

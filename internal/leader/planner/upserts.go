@@ -40,16 +40,21 @@ func (p *planner) findKey() []Task {
 	}}
 }
 
-// earnsBTree reports whether a log has proven whole rows since a BLOOMFILTER stood in for a BTREE. If a trial has failed despite
-// such a proof, the next one waits for upserts of a week later.
+// earnsBTree reports whether a BLOOMFILTER that stands in for a BTREE gets another trial: once a log has proven whole rows, and
+// else for logged upserts of a week later. Those of some columns may write less through a BTREE, too.
 func (p *planner) earnsBTree(x rule.Index, st job.IndexStatus) bool {
 	isOurs := p.optional(x) && p.builtByJob(st.Name) && p.quality(st.Name).Current != nil
 	if !st.Quality.StandsIn || !isOurs || p.reader.Before(job.SafeUpserts) {
 		return false
 	}
-	proof := p.Usage.Value().Upserts.Proof()
-	latest := min(times.Millis(proof.Last), times.MillisOf(p.Now)) // the application's clock may be ahead
-	return proof.Count > 0 && (!st.Quality.HadProof || latest.Time().Sub(st.TrainedAt.Time()) > harmMemory)
+	logged := p.Usage.Value().Upserts
+	proof := logged.Proof()
+	latest := proof.Last
+	for _, some := range logged.Partial {
+		latest = max(latest, some.Last)
+	}
+	seen := min(times.Millis(latest), times.MillisOf(p.Now)) // the application's clock may be ahead
+	return proof.Count > 0 && !st.Quality.HadProof || latest > 0 && seen.Time().Sub(st.TrainedAt.Time()) > harmMemory
 }
 
 // keyIndexes returns the indexes of our jobs through which upserts find their rows. Without a learned key, all that could.
@@ -78,9 +83,9 @@ func (t *table) columnOf(x lance.Index) string {
 	return t.Manifest.PathOf(x.FieldIDs[0])
 }
 
-// slowingUpserts returns the indexes of ours through which, as the history shows, an upsert has rewritten whole columns. Of a key
+// rewritingUpserts returns the indexes of ours through which, as the history shows, an upsert has rewritten whole columns. Of a key
 // with several columns any one index may go, so the one that serves the fewest lookups comes first.
-func (p *planner) slowingUpserts() []lance.Index {
+func (p *planner) rewritingUpserts() []lance.Index {
 	seen := p.History.Rewrite
 	if seen.Writer < upsertsByRow || seen.At < p.History.Overwritten || p.Now.Sub(seen.At.Time()) > harmMemory || !p.keyIsIndexed() {
 		return nil
@@ -90,16 +95,39 @@ func (p *planner) slowingUpserts() []lance.Index {
 	return suspects
 }
 
+// upsertCheck has a worker weigh the upserts through an index, if one has rewritten columns since its last trial or check.
+// Without a reason, it does not.
+func (p *planner) upsertCheck(index string) Task {
+	c := Task{Mutation: mutation.Check, Index: index, Text: "check index " + index}
+	quality, seen := p.index(index).Quality, p.History.Rewrite
+	last := cmp.Or(quality.Newest(), &job.Sample{})
+	isSuspect := slices.ContainsFunc(p.rewritingUpserts(), func(x lance.Index) bool { return x.Name == index })
+	if !isSuspect || last.Version >= seen.Version || p.History.Rollbacks.Discard(seen.Version) {
+		return c
+	}
+	c.Reason = "upserts have rewritten columns through it"
+	switch {
+	case quality.SlowsWrites != "":
+		c.At = times.MillisOf(p.paced(last.At.Time(), checkAgain))
+	case !last.Built && last.At != 0:
+		c.At = times.MillisOf(p.paced(last.At.Time(), confirmAfter))
+	}
+	return c
+}
+
+// slowingUpserts returns those of rewritingUpserts without which, as a check has found, the upserts would write fewer bytes.
+func (p *planner) slowingUpserts() []lance.Index {
+	return slices.DeleteFunc(p.rewritingUpserts(), func(x lance.Index) bool { return p.index(x.Name).Quality.SlowsWrites == "" })
+}
+
 // ownSlowIndex returns the index that a rule has built by itself and that has slowed upserts since, or nothing. Among several
 // suspects, only a learned key tells which ones the upserts use.
 func (p *planner) ownSlowIndex() string {
-	suspects := p.slowingUpserts()
-	if len(suspects) > 1 && len(p.Rule.Key()) == 0 {
+	if len(p.rewritingUpserts()) > 1 && len(p.Rule.Key()) == 0 {
 		return ""
 	}
-	hasSeenIt := func(build job.Sample) bool { return build.Version >= p.History.Rewrite.Version } // in its trial
-	for _, x := range suspects {
-		if p.unnamed(x.Name) && !slices.ContainsFunc(p.index(x.Name).Quality.Builds(0), hasSeenIt) {
+	for _, x := range p.slowingUpserts() {
+		if p.unnamed(x.Name) {
 			return x.Name
 		}
 	}
@@ -112,7 +140,7 @@ func (p *planner) slowedUpserts() []health.Problem {
 	if len(suspects) == 0 {
 		return nil
 	}
-	x, seen := suspects[0], p.History.Rewrite
+	x := suspects[0]
 	names := []string{x.Name}
 	action := "have the upserts send all columns, or drop the index with"
 	if p.Rule.Names(p.columnOf(x)) {
@@ -125,8 +153,7 @@ func (p *planner) slowedUpserts() []health.Problem {
 		}
 		action = "have the upserts send all columns, or drop the index of their key, and take it out of the rule; for example"
 	}
-	why := reason.IndexSlowsWrites.Withf("%s makes upserts of some columns rewrite whole fragments: %s in version %d",
-		strings.Join(names, " or "), counted(seen.Rows, "row"), seen.Version)
+	why := reason.IndexSlowsWrites.Withf("%s slows upserts down: %s", strings.Join(names, " or "), p.index(x.Name).Quality.SlowsWrites)
 	return []health.Problem{{Reason: why.Then(remedy.Run(action, hint.DropCommand(p.Table, x.Name))), Cure: health.Drop, Degree: math.Inf(1)}}
 }
 

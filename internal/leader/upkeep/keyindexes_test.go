@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
@@ -120,11 +121,12 @@ func TestABloomFilterBecomesABTreeOnceALogProvesWholeRows(t *testing.T) {
 		passes bool
 		want   []string
 	}{
-		"no log":            {nil, true, []string{"BLOOMFILTER"}},
-		"whole rows":        {[]func() usage.Upserts{whole, whole}, true, []string{"BLOOMFILTER", "BTREE"}},
-		"some columns, too": {[]func() usage.Upserts{partial, whole}, true, []string{"BLOOMFILTER"}},
-		"the trial fails":   {[]func() usage.Upserts{whole, whole}, false, []string{"BLOOMFILTER", "BLOOMFILTER"}},
-		"and a week later":  {slices.Repeat([]func() usage.Upserts{whole}, 10), false, []string{"BLOOMFILTER", "BLOOMFILTER", "BLOOMFILTER"}},
+		"no log":                  {nil, true, []string{"BLOOMFILTER"}},
+		"whole rows":              {[]func() usage.Upserts{whole, whole}, true, []string{"BLOOMFILTER", "BTREE"}},
+		"some columns, too":       {[]func() usage.Upserts{partial, whole}, true, []string{"BLOOMFILTER"}},
+		"the trial fails":         {[]func() usage.Upserts{whole, whole}, false, []string{"BLOOMFILTER", "BLOOMFILTER"}},
+		"some columns for a week": {slices.Repeat([]func() usage.Upserts{partial}, 10), false, []string{"BLOOMFILTER", "BLOOMFILTER"}},
+		"and a week later":        {slices.Repeat([]func() usage.Upserts{whole}, 10), false, []string{"BLOOMFILTER", "BLOOMFILTER", "BLOOMFILTER"}},
 	} {
 		play(t, func(w *world) {
 			w.largeTable(readers.CurrentLance)
@@ -156,30 +158,60 @@ func TestABloomFilterBecomesABTreeOnceALogProvesWholeRows(t *testing.T) {
 	}
 }
 
+// weighingUpserts has checks find that upserts write more through id_idx, while slows says so. It follows buildingBTrees.
+func (w *world) weighingUpserts(slows func() bool) {
+	builds := w.amend
+	w.amend = func(r *job.Record, end *job.Complete) {
+		if builds != nil {
+			builds(r, end)
+		}
+		if r.Spec.Mutation != mutation.Check {
+			return
+		}
+		end.Measurements = []job.Measurement{{Index: "id_idx", Column: "id", Type: "BTREE"}}
+		if slows() {
+			end.Measurements[0].Remarks = reason.Remarks{{Code: reason.IndexSlowsWrites, Parts: reason.Parts{Detail: "128 MB in place of 10 kB"}}}
+		}
+	}
+}
+
+// rewriteColumns is an upsert of some columns through id_idx.
+func (w *world) rewriteColumns() {
+	w.edit(func(d *lance.Dataset) {
+		d.DeadColumns = true
+		w.history.Rewrite = inspect.ColumnRewrite{
+			Version: d.Version + 1, At: times.MillisOf(time.Now()), Writer: readers.CurrentLance, Indexes: []string{"id_idx"},
+		}
+	})
+}
+
+func (w *world) count(kind mutation.Kind) int {
+	return len(slices.DeleteFunc(slices.Clone(w.done), func(r *job.Record) bool { return r.Spec.Mutation != kind }))
+}
+
 func TestARuleDropsItsOwnIndexOnceWhenItSlowsUpserts(t *testing.T) {
 	named := learnedRule(key)
 	named.Indexes = []rule.Index{{Column: "id"}}
 	for name, c := range map[string]struct {
 		rule  rule.Rule
+		slows bool
 		drops int
-	}{"learned": {learnedRule(key), 1}, "named": {named, 0}} {
+	}{"learned": {learnedRule(key), true, 1}, "named": {named, true, 0}, "a backfill that needs it": {learnedRule(key), false, 0}} {
 		play(t, func(w *world) {
 			w.largeTable(readers.CurrentLance)
 			w.buildingBTrees()
+			w.weighingUpserts(func() bool { return c.slows })
 			w.keep(c.rule)
 			w.wait(day)
 
-			w.edit(func(d *lance.Dataset) {
-				d.DeadColumns = true
-				w.history.Rewrite = inspect.ColumnRewrite{
-					Version: d.Version + 1, At: times.MillisOf(time.Now()), Writer: readers.CurrentLance, Rows: 25_000, Indexes: []string{"id_idx"},
-				}
-			})
+			w.rewriteColumns()
 			w.wait(3 * day)
 
-			drops := slices.DeleteFunc(slices.Clone(w.done), func(r *job.Record) bool { return r.Spec.Mutation != mutation.Drop })
-			if len(drops) != c.drops || len(w.builds()) != 1+c.drops {
+			if w.count(mutation.Drop) != c.drops || w.count(mutation.Check) != 1 || len(w.builds()) != 1+c.drops {
 				t.Errorf("%s: the jobs are %v", name, w.jobs())
+			}
+			if shown := w.show("t"); (shown.Condition == report.Attention) != (name == "named") {
+				t.Errorf("%s: the table is %s: %s", name, shown.Condition, shown.Trouble())
 			}
 		})
 	}

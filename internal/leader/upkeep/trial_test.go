@@ -97,10 +97,11 @@ func TestUpsertsThatOurIndexSlowsNeedAttention(t *testing.T) {
 					d.Indexes = []lance.Index{{Name: "id_idx", Type: indextype.BTree, FieldIDs: []int32{0}}}
 				})
 			}
+			w.weighingUpserts(func() bool { return w.history.Rewrite.Version > 0 })
 			w.keep(learnedRule(key))
 			w.wait(day)
 			w.locked(func() {
-				w.history.Rewrite = inspect.ColumnRewrite{Version: 9, At: times.MillisOf(time.Now()), Writer: c.writer, Rows: 25_000, Indexes: []string{c.had}}
+				w.history.Rewrite = inspect.ColumnRewrite{Version: 9, At: times.MillisOf(time.Now()), Writer: c.writer, Indexes: []string{c.had}}
 			})
 			w.edit(func(d *lance.Dataset) { d.DeadColumns = true })
 			w.wait(day)

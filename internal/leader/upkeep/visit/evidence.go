@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
@@ -51,8 +52,21 @@ func (v *Visit) writerDue(plan planner.Plan, audit bool) bool {
 // upsertsDue reports whether to look for upserts that have rewritten columns. A manifest shows those only until a compaction.
 func (v *Visit) upsertsDue(plan planner.Plan) bool {
 	d := v.Input.Manifest
-	return plan.IndexesKey && d.Rows >= inspect.LargeRewrite && d.Version != v.History.Version && (v.History.Version == 0 || d.DeadColumns)
+	return plan.IndexesKey && d.Version != v.History.Version && (v.History.Version == 0 || d.DeadColumns)
 }
+
+// rollbackDue reports whether to look for a restore(), which may have discarded the version in which a job has found something wrong.
+func (v *Visit) rollbackDue(plan planner.Plan) bool {
+	if plan.Status == nil || v.Input.Manifest.Version == v.History.Version {
+		return false
+	}
+	isAlarm := func(p health.Problem) bool { return slices.Contains(foundByJobs, p.Code) }
+	hasFailed := func(b job.Backoff) bool { return !b.Declined() && !b.Postponed() }
+	return plan.Blocked.Code == reason.TableDamaged || slices.ContainsFunc(plan.Problems, isAlarm) || slices.ContainsFunc(plan.Status.Backoffs, hasFailed)
+}
+
+// foundByJobs are the problems that no manifest shows.
+var foundByJobs = []reason.Code{reason.IndexWrong, reason.IndexUnsafe, reason.IndexSlowsWrites, reason.RecallLow, reason.RecallPoor}
 
 // indexReplaced reports whether all segments of an index are newer than the history that was read.
 func (v *Visit) indexReplaced() bool {
@@ -76,6 +90,9 @@ func (v *Visit) inspect(files, history bool) (err error) {
 	if history && err == nil {
 		v.History, err = paid(v, func(ctx context.Context) (inspect.History, error) { return v.env.Tables.History(ctx, v.Target) })
 		v.inspected = v.Began
+	}
+	if err == nil && !files && v.Loss.String() != "" && v.History.Rollbacks.Last().Time().After(v.Audited) {
+		return v.inspect(true, false) // only a discarded version may need those files
 	}
 	return err
 }

@@ -39,7 +39,7 @@ func (v *Visit) reconcile() (*planner.Plan, error) {
 	plan := v.planUnderHolds(v.plan)
 	due := planner.Candidates(plan.Tasks, v.ReadAt)
 	files := v.auditDue(len(due) > 0)
-	history := v.historyDue(plan, due) || v.writerDue(plan, files) || v.upsertsDue(plan)
+	history := v.historyDue(plan, due) || v.writerDue(plan, files) || v.upsertsDue(plan) || v.rollbackDue(plan)
 	if files || history {
 		v.forJob = v.forJob || len(due) > 0 && v.inspected.IsZero()
 		if err := v.inspect(files, history); err != nil {

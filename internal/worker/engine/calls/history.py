@@ -11,7 +11,9 @@ import bisect
 import contextlib
 import copy
 import itertools
+import math
 import pickle
+import random
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -36,6 +38,7 @@ DELETES, KINDS = 3, 4  # that are played
 LOOKALIKES = 3  # upserts, for which one of whole rows vouches
 KEYS, FRAGMENTS = 1 << 16, 256  # of one upsert; beyond these, its new rows are not told from the others
 COMPARED, COMPARED_BYTES = 32, 4 * budget.MB  # rows of one upsert
+SEARCHED, BLOCK, ENOUGH = 1 << 15, 16, 64  # rewritten rows: among which, how many at once, and up to how many changed
 LONGEST = 1 << 18  # characters of a predicate
 
 
@@ -45,6 +48,7 @@ class Upsert:
     matched: int
     inserted: int
     stretches: int = 1  # of neighbouring rows, in which the matched ones lie
+    fragments: int = 1  # in which they lie
     kept: frozenset[str] = frozenset()  # the columns that have stayed the same in a row that it has changed
     nulls: frozenset[str] = frozenset()  # those that have no value in a row that it has inserted
     deletes: bool = False  # rows that it does not match
@@ -59,9 +63,14 @@ class Writes:
         self.predicates: list[str] = []  # of deletes; they hold the application's values
         self.updates: dict[int, Any] = {}  # that may be upserts, by their versions, the newest first
         self.is_whole = ds.version <= LOOK_BACK  # no write is unknown
+        restored = ds.version  # a rollback has discarded the later versions
         for version, tx in self._foreign(range(ds.version, max(ds.version - LOOK_BACK, 1), -1)):
             operation: Any = tx.operation
-            if self._may_be_upsert(tx):
+            if version > restored:
+                continue
+            if transactions.kind(tx) == "Restore":
+                restored = operation.version
+            elif self._may_be_upsert(tx):
                 self.updates[version] = operation
             elif transactions.kind(tx) == "Delete" and len(self.predicates) < PAGE:
                 self.predicates += [operation.predicate] if len(operation.predicate) <= LONGEST else []
@@ -120,8 +129,8 @@ class Writes:
     def deletes_by(self, name: str) -> tuple[str, ...]:
         return tuple([where for where in self.predicates if name.lower() in where.lower()][:DELETES])
 
-    def upserts(self, key: Sequence[str], seen: WholeUpserts | None = None) -> tuple[Upsert, ...]:
-        """Return those to play. Those from before the columns last changed count only until there are newer ones."""
+    def upserts(self, key: Sequence[str], seen: WholeUpserts | None = None) -> list[list[Upsert]]:
+        """Return some, by kind. Those from before the columns last changed count only until there are newer ones."""
         proven, strays = self._proven(seen)
         updates = self.updates | proven
         in_place = [version for version, update in self.updates.items() if update.fields_modified]
@@ -141,7 +150,7 @@ class Writes:
                     break
                 if upsert := Commit(self.table, before, after, updates[version], key).upsert():
                     found.append(replace(upsert, proven=version in proven and not upsert.in_place))
-        return tuple(one for kind in kinds(found, frozenset(names), strays) for one in extremes(kind))
+        return kinds(found, frozenset(names), strays)
 
 
 def rows_written(update: Any) -> int:
@@ -161,8 +170,23 @@ class Commit:
         if columns := rewritten(self.before, self.after, self.update):
             if not set(self.key) <= {*columns, *indexed_keys(self.before)}:  # a backfill
                 return None
-            return Upsert(frozenset({*self.key, *columns}), 1, 0, in_place=True)
+            matched = max(len(self.touched), self._changed(columns))
+            return Upsert(frozenset({*self.key, *columns}), matched, 0, fragments=len(self.touched), in_place=True)
         return self._by_row() if self.written else None
+
+    def _changed(self, columns: list[str]) -> int:
+        """Estimate in how many rows some rewritten columns differ. No commit tells of matches that changed nothing."""
+        spans, start = [], 0
+        for fragment in self.before.get_fragments():
+            rows = fragment.count_rows()
+            spans += [range(start, start + rows)] if fragment.fragment_id in self.touched else []
+            start += rows
+        total = sum(map(len, spans))
+        if not total or self.gained < 0:  # it has deleted rows too, so their positions have changed
+            return 0
+        positions = spread(spans, min(SEARCHED, COMPARED_BYTES // miniature.width(self.after, columns)))
+        were, are = (miniature.take(ds, positions, columns) for ds in (self.before, self.after))
+        return math.ceil(total * changed_share(were, are))
 
     def _by_row(self) -> Upsert:
         before, after = self.before, self.after
@@ -182,6 +206,7 @@ class Commit:
             matched=self.written - inserted,
             inserted=inserted,
             stretches=1 + sum(later > earlier + 1 for earlier, later in itertools.pairwise(removed)),
+            fragments=max(1, len(self.touched)),
             kept=frozenset[str]().union(*(row for row in same if row != columns)),
             nulls=frozenset[str]().union(*nulls),
             null_keys=0 in new,
@@ -220,6 +245,34 @@ class Commit:
             start += rows
 
 
+def spread(spans: list[range], count: int) -> list[int]:
+    """Return about so many of the positions in some spans, in stretches that lie all over them."""
+    ends = list(itertools.accumulate(map(len, spans)))
+    stretches = min(ends[-1], miniature.STRETCHES)
+    length = max(1, min(ends[-1], count) // stretches)
+    positions = []
+    for start in (ends[-1] * number // stretches for number in range(stretches)):
+        for rank in range(start, start + length):
+            span = bisect.bisect_right(ends, rank)
+            positions.append(spans[span][rank - ends[span]])
+    return positions
+
+
+def changed_share(were: pa.Table, are: pa.Table) -> float:
+    """Compare blocks of rows in a random order, until enough of them differ."""
+    starts = list(range(0, len(are), BLOCK))
+    random.Random(0).shuffle(starts)
+    changed = compared = 0
+    for start in starts:
+        old, new = were.slice(start, BLOCK), are.slice(start, BLOCK)
+        compared += len(new)
+        pairs = [(one, other) for one, other in zip(old.columns, new.columns, strict=True) if not one.equals(other)]
+        changed += sum(not all(equal(one[row], other[row]) for one, other in pairs) for row in range(len(new)))
+        if changed >= ENOUGH and compared >= ENOUGH * BLOCK:
+            break
+    return changed / compared
+
+
 def equal(one: pa.Scalar, other: pa.Scalar) -> bool:
     """To Arrow, a NaN differs from itself."""
     if one.equals(other):
@@ -230,7 +283,7 @@ def equal(one: pa.Scalar, other: pa.Scalar) -> bool:
 
 
 def kinds(upserts: list[Upsert], columns: frozenset[str], strays: int) -> list[list[Upsert]]:
-    """Group upserts by their columns, and keep the kinds with the fewest, and the most frequent one.
+    """Group upserts by their columns.
 
     One counts as an upsert of whole rows if it has left only such columns blank as those are seen to leave, too.
     Unless a log has proven them, they must not be rare. If it has, they must outnumber the strays among them.
@@ -246,9 +299,14 @@ def kinds(upserts: list[Upsert], columns: frozenset[str], strays: int) -> list[l
         is_whole = one.kept - one.sent <= kept and one.nulls - one.sent <= nulls and not one.in_place
         kind = Upsert(columns if is_whole else one.sent, 0, 0, deletes=one.deletes, in_place=one.in_place)
         groups[kind].append(replace(one, sent=kind.sent))
-    narrow = sorted(groups, key=lambda kind: (kind.deletes, not kind.in_place, len(kind.sent)))[: KINDS - 1]
-    frequent = sorted(groups, key=lambda kind: -len(groups[kind]))[:1]
-    return [groups[kind] for kind in dict.fromkeys(narrow + frequent)]
+    return list(groups.values())
+
+
+def to_play(groups: list[list[Upsert]]) -> list[Upsert]:
+    """Return the extremes of the kinds with the fewest columns, and of the most frequent one."""
+    narrow = sorted(groups, key=lambda kind: (kind[0].deletes, not kind[0].in_place, len(kind[0].sent)))[: KINDS - 1]
+    frequent = [kind for kind in sorted(groups, key=len, reverse=True)[:1] if kind not in narrow]
+    return [one for kind in narrow + frequent for one in extremes(kind)]
 
 
 def frequent_names(sets: Iterable[frozenset[str]], more_than: int) -> set[str]:

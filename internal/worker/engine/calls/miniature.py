@@ -67,16 +67,21 @@ def keys_of(rows: pa.Table) -> list[int]:
     return list(hashes.of_key([hashes.of_column(column.combine_chunks()) for column in rows.columns]).tolist())
 
 
-def twins(like: LanceDataset, rows: pa.Table, indexes: Definitions) -> tuple[LanceDataset, LanceDataset]:
-    """Write the rows as the table stores them. Return a version without the indexes, and one with them."""
+def stored(like: LanceDataset, rows: pa.Table) -> LanceDataset:
+    """Write the rows as the table stores them."""
     storage: Any = like.data_storage_version
-    indexed = lance.write_dataset(
+    return lance.write_dataset(
         rows,
         f"memory://{uuid.uuid4()}",
         data_storage_version=storage,
         enable_stable_row_ids=like.has_stable_row_ids,
         session=new_session(),
     )
+
+
+def twins(like: LanceDataset, rows: pa.Table, indexes: Definitions) -> tuple[LanceDataset, LanceDataset]:
+    """Return a version of the rows without the indexes, and one with them."""
+    indexed = stored(like, rows)
     plain = indexed.checkout_version(indexed.version)
     for number, (column, arguments) in enumerate(indexes.items()):
         indexed.create_scalar_index(column, name=f"{INDEX}{number}", **arguments)

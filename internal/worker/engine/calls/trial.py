@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
@@ -12,6 +13,7 @@ from lance import LanceDataset
 from engine.calls import filters, history, miniature, readings, texts, upserts
 from engine.calls.history import Writes
 from engine.calls.verdict import Verdict
+from engine.calls.written import Scale
 from engine.job import Job
 from engine.keys import faults, find
 from engine.keys.possible import NEARLY_ALL
@@ -81,7 +83,7 @@ class Trial:
     def of_key(self, reads: Verdict, writes: Writes) -> Verdict:
         """Add what the index does to upserts, if they would use it."""
         self.serves_lookups = reads.used
-        if logged := self.logged_harm():
+        if logged := self.logged_harm(writes):
             return Verdict(harm=logged)
         known = find.given(self.ds, self.calls.key) or find.primary(self.ds)
         key = known["columns"] if known else [self.column]
@@ -92,13 +94,23 @@ class Trial:
             return reads
         return together([reads, self.of_upserts(writes, key)])
 
-    def logged_harm(self) -> str:
-        """Say whether the log has shown upserts of some columns that would use the index. They need no trial."""
+    @functools.cached_property
+    def sample(self) -> pa.Table:
+        return miniature.rows_of(self.ds, self.ds.schema.names)
+
+    def logged_harm(self, writes: Writes) -> str:
+        """Weigh the upserts of some columns that the log has shown. Only the history has their sizes."""
         for some in self.calls.partial_upserts:
-            key = find.given(self.ds, some.key)
-            if key and faults.completes(self.ds, self.column, key["columns"]):
-                names = ", ".join(key["columns"])
-                return f"some upserts by {names} send only some columns, and {upserts.rewrites(self.ds)}"
+            known = find.given(self.ds, some.key)
+            if not known or not faults.completes(self.ds, self.column, known["columns"]):
+                continue
+            key = known["columns"]
+            scale = Scale(self.ds, self.sample, key)
+            costs = scale.costs(writes.upserts(key, self.calls.whole_upserts))
+            if not costs:
+                return f"some upserts by {', '.join(key)} send only some columns, and no recent version shows which"
+            if harm := scale.harm(costs):
+                return harm
         return ""
 
     def stands_in(self) -> bool:
@@ -132,20 +144,24 @@ class Trial:
         is_learned = bool(find.given(self.ds, self.calls.key))
         if not is_learned and not writes.updates:
             return Verdict()
-        sample = miniature.rows_of(self.ds, self.ds.schema.names)
+        sample = self.sample
         rows = upserts.unique(sample, key)
         if len(rows) <= (0 if is_learned else NEARLY_ALL * len(sample)):
             return Verdict()
-        kinds = writes.upserts(key, self.calls.whole_upserts)
+        groups = writes.upserts(key, self.calls.whole_upserts)
+        kinds = history.to_play(groups)
         has_nulls = any(sample[name].null_count for name in key) or any(kind.null_keys for kind in kinds)
         if has_nulls and faults.apply_to(self.job):
             return Verdict(harm=faults.DROPS)
         if is_learned and not kinds:
             if not writes.is_whole:
                 return Verdict(harm="no recent version shows which columns the upserts send")
-            kinds = (history.Upsert(frozenset(rows.column_names), 1, 0),)
+            kinds = [history.Upsert(frozenset(rows.column_names), 1, 0)]
         indexes = {name: {"index_type": "BTREE"} for name in key} | {self.column: self.arguments}
         verdict = played(lambda: (upserts.play(self.ds, rows, indexes, kind) for kind in kinds))
+        if verdict.used and not verdict.harm:
+            scale = Scale(self.ds, sample, key)
+            verdict = Verdict(True, scale.harm(scale.costs(groups)))
         return replace(verdict, used=verdict.used and is_learned)
 
     def root(self, column: str) -> str:

@@ -1,4 +1,4 @@
-"""Plays upserts. With an index on their key, Lance fetches each matched row, and rewrites whole columns for a few."""
+"""Plays upserts. With an index on their key, Lance looks each one up, and fetches each matched row."""
 
 from __future__ import annotations
 
@@ -13,18 +13,16 @@ from lance import LanceDataset
 from engine.calls import miniature
 from engine.calls.history import Upsert
 from engine.calls.miniature import Definitions
-from engine.calls.verdict import FETCHED_BYTE, JOINED_ROW, LOOKED_UP_KEY, WORSE, WRITTEN_ROW, Verdict
+from engine.calls.verdict import FETCHED_BYTE, JOINED_ROW, LOOKED_UP_KEY, WRITTEN_ROW, Verdict
 from engine.lancelib import errors, fieldpaths
 from engine.report import counted
-
-SHOWN = 4  # columns in a message
 
 
 @dataclass(frozen=True)
 class Work:
     looks_up: bool  # its keys in an index
     bytes_read: int
-    rows_written: int
+    in_place: bool  # it has rewritten columns
     result: dict[str, int]
 
 
@@ -48,8 +46,8 @@ def play(ds: LanceDataset, rows: pa.Table, key: Definitions, upsert: Upsert) -> 
     call = f"an upsert of {counted(keys, 'row')}"
     if indexed.result != plain.result:
         return Verdict(True, f"{call} would match other rows")
-    if indexed.rows_written > WORSE * plain.rows_written:
-        return Verdict(True, f"{sends(upsert, sent)}, and {rewrites(ds)}")
+    if indexed.in_place:  # its bytes decide, together with those of the others; see written.py
+        return Verdict(True)
     row = batch.nbytes / len(batch)
     write = keys * (WRITTEN_ROW + row)
     join = scale * (plain.bytes_read + JOINED_ROW * kept)
@@ -85,9 +83,7 @@ def work(ds: LanceDataset, key: list[str], batch: pa.Table, *, inserts: bool, de
     ds.io_stats_incremental()
     tx, result = merge().execute_uncommitted(batch)
     read = ds.io_stats_incremental().read_bytes
-    update = tx.operation
-    written = [*update.new_fragments, *(update.updated_fragments if update.fields_modified else [])]
-    return Work(not joins_all_rows(merge(), batch), read, sum(f.physical_rows for f in written), result)
+    return Work(not joins_all_rows(merge(), batch), read, bool(tx.operation.fields_modified), result)
 
 
 def joins_all_rows(merge: Any, batch: pa.Table) -> bool:
@@ -98,16 +94,6 @@ def joins_all_rows(merge: Any, batch: pa.Table) -> bool:
             return False
         raise
     return True
-
-
-def rewrites(ds: LanceDataset) -> str:
-    rows = max(fragment.physical_rows for fragment in ds.get_fragments())
-    return f"each would then rewrite whole fragments of up to {rows:,} rows"
-
-
-def sends(upsert: Upsert, sent: list[str]) -> str:
-    names = ", ".join(sent[:SHOWN]) + (f" and {len(sent) - SHOWN} more" if len(sent) > SHOWN else "")
-    return f"some upserts {'send' if upsert.in_place else 'seem to send'} only {names}"
 
 
 def unique(rows: pa.Table, key: list[str]) -> pa.Table:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from lance import LanceDataset
 
+from engine.calls.written import Review
 from engine.job import Job
 from engine.keys import faults
 from engine.lancelib import descriptions
@@ -30,6 +31,7 @@ def check(job: Job) -> Result:
     cache = max(vectors.cache_for(listed, index) for index in indexes)
     ds = job.table.open(new_session(cache))  # a shared session would keep the indexes
     exam = Exam(job, ds)
+    review = Review(job.table, ds)
     measured = chosen(job, ds)[:MOST]
     for index in measured:
         before, exam.done, exam.total = exam.seconds, len(job.measurements), len(measured)
@@ -40,7 +42,7 @@ def check(job: Job) -> Result:
             if options_pay(job, found, target):
                 found["options"] = exam.options(ds, index, NEARLY_ALL, OPTIONS)
             exam.cure_filters(ds, index, found, target)
-        if harms := faults.harms(job, ds, index):
+        if harms := faults.harms(job, ds, index) + review.notices(index):
             found["notices"] = harms + found.get("notices", [])
         job.measurements.append(found | {"verify_seconds": round(exam.seconds - before, 2)})
     job.count(bytes_read=ds.io_stats_snapshot().read_bytes)

@@ -78,7 +78,7 @@ HISTORIES = {
     "none yet": ([], ""),
     "whole rows": ([(MIXED,)], ""),
     "whole rows, not always with new ones": ([(OLD,), (MIXED,), (NEW,), (OLD,)], ""),
-    "some columns": ([(OLD, PARTIAL)], "send only id, vector, and each would then rewrite whole fragments"),
+    "some columns": ([(OLD, PARTIAL)], "send only id, vector, and would rewrite whole fragments"),
     "some columns, with new rows": ([(MIXED, PARTIAL)], "send only id, vector"),
     "some columns, only new rows": ([(NEW, PARTIAL)], "send only id, vector"),
     "a narrow column": ([([5], ["id", "text"])], "send only id, text"),
