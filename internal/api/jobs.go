@@ -212,6 +212,9 @@ func (s *Server) forecast(ctx context.Context, cleanup *job.Record, out *Submitt
 		if err == nil {
 			out.Space = &space
 		}
+		if err == nil && cleanup.Spec.Erase && out.Reclaim != nil {
+			out.Reclaim.ErasureHolders = s.cfg.Upkeep.ErasureHolders(ctx, cleanup.Target)
+		}
 		return err
 	}
 	removes, err := s.cfg.Upkeep.Expiring(ctx, cleanup)

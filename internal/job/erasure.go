@@ -13,6 +13,9 @@ type Erasure struct {
 	Clones      []string `json:"clones,omitzero"`       // and permutations that need versions of the table
 	HandlesFrom int64    `json:"handles_from,omitzero"` // this version and all later ones stay for open handles
 	Busy        bool     `json:"busy,omitzero"`         // another job may need its checkpoint
+	// WithinMs and SinceMs give each removal its deadline, if a rule has ordered the job; see [ErasureStatus.Since].
+	WithinMs int64 `json:"within_ms,omitzero"`
+	SinceMs  int64 `json:"since_ms,omitzero"`
 }
 
 // The figures of a cleanup that erases. The times are left out if there is no such removal.

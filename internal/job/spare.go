@@ -18,6 +18,9 @@ type Spared struct {
 	// An erasure names these.
 	Clones      []string
 	HandlesFrom int64
+	// That of a rule leaves out the pins that expire in time.
+	EraseWithin  times.Duration
+	ErasingSince times.Millis
 }
 
 // LateCommit is how long after its worker's deadline a commit may still be on its way to the store.

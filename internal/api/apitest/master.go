@@ -101,7 +101,7 @@ func NewAt(t testing.TB, level int32) *Master {
 	submissions := admission.New(state, m, fixtures{datasets}, guard, m.Now, func() int { return 1 }, m.ReadBarrier)
 	stored, err := upkeep.New(upkeep.Config{
 		State: state, Tables: fixtures{datasets}, Submit: submissions.Submit, Heartbeats: m.Beats.Status, Now: m.Now,
-		Propose: m.Propose, Guard: preview.Guard{Forecaster: guard.Forecaster, Space: guard.Space},
+		Propose: m.Propose, Guard: preview.Guard{Forecaster: guard.Forecaster, Space: guard.Space, ErasureHolders: guard.ErasureHolders},
 	})
 	if err != nil {
 		t.Fatal(err)

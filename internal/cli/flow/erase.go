@@ -28,12 +28,15 @@ type Erasure struct {
 // Rewrites reports whether the table may be rewritten for it.
 func (e *Erasure) Rewrites() bool { return e != nil && !e.forbidden }
 
-// planErasure has the table's cleanups erase, and notes what its rule stands against.
-func (t *ReclaimedTable) planErasure(forbidden reason.Reason) {
+// planErasure has the table's cleanups erase, and notes what stands against that.
+func (t *ReclaimedTable) planErasure(plan *intake.ReclaimPlan) {
 	t.cleanup.Erase = true
-	if forbidden.Code != "" {
-		t.Erasure.forbid(forbidden.Detail)
+	if plan.NoErasure.Code != "" {
+		t.Erasure.forbid(plan.NoErasure.Detail)
 		t.Protected = true
+	}
+	if plan.ErasureHolders.Code != "" {
+		t.Erasure.Holders = append(t.Erasure.Holders, plan.ErasureHolders)
 	}
 	if t.Erasure.Rewrites() && t.Code == reason.RuleForbids { // a retention stops only the compaction that frees space
 		t.Remark = Remark{}
@@ -68,6 +71,9 @@ func (t *ReclaimedTable) erasedWhileWritten() bool {
 func (r *reclaimer) erase(ctx context.Context, tables []*ReclaimedTable) error {
 	tables = only(tables, func(t *ReclaimedTable) bool { return t.State == ReclaimPlanned || t.State == ReclaimDone })
 	for some := range slices.Chunk(tables, r.roomFor(tables)) {
+		for _, t := range some { // the verdict takes the place of the plan's forecast
+			t.Erasure.Holders = slices.DeleteFunc(t.Erasure.Holders, func(why reason.Reason) bool { return why.Code == reason.NotErased })
+		}
 		rewritten := only(some, func(t *ReclaimedTable) bool { return t.Erasure.Rewrites() })
 		tasks, err := r.runJobs(ctx, rewritten, func(t *ReclaimedTable) intake.Submission {
 			request := t.compaction()

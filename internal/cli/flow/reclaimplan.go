@@ -174,6 +174,7 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 	request := t.cleanup
 	request.DryRun = true
 	request.FitTable = true
+	request.Erase = r.Erase
 	answer, err := r.Master.Submit(ctx, request)
 	plan := answer.Reclaim
 	if err != nil || plan == nil {
@@ -212,7 +213,7 @@ func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name strin
 	t.Protected = t.Keeps > r.OlderThan && space.Retention > 0
 	r.planCompaction(t, plan.NoCompaction)
 	if r.Erase {
-		t.planErasure(plan.NoErasure)
+		t.planErasure(plan)
 	}
 	t.State = ReclaimNothing
 	if space.Removable() > 0 || t.Compacts || r.Erase {

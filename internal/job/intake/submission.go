@@ -81,6 +81,8 @@ type ReclaimPlan struct {
 	NoCleanup    reason.Reason  `json:"no_cleanup,omitzero" doc:"why the table is skipped: RULE_FORBIDS, or its damage"`
 	NoCompaction reason.Reason  `json:"no_compaction,omitzero" doc:"why no compaction would free space: RULE_FORBIDS, or its refusal"`
 	NoErasure    reason.Reason  `json:"no_erasure,omitzero" doc:"why the rule forbids to rewrite the table for an erasure"`
+
+	ErasureHolders reason.Reason `json:"erasure_holders,omitzero" doc:"with erase: the tags, pins, branches and clones that may keep removed values"`
 }
 
 // SubmissionKind is the kind of a SubmissionOutcome.

@@ -78,9 +78,7 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 	if !t.Outlook.Application.FreshHandles() && !t.Rule.FreshHandles && t.Outlook.Engine == "" {
 		m.openHandles++
 	}
-	for _, warning := range t.Outlook.Warnings {
-		m.Warn(t.Name, warning.Reason)
-	}
+	m.addWarnings(t)
 	m.newer.Add(t.Name, t.Outlook.NewerWriter)
 	poor := t.poorRecall()
 	undone := -1 // the task that Attention tells of
@@ -118,6 +116,17 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 			continue
 		}
 		m.Later = append(m.Later, PlannedJob{Table: t.Name, Locator: t.Locator, Task: task})
+	}
+}
+
+// addWarnings fails a run for a deadline that will be missed, while there is still time: a cron job has no other alert.
+func (m *Remainder) addWarnings(t *Table) {
+	for _, warning := range t.Outlook.Warnings {
+		if warning.Code == reason.NotErased {
+			m.Attention = append(m.Attention, Unread(t.Name, t.Locator, warning.Reason))
+		} else {
+			m.Warn(t.Name, warning.Reason)
+		}
 	}
 }
 

@@ -26,6 +26,7 @@ import (
 type State interface {
 	Read(func(*job.Live))
 	List(joblist.Query) (joblist.Page, error)
+	TableRecord(job.TableKey) (*job.TableRecord, error)
 }
 
 // Guard decides what cleanups spare.
@@ -61,6 +62,9 @@ func (g *Guard) Spare(ctx context.Context, rec *job.Record, recheck bool) (job.S
 	if err == nil && rec.Spec.Erase && len(spared.Versions) > 0 {
 		clones, _ := g.clones(ctx, rec.Target, fresh) // it has just succeeded
 		spared.Clones, err = g.tables.Borrowers(ctx, rec.Target, clones)
+	}
+	if err == nil && rec.Spec.Erase && rec.Spec.OfRule() {
+		err = g.addDeadline(&spared, rec.Target)
 	}
 	return spared, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
@@ -123,6 +124,13 @@ func (r *Reader) Pinned(ctx context.Context, table job.Target, clones []discover
 func (r *Reader) Borrowers(ctx context.Context, table job.Target, clones []discover.Clone) ([]string, error) {
 	return read(ctx, r, table, func(options storage.Options) ([]string, error) {
 		return liveness.Borrowers(ctx, &r.whole.FS, table.Locator, options, clones)
+	})
+}
+
+// ErasureHolders names what may keep removed values beyond a time; see [liveness.ErasureHolders].
+func (r *Reader) ErasureHolders(ctx context.Context, table job.Target, clones []discover.Clone, until time.Time) (reason.Reason, error) {
+	return read(ctx, r, table, func(options storage.Options) (reason.Reason, error) {
+		return liveness.ErasureHolders(ctx, &r.whole.FS, table.Locator, options, clones, until)
 	})
 }
 

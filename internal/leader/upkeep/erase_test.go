@@ -3,6 +3,7 @@ package upkeep
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/test/long"
 )
@@ -158,6 +160,24 @@ func TestAMissedDeadlineNeedsAttention(t *testing.T) {
 		w.deleteRow()
 		w.wait(10 * day)
 		w.expectTrouble("no cleanup has looked")
+	})
+}
+
+func TestARunFailsForAHolderLongBeforeTheDeadline(t *testing.T) {
+	play(t, func(w *world) {
+		e := erasing(w, rule.Rule{EraseWithin: times.Duration(30 * day)})
+		w.deleteRow()
+		for _, tagged := range []bool{true, false} {
+			w.locked(func() { e.tagged = tagged })
+			w.wait(time.Hour)
+
+			_, left := w.catchUp("s3://lake", nil)
+
+			isNamed := slices.ContainsFunc(left.Report.Attention, func(t report.UnreadTable) bool { return strings.Contains(t.Notice().Detail, "the tag v1") })
+			if isNamed != tagged || len(left.Report.Attention) > 1 || e.rewrites > 0 {
+				t.Errorf("after %d rewrites, the run leaves %+v", e.rewrites, left.Report.Attention)
+			}
+		}
 	})
 }
 

@@ -62,7 +62,7 @@ func TestErase(t *testing.T) {
 	d.lance("forgotten", ruled)
 	d.says(0, "", "run", ruled, "--keep-versions", "30d")
 
-	d.says(0, "Nothing was changed", "reclaim", db, "--erase", "--dry-run")
+	d.says(0, "the tag before and the clone or permutation "+db+"/clone.lance may keep", "reclaim", db, "--erase", "--dry-run")
 	said := d.says(3, "NOT_ERASED", "reclaim", db, "--erase", "--yes", "-o", "json")
 	for _, holder := range []string{"the tag before", db + "/clone.lance", "the retention"} {
 		if !strings.Contains(said, holder) {
@@ -92,10 +92,38 @@ func TestEraseWithin(t *testing.T) {
 	if tb.lancemaster(rule...) == 0 || tb.lancemaster(append(rule, "--fresh-handles")...) != 0 {
 		t.Fatal("just the rule that keeps versions for open handles should be refused")
 	}
+	preview := programs.Run(t, tb.env, programs.Path(t, "lancemaster"), append(rule, "--fresh-handles", "--dry-run")...)
+	if !strings.Contains(preview.Stdout+preview.Stderr, "local/held will miss its deadline for erasure: the tag before") {
+		t.Errorf("the preview does not name the tag: %s", preview)
+	}
 	await.Until(t, patience, "the erasure", func() bool { return !hasSecret(t, plain) })
 	await.Until(t, patience, "the missed deadline", func() bool {
 		shown := programs.Run(t, tb.env, programs.Path(t, "lancemaster"), "table", "show", "local/held").Stdout
 		return strings.Contains(shown, "ERASURE_OVERDUE") && strings.Contains(shown, "the tag before")
+	})
+}
+
+func TestADeadlineNamesItsHoldersFirstAndFinishesWithoutThem(t *testing.T) {
+	t.Parallel()
+	d, db := disk{t: t}, t.TempDir()
+	held := db + "/held.lance"
+	d.lance("remembered", held)
+	written := func() int64 { return sizeOf(t, held+"/data") + sizeOf(t, held+"/_indices") }
+	before := written()
+	named := "the tag before and the clone or permutation " + db + "/clone.lance may keep removed values"
+
+	d.says(3, named, "run", db, "--erase-within", "30d", "--fresh-handles")
+	d.says(3, named, "run", db, "--erase-within", "3s", "--keep-versions", "1s")
+	d.says(3, named, "run", db)
+	if after := written(); after != before {
+		t.Errorf("its rows and indexes took %d bytes, and now %d", before, after)
+	}
+
+	must(t, os.RemoveAll(db+"/clone.lance"))
+	must(t, os.Remove(held+"/_refs/tags/before.json"))
+	await.Until(t, patience, "the erasure", func() bool {
+		programs.Run(t, d.env, programs.Path(t, "lancemaster"), "run", db, "--python", python)
+		return !hasSecret(t, held)
 	})
 }
 

@@ -42,6 +42,22 @@ def cloned(path: str) -> None:
         ds.delete("id % 3 = 0")
 
 
+def related(folder: str) -> None:
+    """Clone one table and branch another through relative paths. Then only those need the first files."""
+    os.chdir(Path(folder).parent)
+    source, trunk = (f"{Path(folder).name}/{name}.lance" for name in ("source", "trunk"))
+    lance.write_dataset(rows(ROWS), source).shallow_clone(f"{folder}/clone.lance", 1).delete("id < 0")
+    lance.write_dataset(rows(ROWS), trunk).create_branch("dev")
+    for path in (source, trunk):
+        lance.write_dataset(rows(ROWS), path, mode="overwrite")
+
+
+def read_related(folder: str) -> None:
+    os.chdir(Path(folder).parent)
+    branch = lance.dataset(f"{folder}/trunk.lance").checkout_version(("dev", None))
+    assert [ds.to_table().num_rows for ds in (lance.dataset(f"{folder}/clone.lance"), branch)] == [ROWS, ROWS]
+
+
 def narrowed(path: str) -> None:
     """Drop the largest column of a large fragment and a small one."""
     lance.write_dataset(rows(ROWS), path, max_rows_per_file=ROWS - 10).drop_columns(["vec"])

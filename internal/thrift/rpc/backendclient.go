@@ -257,7 +257,10 @@ func addCleanup(d *backend.TLanceIndexJobDispatch, inv *backendapi.Invocation) {
 		d.Reclaim = new(true)
 	}
 	if spared := inv.Spared; spec.Erase {
-		d.ErasureJSON = encoded(job.Erasure{Clones: spared.Clones, HandlesFrom: spared.HandlesFrom, Busy: spared.Busy})
+		d.ErasureJSON = encoded(job.Erasure{
+			Clones: spared.Clones, HandlesFrom: spared.HandlesFrom, Busy: spared.Busy,
+			WithinMs: time.Duration(spared.EraseWithin).Milliseconds(), SinceMs: int64(spared.ErasingSince),
+		})
 	}
 	if spec.OrphanAge > 0 && !inv.Spared.Busy {
 		d.OrphanAgeMs = new(time.Duration(spec.OrphanAge).Milliseconds())

@@ -20,6 +20,12 @@ class Erasure:
     clones: Sequence[str] = ()
     handles_from: int | None = None
     busy: bool = False
+    within_ms: int = 0  # of the rule that has ordered a cleanup
+    since_ms: int = 0
+
+    def deadline(self, removed_at: float) -> float:
+        """Return when a removal must be erased, or 0 if no rule says so."""
+        return self.within_ms and max(removed_at, self.since_ms / 1000) + self.within_ms / 1000
 
 
 @dataclass(frozen=True)

@@ -47,6 +47,8 @@ const (
 type Guard struct {
 	Forecaster func() spare.Forecast
 	Space      func(context.Context, *job.Record) (liveness.Space, error) // see [spare.Guard.Space]
+	// ErasureHolders is nil if previews name none.
+	ErasureHolders func() spare.Holders
 	// PauseDeletionsIfBehind pauses deletions if a table shows that the journal is behind; nil: previews read no marks.
 	PauseDeletionsIfBehind func(context.Context, job.Target) error
 }
@@ -179,6 +181,7 @@ func (d *Draft) Plan(ctx context.Context) (report.Plan, error) {
 		d.warnOfUnlisted(&out)
 	}
 	out.Cleanups = d.count(ctx, out.Cleanups)
+	d.warnOfHolders(ctx, found, &out)
 	finish(&out)
 	return out, ctx.Err()
 }

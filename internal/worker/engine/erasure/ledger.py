@@ -47,6 +47,22 @@ class Removal:
 
 
 @dataclass(frozen=True)
+class Spared:
+    """What an erasure has left in the newest version, since tags, branches or clones keep it anyway."""
+
+    at: float  # of the oldest removal that it was for
+    units: list[str]
+
+
+@dataclass(frozen=True)
+class Roots:
+    """What the last cleanup of a rule has heard from the master, for the compaction that follows."""
+
+    deadline: float  # of the oldest removal
+    lent: list[int]  # the versions that clones need
+
+
+@dataclass(frozen=True)
 class Original:
     """The committed data file of which an uncommitted one is a copy; see retries.py."""
 
@@ -64,6 +80,8 @@ class Ledger:
     clean: dict[str, int] = field(default_factory=dict)  # indexes that have none, with the version that they have read
     removals: list[Removal] = field(default_factory=list)  # whose values may be in a file, the oldest first
     copies: dict[str, Original] = field(default_factory=dict)  # by the path of the uncommitted file
+    spared: Spared | None = None
+    roots: Roots | None = None  # only while some version stays beyond the deadline of a removal
 
     def __post_init__(self) -> None:
         self._seen: Ledger | None = None  # what the table had when this one was read or saved
@@ -76,6 +94,9 @@ class Ledger:
             removals = [Removal(**one) for one in stored["removals"]]
             copies = {path: Original(**one) for path, one in dict(stored.get("copies", {})).items()}
             stored.pop("overwritten", None)  # of release 0.6.0
+            stored |= {
+                key: kind(**stored[key]) for key, kind in (("spared", Spared), ("roots", Roots)) if key in stored
+            }
             return cls(**{"format": 1} | stored | {"removals": removals, "copies": copies})
         except (KeyError, TypeError, ValueError):
             return cls()
@@ -94,7 +115,8 @@ class Ledger:
         return ledger
 
     def save(self, table: Table) -> None:
-        content = json.dumps(asdict(self), indent=2).encode()
+        stored = {key: value for key, value in asdict(self).items() if value is not None}  # for earlier releases
+        content = json.dumps(stored, indent=2).encode()
         if table.files.content(PATH) != content:
             table.files.write(PATH, content)
         self._seen = copy.deepcopy(replace(self))
@@ -121,6 +143,11 @@ class Ledger:
     @property
     def last_free(self) -> int:
         return max((removal.free_from for removal in self.removals), default=0)
+
+    @property
+    def times(self) -> list[float]:
+        """Return those of the removals whose values may be in a file."""
+        return [removal.at for removal in self.removals] + ([self.spared.at] if self.spared else [])
 
     @property
     def unwritten(self) -> Removal | None:
@@ -166,6 +193,7 @@ class Ledger:
 
     def _start_over(self, at: float, stored: ManifestFile, staying: list[Removal]) -> None:
         """Join the other removals with a new one, of which nothing is proven."""
+        self.reopen()
         first = min([at, *(removal.at for removal in self.removals if removal not in staying)])
         self.removals = [*staying, Removal(first)]
         self.clean = {}
@@ -220,15 +248,25 @@ class Ledger:
 
     def _may_have_old_models(self, index: str) -> bool:
         """A build can be given centroids or resume with them, and no manifest says when those were trained."""
-        return bool(self.unwritten) or any(shelf.folder_of(index) in removal.checkpoints for removal in self.removals)
+        is_pending = bool(self.unwritten or self.spared)
+        return is_pending or any(shelf.folder_of(index) in removal.checkpoints for removal in self.removals)
 
     def note(self, at: float) -> None:
         """Note that the newest version has removed values."""
         if not self.removals or self.removals[-1].until:
             self.removals.append(Removal(at))
 
+    def reopen(self) -> None:
+        """Have the next compaction answer for what an earlier one has spared, with the time of that removal."""
+        if self.spared and self.unwritten:
+            self.unwritten.at = min(self.unwritten.at, self.spared.at)
+        elif self.spared:
+            self.removals.append(Removal(self.spared.at))
+        self.spared = None
+
     def begin(self) -> Removal | None:
         """Return the removal that a compaction is about to erase. Later commits count for the next one."""
+        self.reopen()
         if not self.unwritten:
             return None
         self._began = self.last_free
@@ -247,13 +285,14 @@ class Ledger:
         """Say no if a restore, a gap or an older compaction has voided the work on a removal."""
         return any(removal is due for removal in self.removals)
 
-    def close(self, due: Removal) -> bool:
-        """Note that the ledger's version is free of a removal. Say no if that work is void."""
+    def close(self, due: Removal, spared: set[str]) -> bool:
+        """Note that the ledger's version is free of a removal, but for some units. Say no if that work is void."""
         if not self.has(due):
             return False
+        self.spared = Spared(due.at, sorted(spared)) if spared else None
         due.free_from = self.version
         if len(self.rewritten) > MOST:
-            self.removals[1].at = self.removals[0].at
+            self.removals[1].at = min(self.removals[0].at, self.removals[1].at)
             del self.removals[0]
         return True
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import glob
+import math
 import time
 from collections import defaultdict
 from collections.abc import Iterator
@@ -19,6 +20,7 @@ from engine.job import Job
 from engine.lancelib import disk, managed
 from engine.lancelib.files import Store, open_store
 from engine.lancelib.manifest import ManifestFile
+from engine.lancelib.refs import Ref
 from engine.lancelib.table import own_bases
 from engine.lancelib.transactions import Operation
 from engine.message import TABLE, Message, Reason, lancemaster, note
@@ -31,6 +33,12 @@ from engine.safety.units import BRANCH_MANIFEST, unit
 SKEW = 60  # seconds by which the clock of a store may be ahead
 MOST_LEFTOVERS = 1000  # that a removal notes; while there are more, each such file counts
 NAMED = 3  # of a kind of remnants, in one message
+SOME_ROWS = "until then, reclaim --erase --where takes chosen rows out of all tags and branches"
+CURES = {
+    "the tag": f"delete the tag, or move it to a new version; {SOME_ROWS}",
+    "the pin": f"release it; {SOME_ROWS}",
+    "the branch": f"delete it; {SOME_ROWS}",
+}
 
 
 def lasting(what: str, cure: str) -> Message:
@@ -102,6 +110,10 @@ class Remnants:
         ]
 
     @functools.cached_property
+    def roots(self) -> list[Ref]:
+        return units.roots(self.job.table)
+
+    @functools.cached_property
     def census(self) -> Census:
         return Census(self.plan, self.versions, self.copies)
 
@@ -130,26 +142,43 @@ class Remnants:
         what = f"the external blobs in {listed('the base', self.external_bases)} are not the table's files, and stay"
         return [note(Reason.NOT_CHECKED, what, "delete those of removed rows yourself")]
 
+    def of_roots(self, before: int, clean: set[str], deadline: float) -> Iterator[Message]:
+        """Name the tags, pins, branches and clones that keep more than some clean units, by a version before another.
+
+        Under a deadline they share a message, since a table's status has only one.
+        """
+        lent = set(self.job.request.keep_versions)  # the master also keeps those of branches
+        pinned = {ref.on_main for ref in self.roots}
+        old = (pinned | lent).intersection(version for version in self.versions if version < before)
+        with_values = {version for version in old if version_has_values(self.plan, version, clean)}
+        tags = [ref for ref in self.roots if ref.kind == "tag" and ref.on_main in with_values]
+        pins = [ref for ref in tags if ref.expires < math.inf]
+        named = {
+            "the tag": [ref.name for ref in tags if ref not in pins],
+            "the pin": [ref.name for ref in pins if ref.expires > deadline],
+            "the branch": [name for name, (path, first) in self.bases() if self.inherits(before, clean, path, first)],
+        }
+        found = [(listed(kind, names), CURES[kind]) for kind, names in named.items() if names]
+        clones = [str(disk.local(uri) or uri) for uri in self.erasure.clones]
+        if lent & with_values and (clones or lent & with_values - pinned):
+            who = listed("the clone or permutation", clones) if clones else "a clone or permutation"
+            found.append((who, "delete it, or copy its rows into a table of their own"))
+        if deadline and found[1:]:
+            found = [(" and ".join(who for who, _ in found), f"delete or release them; {SOME_ROWS}")]
+        yield from (lasting(f"{who} may keep removed values", cure) for who, cure in found)
+        if names := [ref.name for ref in pins if ref.expires <= deadline]:
+            yield passing(f"{listed('the pin', names)} may keep removed values until it expires", "")
+
     def of_versions(self, removal: Removal) -> Iterator[Message]:
         request = self.job.request
+        yield from self.of_roots(removal.free_from, self.newest, self.erasure.deadline(removal.at))
         old = [version for version in self.versions if version < removal.free_from]
         expired = [v for v in old if v < self.why.retained]
-        roots = units.roots(self.job.table)
-        pinned = {ref.on_main for ref in roots}
+        pinned = {ref.on_main for ref in self.roots}
         named = pinned.union(request.keep_versions, expired).intersection(old)
         with_values = {v for v in named if version_has_values(self.plan, v, self.newest)}
-        if names := [ref.name for ref in roots if ref.kind == "tag" and ref.on_main in with_values]:
-            yield lasting(
-                f"{listed('the tag', names)} may keep removed values", "delete the tag, or move it to a new version"
-            )
-        if names := [name for name, (path, first) in self.bases() if self.inherits(removal, path, first)]:
-            yield lasting(f"{listed('the branch', names)} may keep removed values", "delete it")
         unpinned = with_values - pinned
-        lent = with_values.intersection(request.keep_versions)  # the master also keeps those of branches
-        names = [str(disk.local(uri) or uri) for uri in self.erasure.clones]
-        if lent and (names or lent & unpinned):
-            clones = listed("the clone or permutation", names) if names else "a clone or permutation"
-            yield lasting(f"{clones} may keep removed values", "delete it, or copy its rows into a table of their own")
+        lent = with_values.intersection(request.keep_versions)
         recoveries = self.why.for_recovery
         for why in dict.fromkeys(recoveries[version] for version in sorted(with_values & recoveries.keys())):
             yield replace(why, code=Reason.NOT_ERASED).after("old versions stay, since the cleanup has ")
@@ -203,13 +232,13 @@ class Remnants:
     def bases(self) -> Iterator[tuple[str, tuple[str, Commit]]]:
         return ((name, commits[0]) for name, commits in self.branches.items())
 
-    def inherits(self, removal: Removal, path: str, first: Commit) -> bool:
+    def inherits(self, before: int, clean: set[str], path: str, first: Commit) -> bool:
         """A branch begins with the number of the version that it was made from."""
         version = first.stored.version
-        if version >= removal.free_from:
+        if version >= before:
             return False
         forked = ledger.read(self.job.table, version) if version in self.versions else None
-        return has_values(self.job.table, path, first, self.newest) or bool(forked and forked.quotes_values)
+        return has_values(self.job.table, path, first, clean) or bool(forked and forked.quotes_values)
 
     def in_branches(self) -> Iterator[tuple[float, Message]]:
         """Yield the branches with removals of their own, each with the time of its first. No job changes a branch."""

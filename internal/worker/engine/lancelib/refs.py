@@ -6,8 +6,10 @@ Lance's own lists are not used. They fail on a tag whose name is not ASCII, and 
 from __future__ import annotations
 
 import json
+import math
 import re
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Any
 from urllib.parse import unquote
 
@@ -21,6 +23,7 @@ FILE = re.compile(r"_refs/(?P<folder>tags|branches)/(?P<name>.+)\.json")
 SIDECAR = re.compile(r"_refs/(tags|branches)/\._[^/]*\.json")
 # By folder: the kind of ref, and its keys for the version that it refers to.
 KINDS = {"tags": ("tag", "branch", "version"), "branches": ("branch", "parentBranch", "parentVersion")}
+PIN_EXPIRES = "lancemaster.pin.expires"  # a tag with this key in its metadata is a pin
 MAIN = "main"  # Lance stores null for the main branch, but older Java clients stored this
 
 
@@ -54,6 +57,15 @@ class Ref:
         if branch:
             version = self.lineage[0][0] if self.lineage else 0
         return version if version < DETACHED else 0
+
+    @property
+    def expires(self) -> float:
+        """Return when a pin does. Any other tag, and a branch, never does."""
+        try:
+            stamp = self.content["metadata"][PIN_EXPIRES] if self.kind == "tag" else ""
+            return datetime.fromisoformat(stamp.replace("Z", "+00:00")).timestamp()
+        except (AttributeError, KeyError, TypeError, ValueError):
+            return math.inf
 
 
 def branch_named(stored: str | None) -> str:

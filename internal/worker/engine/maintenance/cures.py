@@ -30,12 +30,14 @@ AGAIN = "try again while those writes pause"
 class Cures:
     """The work of one job. It adds what it has done to a list."""
 
-    def __init__(self, job: Job, base: LanceDataset, proofs: Ledger, done: list[str]) -> None:
-        """The data files of `base` are free of what was removed before the job began."""
+    def __init__(self, job: Job, base: LanceDataset, proofs: Ledger, done: list[str], held: set[str]) -> None:
+        """The data files of `base` are free of what was removed before the job began, except those among `held`."""
         self.job = job
         self.base = base
         self.ledger = proofs
         self.done = done
+        self.held = held
+        self.spared: set[str] = set()  # the units of the doubtful indexes that are held as a whole
         self.cured: set[str] = set()
         self.proven: set[str] = set()  # segments; a later removal is not this job's
 
@@ -48,11 +50,12 @@ class Cures:
         return obstacles
 
     def doubtful(self) -> list[str]:
-        """Return the indexes that may have values which were removed before the job began."""
+        """Return the indexes that may have values which were removed before the job began, and are not spared."""
         ds = self.job.table.open()
         self.ledger.advance(self.job.table, ds.version)
         had = {index.name for index in self.base.describe_indices()}
         found = []
+        self.spared = set()
         for name, parts in ledger.indexes_of(manifest.stored(self.job.table, ds.version)[1]).items():
             is_new = name in self.cured or (name not in had and not ledger.is_trained(parts))
             is_fresh = is_new and all(part.read_version >= self.base.version for part in parts)
@@ -60,7 +63,11 @@ class Cures:
             if name in self.ledger.clean:
                 self.proven |= ids
             elif not is_fresh and not ids <= self.proven:
-                found.append(name)
+                units = {f"_indices/{number}" for number in ids}
+                if units <= self.held:
+                    self.spared |= units
+                else:
+                    found.append(name)
         return found
 
     def cure(self, name: str) -> None:

@@ -1,6 +1,7 @@
 """The compaction that makes a version without any removed value. A cleanup then deletes the versions before it.
 
-On a busy table no version is without them for long, so a job answers for what was removed before it began.
+On a busy table no version is without them for long, so a job answers for what was removed before it began. That of a
+rule spares the files and indexes that will stay anyway, and the ledger notes them; see held.py.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from engine.erasure.hidden import Hidden
 from engine.job import ROUNDS, Job
 from engine.lancelib import errors, reuse
 from engine.lancelib.conflicts import Conflicts
-from engine.maintenance import compaction, cures, deferred, tiers, waste
+from engine.maintenance import compaction, cures, deferred, held, tiers, waste
 from engine.maintenance.cures import AGAIN, Cures
 from engine.maintenance.erased import ledger_of, milliseconds
 from engine.maintenance.purge import Purge, entries_in
@@ -29,6 +30,9 @@ from engine.request import MergeRequest
 from engine.safety import drafts, readers, writers
 
 IDLE = note(Reason.NOT_WORTHWHILE, "the newest version has no removed values")
+SPARED = note(
+    Reason.NOT_WORTHWHILE, "files that a tag, a pin, a branch or a clone keeps are rewritten once that is gone"
+)
 TINY = 256 << 10  # bytes of a fragment that cost less to rewrite than a commit does
 
 
@@ -49,6 +53,8 @@ class Erasure:
         self.ledger = ledger_of(job, ds)
         self.first = ds.checkout_version(self.ledger.version)  # a cleanup may have read further
         self.files: set[str] = set()  # that have to go
+        self.held = held.units(job.table, ds, self.ledger.roots) if job.request.others.unattended else set()
+        self.spared: set[str] = set()  # data files that have removed values, and stay
         self.done: list[str] = []
         self.notices: list[Message] = []  # of the last rewrite
 
@@ -60,24 +66,29 @@ class Erasure:
                 self.ledger.advance(self.job.table, base.version)
                 if not self.ledger.has(due):
                     raise brought_back()
-                indexes = Cures(self.job, base, self.ledger, self.done)
+                indexes = Cures(self.job, base, self.ledger, self.done, self.held)
                 raise_all(indexes.run())
                 self.leave_predicate()
                 self.finish(due, indexes)
             except Failure as failure:
                 raise failure.after(self.done) from failure
+        left = [SPARED] if self.ledger.spared else []
         if not self.done:
-            return {"outcome": Outcome.NOTHING_TO_DO, "message": str(IDLE), "notices": [IDLE]}
-        return done_result(self.done, [notice for notice in self.notices if notice.code != Reason.OTHER_WORK_FIRST])
+            (why,) = left or [IDLE]
+            return {"outcome": Outcome.NOTHING_TO_DO, "message": str(why), "notices": [why]}
+        return done_result(self.done, [one for one in self.notices if one.code != Reason.OTHER_WORK_FIRST] + left)
 
     def clear_fragments(self) -> LanceDataset:
         """Return a version whose data files have no removed values. An index could take them from any earlier one."""
         self.job.supervisor.progress("looking for removed values")
         hidden = Hidden(self.job.table, self.first)
-        self.files = data_files(waste.wasteful(self.first)) | hidden.files
         if hidden.files:  # the history does not show these, so it proves nothing
             self.ledger.clean = {}
             self.ledger.save_beside_cleanups(self.job.table)
+        self.spare(hidden)
+        wasteful = waste.wasteful(self.first)
+        going = {number: f for number, f in wasteful.items() if not data_files({number: f}) & self.spared}
+        self.files = data_files(going) | hidden.files
         self.rewrite(hidden)
         if not self.files:
             self.finish_deferred_remap()
@@ -95,6 +106,15 @@ class Erasure:
             obstacles.append(Failure(Outcome.CONFLICT, "others have moved removed values to new files", retry=True))
         raise_all(obstacles)
         return ds
+
+    def spare(self, hidden: Hidden) -> None:
+        """Leave a fragment as it is if each of its files with removed values is held."""
+        dead = held.dead_files(self.first) if self.held else {}
+        for number, fragment in compaction.metadata(self.first).items() if self.held else ():
+            paths = dead.get(number, set()) | data_files({number: fragment}) & hidden.files
+            if held.of_data(paths) <= self.held:
+                self.spared |= paths
+        hidden.files -= self.spared
 
     def finish_deferred_remap(self) -> None:
         """Do so as a rewrite would. A rebuild can give the application's optimize() work, which Lance then refuses."""
@@ -141,12 +161,13 @@ class Erasure:
         left = self.left(ds)
         stored = compaction.metadata(ds)
         proofs = {original.path.removeprefix("data/") for original in self.ledger.copies.values()}
+        staying = proofs | self.spared
         chosen = set(left)
         for is_new, run in groupby(fragments, lambda f: not f.segments and f.weight < TINY):
             ids = [f.id for f in run]
             places = [at for at, number in enumerate(ids) if is_new and number in left]
             between = ids[places[0] : places[-1]] if places else []
-            chosen.update(number for number in between if not data_files({number: stored[number]}) & proofs)
+            chosen.update(number for number in between if not data_files({number: stored[number]}) & staying)
         return tiers.groups(self.job, fragments, "chosen", chosen=sorted(chosen))
 
     def rewrite(self, hidden: Hidden) -> None:
@@ -195,7 +216,7 @@ class Erasure:
         due.checkpoints = kept.checkpoints(table)
         late = indexes.doubtful()
         ds = self.first.checkout_version(self.ledger.version)
-        if late or self.left(ds) or not self.ledger.close(due):
+        if late or self.left(ds) or not self.ledger.close(due, held.of_data(self.spared) | indexes.spared):
             raise brought_back()
         self.ledger.save_beside_cleanups(table)
 

@@ -10,14 +10,14 @@ from datetime import timedelta
 from lance import LanceDataset
 
 from engine.erasure import census, kept, ledger, retries
-from engine.erasure.ledger import Ledger
+from engine.erasure.ledger import Ledger, Roots
 from engine.erasure.remnants import Kept, Remnants
 from engine.job import Job
 from engine.lancelib.files import Entry
-from engine.maintenance import waste
+from engine.maintenance import held
 from engine.message import Message, Severity
 from engine.outcome import Failure
-from engine.request import CleanupRequest
+from engine.request import CleanupRequest, Erasure
 from engine.safety import owner
 from engine.safety.permit import Permit
 from engine.safety.plan import Plan
@@ -28,7 +28,8 @@ AFTER_THE_ROWS = ("_deletions/", "_transactions/")  # a write makes these last
 def ledger_of(job: Job, ds: LanceDataset) -> Ledger:
     """Add what the data files show to the history. A stale handle can append a column that was dropped."""
     found = Ledger.of(job.table, ds.version)
-    if not found.unwritten and waste.wasteful(ds):
+    spared = set(found.spared.units if found.spared else ())
+    if not found.unwritten and any(held.of_data(paths) - spared for paths in held.dead_files(ds).values()):
         found.note(found.committed)
     return found
 
@@ -91,6 +92,7 @@ def settle(job: Job[CleanupRequest], plan: Plan, found: Ledger, removed: set[str
     """Strike the removals that are erased, and name what keeps the others. The master gets the time of the oldest."""
     found.advance(job.table, plan.ds.version)  # a restore during the cleanup would have kept old files alive
     remnants = Remnants(job, plan, removed, why, found.copies)
+    foreseen = foresee(job, plan, found, remnants)
     notices: list[Message] = []
     judged = found.last_free
     waiting = found.rewritten_by(plan.ds.version)
@@ -100,14 +102,27 @@ def settle(job: Job[CleanupRequest], plan: Plan, found: Ledger, removed: set[str
     found.removals = [removal for removal in found.removals if removal not in waiting]
     found = save(job, found, judged)
     beyond_reach = [*why.undeleted, *remnants.in_branches()]
-    notices += [notice for _, notice in beyond_reach]
+    notices = list(dict.fromkeys([*foreseen, *notices, *(notice for _, notice in beyond_reach)]))
     notices.sort(key=lambda notice: notice.severity != Severity.WARNING)
     job.count(erasure_checked_version=found.version)
-    if times := [removal.at for removal in found.removals] + [at for at, _ in beyond_reach]:
+    if times := found.times + [at for at, _ in beyond_reach]:
         job.count(unerased_since_ms=milliseconds(min(times)))
     if found.unwritten:
         job.count(unwritten_since_ms=milliseconds(found.unwritten.at))
     return notices + remnants.left_alone()
+
+
+def foresee(job: Job[CleanupRequest], plan: Plan, found: Ledger, remnants: Remnants) -> list[Message]:
+    """Name what will keep removed values beyond a rule's deadline, before the rewrite. Reopen what is released."""
+    deadline = (job.erasure or Erasure()).deadline(min(found.times)) if found.times else 0
+    roots = Roots(deadline, sorted(job.request.keep_versions))
+    found.roots = roots if deadline and held.versions(job.table, roots) else None
+    if found.spared and not set(found.spared.units) <= remnants.newest & held.units(job.table, plan.ds, found.roots):
+        found.reopen()
+    if not found.roots or not (found.unwritten or found.spared):
+        return []
+    clean = remnants.newest - held.unclean(job.table, plan.ds, found)
+    return list(remnants.of_roots(plan.ds.version + 1, clean, deadline))
 
 
 def milliseconds(at: float) -> int:
