@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 	"github.com/lancemaster/lancemaster/internal/test/pylance"
 )
@@ -40,7 +41,7 @@ ds.delete("id = 3")
 func TestWhatWillKeepRemovedValues(t *testing.T) {
 	folder := t.TempDir()
 	pylance.Run(t, "-c", heldTables, folder)
-	clones := new(discover.Finder).Clones(t.Context(), "file://"+folder, nil).Clones
+	clones := discover.NewFinder(new(inspect.Reader)).Clones(t.Context(), "file://"+folder, nil).Clones
 	const tag = "the tag run may keep removed values"
 	for table, want := range map[string]string{
 		"grown": "", "later": "", "deleted": tag, "dropped": tag, "compacted": tag, "erased": tag,

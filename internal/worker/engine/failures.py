@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from engine.damage import archive, diagnosis
-from engine.lancelib import access, disk, errors, relative
+from engine.lancelib import access, blanks, disk, errors, relative
 from engine.lancelib.errors import DENIED, THROTTLED, UNREACHABLE, UNWRITABLE, brief
 from engine.lancelib.table import Table
 from engine.message import Message, Reason
@@ -36,8 +36,6 @@ def untrainable(error: BaseException, table: Table, index: str | None, column: s
     """Say what a column has in the place of the vectors that Lance has missed."""
     if not index or not errors.says(error, errors.NO_VECTORS, errors.FEW_VECTORS):
         return None
-    from engine.quality import blanks  # noqa: PLC0415  # it takes numpy, which short jobs do not load
-
     try:
         ds = table.open()
         column = column or next((d.field_names[0] for d in ds.describe_indices() if d.name == index), "")

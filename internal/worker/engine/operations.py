@@ -52,7 +52,7 @@ OPERATIONS = {
         frees_space=True,
         waits_for_holds=True,
     ),
-    "CHECK": Operation("quality.check:check", idempotent=True, read_only=True),
+    "CHECK": Operation("indexes.check:check", idempotent=True, read_only=True),
     "VERIFY": Operation("integrity.verify:verify", idempotent=True, reads_data=False, read_only=True, on_damage=True),
     "REPAIR": Operation(
         "integrity.repair:repair", idempotent=True, reads_data=False, on_damage=True, waits_for_holds=True

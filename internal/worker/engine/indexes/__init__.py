@@ -1,1 +1,1 @@
-"""Index types, and the jobs that create and drop an index."""
+"""Index types, and the jobs that create, check and drop an index."""

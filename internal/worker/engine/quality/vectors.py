@@ -13,14 +13,14 @@ from lance import LanceDataset
 from lance.fragment import LanceFragment
 
 from engine import budget
-from engine.lancelib import errors, fieldpaths
+from engine.lancelib import blanks, errors, fieldpaths
 from engine.lancelib.descriptions import is_vector as is_vector_type
 from engine.lancelib.descriptions import type_of
 from engine.lancelib.errors import brief
 from engine.message import Message, Reason
 from engine.outcome import share
 from engine.protocol import FilteredRecall, Measurement
-from engine.quality import blanks, cold, columns, limits, moves, sampling, scores, timing, truth
+from engine.quality import cold, columns, limits, moves, sampling, scores, timing, truth
 from engine.quality.query import K, Query
 from engine.quality.space import CURRENT, FIXED_PROBES, Space
 from engine.quality.truth import Graded, Recall

@@ -10,9 +10,9 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
+from engine.lancelib import blanks
 from engine.message import Reason
 from engine.outcome import Outcome
-from engine.quality import blanks
 from engine.tests.conftest import warnings_of
 from engine.tests.test_engine import request, run
 

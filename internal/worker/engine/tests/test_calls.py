@@ -33,7 +33,7 @@ def rows(ids, edition=0) -> pa.Table:
             "id": ids,
             "Name": [f"secret-{i}" for i in ids],
             "tenant": [f"t{i % 7}" for i in ids],
-            "text": [f"The secret{i % 11} runs {'far ' * (i % 5)}in edition {edition}" for i in ids],
+            "text": [f"The secret{i % 11} runs {'far ' * (i % 5)}in edition {edition} {i**5:x}" for i in ids],
             "score": pa.array([float("nan") if i % 2 else None for i in ids], pa.float64()),
             "tags": [[f"tag{i % 9}"] for i in ids],
             "meta": [{"a b": i % 100} for i in ids],

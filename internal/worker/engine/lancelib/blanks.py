@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from collections import Counter
 from dataclasses import dataclass
 
@@ -10,9 +11,8 @@ import pyarrow as pa
 from lance import LanceDataset
 
 from engine.lancelib import widths
-from engine.quality import columns
 
-ROWS = 4096  # that are read, at most
+ROWS, BYTES = 4096, 32 << 20  # that are read, at most
 ZEROS = "zeros"
 
 
@@ -40,8 +40,8 @@ def of(ds: LanceDataset, column: str) -> Blanks | None:
     """Return None if there are none, or if the column cannot be read: this only explains another result."""
     total = ds.count_rows()
     try:
-        count = min(ROWS, max(columns.PROBE, columns.SAMPLE_BYTES // widths.of_row(ds, column)))
-        positions = sorted(columns.drawn([0], [total], count)) if total else []
+        count = min(ROWS, total, 1 + BYTES // widths.of_row(ds, column))
+        positions = sorted(random.Random(0).sample(range(total), count))
         values = ds.take(positions, {"value": widths.readable(ds, column)})["value"].combine_chunks()
         kinds = Counter(filter(None, map(kind_of, getattr(values, "storage", values))))
     except (AttributeError, OSError, TypeError, ValueError):
