@@ -29,7 +29,7 @@ const (
 	erasureLedger = "_lancemaster/erasure.json"
 	// commitsRead is how many commits are searched for a removal. More are taken to have one.
 	commitsRead = 256
-	// holdersNamed is how many of each kind are.
+	// holdersNamed is how many holders of each kind a message names.
 	holdersNamed = 3
 )
 
@@ -39,7 +39,8 @@ type holder struct {
 	versions   []int64
 }
 
-var holderKinds = []string{"the tag", "the pin", "the branch", "the clone or permutation"}
+// The kinds of holders, in the words of a message.
+const heldByTag, heldByPin, heldByBranch, heldByClone = "the tag", "the pin", "the branch", "the clone or permutation"
 
 // ErasureHolders names what may keep the removed values of a dataset beyond a time. It is zero if nothing does.
 func ErasureHolders(
@@ -59,7 +60,7 @@ func ErasureHolders(
 			if err != nil {
 				return why, err
 			}
-			holders = append(holders, holder{holderKinds[3], uri.UnescapePath(strings.TrimPrefix(c.Locator, "file://")), lent})
+			holders = append(holders, holder{heldByClone, uri.UnescapePath(strings.TrimPrefix(c.Locator, "file://")), lent})
 		}
 		withValues, err := s.withRemovedValues(ctx, holders)
 		return nameHolders(slices.DeleteFunc(holders, func(h holder) bool {
@@ -70,7 +71,7 @@ func ErasureHolders(
 
 func nameHolders(holders []holder) reason.Reason {
 	var parts []string
-	for _, kind := range holderKinds {
+	for _, kind := range []string{heldByTag, heldByPin, heldByBranch, heldByClone} {
 		var names []string
 		for _, h := range holders {
 			if h.kind == kind {
@@ -119,7 +120,7 @@ func holderIn(path string, content []byte, until time.Time) holder {
 	if json.Unmarshal(content, &r) != nil || r.version() == nil {
 		return holder{}
 	}
-	h := holder{holderKinds[0], uri.UnescapePath(strings.TrimPrefix(name, branchesDir)), []int64{r.onMain()}}
+	h := holder{heldByTag, uri.UnescapePath(strings.TrimPrefix(name, branchesDir)), []int64{r.onMain()}}
 	var pin struct {
 		Metadata struct {
 			Expires time.Time `json:"lancemaster.pin.expires"`
@@ -127,10 +128,10 @@ func holderIn(path string, content []byte, until time.Time) holder {
 	}
 	switch {
 	case !isTag:
-		h.kind = holderKinds[2]
+		h.kind = heldByBranch
 	case json.Unmarshal(content, &pin) != nil, pin.Metadata.Expires.IsZero():
 	case pin.Metadata.Expires.After(until):
-		h.kind = holderKinds[1]
+		h.kind = heldByPin
 	default:
 		return holder{}
 	}
