@@ -57,7 +57,7 @@ struct TLanceIndexJobDispatch {
    * neither field keeps them, too.
    */
   20006: optional i64 keep_from_version
-  /** With VERIFY and REPAIR: the versions that other tables refer to. */
+  /** With VERIFY, REPAIR and COMPACT: the versions that other tables refer to. */
   20007: optional list<i64> keep_versions
   /** The oldest Lance that uses the table, as "3.0.0". Absent: a current one. */
   20008: optional string oldest_reader

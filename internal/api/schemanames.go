@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 )
 
 // schemaName names a type in the OpenAPI document. A name that is clear only within its package gets that of the package.
@@ -21,6 +22,8 @@ func schemaName(t reflect.Type, hint string) string {
 		return "Integrity" + t.Name()
 	case t.PkgPath() == reflect.TypeFor[usage.Report]().PkgPath():
 		return "Observed" + t.Name()
+	case t == reflect.TypeFor[liveness.Breakdown](), t == reflect.TypeFor[liveness.Part]():
+		return "Space" + t.Name()
 	case t == reflect.TypeFor[rule.Index](), t == reflect.TypeFor[rule.Edit]():
 		return "Rule" + t.Name()
 	}

@@ -30,5 +30,5 @@ func (m self) Inspect(ctx context.Context, in Inspect) (Table, error) {
 
 // TableHealth finds a table.
 func (m self) TableHealth(ctx context.Context, table string) (report.TableHealth, error) {
-	return m.s.showTable(ctx, &tableQuery{table})
+	return m.s.showTable(ctx, &tableQuery{Table: table})
 }

@@ -181,14 +181,19 @@ func (s *Server) catchUp(_ context.Context, in *struct{ Body report.CatchUp }) (
 
 type tableQuery struct {
 	Table string `query:"table" required:"true" doc:"as in a submission: lake/items, an address or a path"`
+	Space bool   `query:"space" doc:"also say where its size goes, which takes a listing of all its files"`
 }
 
-func (s *Server) showTable(ctx context.Context, in *tableQuery) (report.TableHealth, error) {
+func (s *Server) showTable(ctx context.Context, in *tableQuery) (t report.TableHealth, _ error) {
 	target, err := s.finder(ctx)(ctx, in.Table, "")
 	if err != nil {
 		return report.TableHealth{}, admission.DatasetRefusal(err)
 	}
-	t, err := s.cfg.Upkeep.Overview().Show(ctx, target)
+	if in.Space {
+		t, err = s.cfg.Upkeep.Overview().ShowWithSpace(ctx, target, scope(ctx))
+	} else {
+		t, err = s.cfg.Upkeep.Overview().Show(ctx, target)
+	}
 	if err != nil {
 		return t, unreadable(ctx, target.Locator, admission.DatasetRefusal(err))
 	}

@@ -291,7 +291,8 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		State: a.machine, Tables: a.tables, Submit: a.admission.Submit, Heartbeats: a.monitor.Status, Now: a.now,
 		Propose: a.journal.Propose, OnDemand: a.onDemand, Logger: a.log.With("part", "upkeep"), Registerer: a.registry,
 		Guard: preview.Guard{
-			Forecaster: guard.Forecaster, Space: guard.Space, ErasureHolders: guard.ErasureHolders, PauseDeletionsIfBehind: a.admission.PauseDeletionsIfBehind,
+			Forecaster: guard.Forecaster, Space: guard.Space, Clones: guard.Clones, ErasureHolders: guard.ErasureHolders,
+			PauseDeletionsIfBehind: a.admission.PauseDeletionsIfBehind,
 		},
 	})
 	if err != nil {

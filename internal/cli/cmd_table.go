@@ -185,6 +185,7 @@ func (a *cli) tableShowCmd() *cobra.Command {
 		Use:   "show TABLE",
 		Short: "Show a table's health, its pending maintenance, and what blocks that",
 		Long: `Show a table's health, its pending maintenance and when that is due, and what blocks it. The table is read now.
+Its size is divided into parts. That of a tag, pin, branch or clone is what releasing it alone would free.
 
 ` + tableHelp + ".",
 		Example: `  lancemaster table show lake/items`,
@@ -193,6 +194,6 @@ func (a *cli) tableShowCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return show(a, func(c *client.Client) (report.TableHealth, error) { return c.TableHealth(ctx, table) }, view.TableHealth)
+		return show(a, func(c *client.Client) (report.TableHealth, error) { return c.TableHealthWithSpace(ctx, table) }, view.TableHealth)
 	})
 }

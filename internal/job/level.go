@@ -33,6 +33,8 @@ const (
 	BusyLevel int32 = 6
 	// HistoryLevel is the first with LatestJob.Earlier. Below it, a rule's job is removed as soon as the next of its kind has gone well.
 	HistoryLevel int32 = 7
+	// AccountLevel is the first at which a table's record has the bytes that jobs have added, their requests, and what tags keep.
+	AccountLevel int32 = 9
 )
 
 // FieldLevel returns the feature level that added a field.

@@ -65,6 +65,7 @@ const (
 	FigureBytesWritten  = "bytes_written"  // in new index segments and data files that were committed
 	FigureBytesReplaced = "bytes_replaced" // in those that left the newest version by this job
 	FigureBytesRead     = "bytes_read"     // of a CHECK
+	FigureRequests      = "requests"       // that its worker has made to object stores
 	// FigureBytesNextOptimize is what an optimize of all indexes would rewrite now, however few rows are new.
 	FigureBytesNextOptimize = "bytes_next_optimize"
 )

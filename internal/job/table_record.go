@@ -53,6 +53,8 @@ type MaintenanceDay struct {
 	Fragments int64        `cbor:"4,keyasint,omitzero" json:"fragments_rewritten"`
 	Freed     int64        `cbor:"5,keyasint,omitzero" json:"bytes_freed"`
 	Wasted    int64        `cbor:"6,keyasint,omitzero" json:"bytes_wasted" doc:"in files of compactions that lost; they go after 7 days"`
+	Added     int64        `cbor:"7,keyasint,omitzero" json:"bytes_added,omitzero" level:"9" doc:"in the data and index files that jobs of any kind have left in the table"`
+	Requests  int64        `cbor:"8,keyasint,omitzero" json:"requests,omitzero" level:"9" doc:"that workers have made to object stores"`
 }
 
 // Work is what a maintenance job has done.
@@ -210,14 +212,39 @@ func (c *Change) Forget(v View, r *Record) {
 	}
 }
 
-func (c *TableRecord) add(m mutation.Kind, done Complete) {
+// Added returns the bytes of the data and index files that a job has left in its table, committed or not.
+func (r *Result) Added() int64 { return max(r.Figures.Get(FigureBytesWritten), 0) + r.Work.Wasted }
+
+// Requests returns those that a job's worker has made to object stores.
+func (r *Result) Requests() int64 { return max(r.Figures.Get(FigureRequests), 0) }
+
+// CountCost adds what a job of any kind has cost to the record of its table, if a command has ended it.
+func (c *Change) CountCost(v View) {
+	old, r := c.Jobs[0].Old, c.Jobs[0].New
+	if v.Cluster().Level < AccountLevel || old.State.Terminal() || !r.State.Terminal() || r.Result == nil || r.Result.Added()+r.Result.Requests() == 0 {
+		return
+	}
+	c.EditTable(v, r.Target.TableKey(), func(stored *TableRecord) {
+		stored.Days = slices.Clone(stored.Days)
+		d := stored.day(r.Result.At)
+		d.Added += r.Result.Added()
+		d.Requests += r.Result.Requests()
+	})
+}
+
+// day returns the totals of the day of a time, which may be new.
+func (c *TableRecord) day(at times.Millis) *MaintenanceDay {
 	const day = 24 * 60 * 60 * 1000
-	today := done.At - done.At%day
+	today := at - at%day
 	if n := len(c.Days); n == 0 || c.Days[n-1].Day < today {
 		c.Days = append(c.Days, MaintenanceDay{Day: today})
 		c.Days = c.Days[max(len(c.Days)-maintenanceDays, 0):]
 	}
-	d := &c.Days[len(c.Days)-1]
+	return &c.Days[len(c.Days)-1]
+}
+
+func (c *TableRecord) add(m mutation.Kind, done Complete) {
+	d := c.day(done.At)
 	d.Jobs++
 	d.Wasted += done.Work.Wasted
 	switch m {

@@ -54,6 +54,9 @@ type PlannerStatus struct {
 
 	// RetiredAt is since when the files of retired versions wait for the second job of a cleanup.
 	RetiredAt times.Millis `cbor:"14,keyasint,omitzero" json:"-" level:"6"`
+
+	// Stranded are the bytes that only tags, branches and clones need, as last read. When they drop, a cleanup has work.
+	Stranded int64 `cbor:"20,keyasint,omitzero" json:"-" level:"9"`
 }
 
 // LastSeen is what a new leader reports of a table until it has read it. Its lists are replaced, never changed.

@@ -37,6 +37,7 @@ type Dataset struct {
 	Fragments   []Fragment            // in stored order
 	Definitions map[string]Definition // of the indexes, by name, as far as any of their segments tells
 	Stored      time.Time             // when the store wrote the manifest; see Reader.Written in inspect
+	KeptRoom    int64                 // see Kept in liveness, which sets this and what is kept of fragments and indexes
 
 	BlobFolders    map[string]int // where blob files may be, and the place of their fragment; until their sizes are added
 	DeadColumns    bool           // some data file has a column that was dropped or rewritten
@@ -52,6 +53,15 @@ type Fragment struct {
 	Rows    int64 // with the deleted ones
 	Deleted int64
 	Bytes   int64 // of its data files and their blob files, or BytesUnknown
+	Kept    int64 // the part of them that a tag, a branch or a clone keeps
+}
+
+// DeletedBytes estimates what its deleted rows take, from their share.
+func (f Fragment) DeletedBytes() int64 {
+	if f.Deleted <= 0 || f.Rows <= 0 || f.Bytes <= 0 {
+		return 0
+	}
+	return int64(float64(f.Bytes) * float64(f.Deleted) / float64(f.Rows))
 }
 
 // BytesUnknown stands for a size that an old writer did not note, or for files in the folder of another dataset.
@@ -60,6 +70,12 @@ const BytesUnknown = -1
 // HasNewFlags reports whether some release of Lance rejects the version's feature flags.
 func (d *Dataset) HasNewFlags() bool {
 	return readers.SinceFlags(d.ReaderFlags, d.WriterFlags).Rejects(readers.AncientLance)
+}
+
+// HasStableRowIDs reports whether a compaction keeps the ids of rows, and so rewrites no index.
+func (d *Dataset) HasStableRowIDs() bool {
+	const stableRowIDs = 1 << 1
+	return d.ReaderFlags&stableRowIDs != 0
 }
 
 // HasLostFragments reports whether some fragment may have been replaced. A compaction gives its own higher ids.

@@ -59,6 +59,7 @@ type Index struct {
 	// Only a manifest that is read whole has these.
 	Covers *roaring.Bitmap // ids of the fragments that it indexes; nil when the manifest does not say
 	Bytes  int64           // of its files, or BytesUnknown
+	Kept   int64           // the same, if a tag, a branch or a clone keeps them
 }
 
 func (d *decoder) indexSection(s *section) error {

@@ -86,11 +86,14 @@ func (t *table) OwnRule() string { return rule.OnlyTable(t.Name) }
 func (t *table) Gains() (sum report.Gains) {
 	if t.Done != nil {
 		for _, d := range t.Done.Days {
-			sum.Rows, sum.Fragments, sum.Freed = sum.Rows+d.Rows, sum.Fragments+d.Fragments, sum.Freed+d.Freed
+			sum.AddDay(d)
 		}
 	}
 	return sum
 }
+
+// PartialSpace warns of a breakdown that is not complete.
+func (*table) PartialSpace() string { return text.PartialSpace }
 
 // Column is a column, or a part of one.
 type Column struct {
@@ -145,7 +148,7 @@ func tablePage(v *visit) (string, any, error) {
 }
 
 func (t *table) read(v *visit, name string) (err error) {
-	if t.TableHealth, err = get[report.TableHealth](v, "/tables/health", url.Values{"table": {name}}); err != nil {
+	if t.TableHealth, err = get[report.TableHealth](v, "/tables/health", url.Values{"table": {name}, "space": {"true"}}); err != nil {
 		return err
 	}
 	inspected, err := get[api.Table](v, "/tables/inspect", url.Values{"table": {name}})

@@ -52,7 +52,7 @@ func (s *site) words() template.FuncMap {
 		"choice":    choiceLabel,
 		"limits":    limits,
 		"memWAL":    text.MemWAL, "held": text.KeptForHandles,
-		"expiry": text.Expiry,
+		"expiry": text.Expiry, "part": text.Part,
 
 		"selfCleaning": text.SelfCleaning,
 		"unprotected":  text.Unprotected, "forbidden": text.Forbidden,

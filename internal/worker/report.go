@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"net/url"
 	"strings"
 	"time"
@@ -27,7 +28,7 @@ func (t *task) report(end event, proof shared.TLanceIndexTerminationProof) *repo
 	kind := t.kind()
 	secrets := t.secrets()
 	r := endpoint.Result(t.dispatch, shared.TLanceIndexResultCode(end.Outcome.Code()))
-	r.Outcome, r.Figures = new(string(end.Outcome)), end.Figures
+	r.Outcome, r.Figures = new(string(end.Outcome)), t.withRequests(end.Figures)
 	r.SanitizedMessage, r.TerminationProof, r.MayRetry = new(clean(end.Message, secrets)), &proof, &end.Retry
 	// The table has changed, so metadata elsewhere may be old.
 	r.ExternalMetadataAdvanced = new(end.Outcome == job.OutcomeStale || kind.Idempotent && !kind.ReadOnly)
@@ -50,6 +51,17 @@ func (t *task) report(end event, proof shared.TLanceIndexTerminationProof) *repo
 		r.CommittedVersion, r.CommittedTransaction = &end.Version, &end.Transaction
 	}
 	return r
+}
+
+// withRequests adds the worker's own requests for a job to those of its process.
+func (t *task) withRequests(figures map[string]int64) map[string]int64 {
+	if t.requests == nil || t.requests.Load() == 0 {
+		return figures
+	}
+	sum := map[string]int64{}
+	maps.Copy(sum, figures)
+	sum[job.FigureRequests] += t.requests.Load()
+	return sum
 }
 
 // addFields adds those of the message, and the notices.

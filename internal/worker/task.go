@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 	"github.com/lancemaster/lancemaster/internal/lance/tiers"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 	"github.com/lancemaster/lancemaster/internal/worker/keyring"
 	"github.com/lancemaster/lancemaster/internal/worker/plans"
@@ -45,7 +47,8 @@ type task struct {
 	large    semaphore
 	grown    bool // it holds large
 
-	files *tablefs.FS // for plans, and for what pylance cannot do in an object store
+	files    *tablefs.FS   // for plans, and for what pylance cannot do in an object store
+	requests *atomic.Int64 // that were made through it
 
 	checkpointed bool           // its build keeps a checkpoint in the table
 	drafts       []string       // the lists of its process's uncommitted files
@@ -66,9 +69,10 @@ type task struct {
 func (w *Worker) run(ctx context.Context, d *backend.TLanceIndexJobDispatch, to *endpoint.Endpoint) {
 	life, cancel := context.WithTimeoutCause(ctx, to.TimeLeft(d), errDeadline)
 	defer cancel()
-	life, stop := context.WithCancelCause(life)
+	requests := new(atomic.Int64)
+	life, stop := context.WithCancelCause(objectstore.WithMeter(life, func(objectstore.Request) { requests.Add(1) }))
 	defer stop(nil)
-	t := &task{dispatch: d, access: accessOf(ctx, d), masters: to, files: &w.files, life: life, stop: stop, committing: d.GetSettle()}
+	t := &task{dispatch: d, access: accessOf(ctx, d), masters: to, files: &w.files, requests: requests, life: life, stop: stop, committing: d.GetSettle()}
 	t.at = backend.TLanceIndexJobProgress{InvocationID: d.InvocationID, Stage: "waiting"}
 	if err := w.openRing(t); err != nil {
 		t.stop(err)

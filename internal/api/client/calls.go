@@ -420,6 +420,15 @@ func (c *Client) TableHealth(ctx context.Context, table string) (report.TableHea
 	return get[report.TableHealth](ctx, c, "looking at the table", url.Values{"table": {table}}, "/tables/health")
 }
 
+// TableHealthWithSpace also says where the table's size goes. A master of an earlier release refuses that, and is asked without.
+func (c *Client) TableHealthWithSpace(ctx context.Context, table string) (report.TableHealth, error) {
+	t, err := get[report.TableHealth](ctx, c, "looking at the table", url.Values{"table": {table}, "space": {"true"}}, "/tables/health")
+	if p, refused := errors.AsType[*api.Problem](err); refused && p.Code == refuse.CodeInvalid {
+		return c.TableHealth(ctx, table)
+	}
+	return t, err
+}
+
 // AllTables returns the names of all tables in a catalog, page by page.
 func (c *Client) AllTables(ctx context.Context, catalog string) (all api.TableNames, err error) {
 	query := url.Values{"deep": {"true"}, "limit": {"10000"}}

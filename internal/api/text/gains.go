@@ -124,9 +124,13 @@ func Work(g report.Gains) (list []Gain) {
 	count(g.Built, "index built", "indexes built")
 	count(g.Rows, "row indexed", "rows indexed")
 	count(g.Fragments, "fragment compacted", "fragments compacted")
+	if g.Added > 0 {
+		list = append(list, Gain{Figure: Bytes(g.Added), Of: "added"})
+	}
 	if g.Freed > 0 {
 		list = append(list, Gain{Figure: Bytes(g.Freed), Of: "freed"})
 	}
+	count(g.Requests, "request by jobs", "requests by jobs")
 	return list
 }
 

@@ -259,6 +259,7 @@ type deadPart struct {
 
 // parts divides the dead bytes by what keeps them, the largest part first.
 func (t DeadTable) parts() []deadPart {
+	keptRows := min(t.KeptWaste, t.DeletedRows)
 	all := []deadPart{
 		{t.Tags, "for tags"},
 		{t.Branches, "for branches"},
@@ -275,8 +276,9 @@ func (t DeadTable) parts() []deadPart {
 		{t.Expired, "in older versions (" + cmp.Or(t.Waits, "a cleanup removes them") + ")"},
 		{t.Orphans, "in orphaned files"},
 		{t.RecentOrphans, "in uncommitted files of a write that may be in flight"},
-		{t.DeletedRows, "in deleted rows"},
-		{t.DeadColumns, "in dropped or rewritten columns"},
+		{t.DeletedRows - keptRows, "in deleted rows"},
+		{max(t.DeadColumns-(t.KeptWaste-keptRows), 0), "in dropped or rewritten columns"},
+		{t.KeptWaste, "in deleted rows and replaced columns that tags, branches or clones keep"},
 	}
 	slices.SortStableFunc(all, func(a, b deadPart) int { return cmp.Compare(b.bytes, a.bytes) })
 	return all

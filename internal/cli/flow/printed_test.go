@@ -254,7 +254,7 @@ func TestScanFindsVectorsWithoutAnIndex(t *testing.T) {
 		{ID: 0, ParentID: -1, Name: "box", LogicalType: "fixed_size_list:float:4"},
 		{ID: 1, ParentID: -1, Name: "vec", LogicalType: "fixed_size_list:float:384"},
 	}}
-	got := flow.Examine("/t.lance", discover.Found{Dataset: d}, time.Now())
+	got := flow.Examine("/t.lance", discover.Found{Dataset: d}, liveness.Kept{}, time.Now())
 	if cures := got.Cures(); len(got.Problems) != 1 || got.Problems[0].Text != "column vec has 300000 vectors and no index" ||
 		len(cures) != 1 || cures[0].Next != "lancemaster index create /t.lance vec" {
 		t.Errorf("got %+v", got)

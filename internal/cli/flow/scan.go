@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
@@ -69,12 +70,12 @@ func Scan(ctx context.Context, s *Session, listing bool, progress func(*ScanResu
 	if err != nil {
 		return nil, err
 	}
-	scan := &scanner{Session: s, place: place, progress: progress, result: ScanResult{Tables: []ScannedTable{}, Failures: []ScanFailure{}}}
+	scan := &scanner{Session: s, place: &searchedOnce{scanned: place}, progress: progress, result: ScanResult{Tables: []ScannedTable{}, Failures: []ScanFailure{}}}
 	if err := place.find(ctx, listing, func(found discover.Found) { scan.add(ctx, found) }); err != nil {
 		return nil, err
 	}
 	result := &scan.result
-	result.Space = newDeadSpace(readDeadTables(ctx, place, s.Now(), scan.bloated), s.Command("reclaim"))
+	result.Space = newDeadSpace(readDeadTables(ctx, scan.place, s.Now(), scan.bloated), s.Command("reclaim"))
 	if _, maintained, _ := s.NearestJournal(s.Folder); maintained && result.Space != nil && !spaceMatters(result.Space.Dead, s.Folder) {
 		result.Space.Step = remedy.Step{} // a retention frees that in time
 	}
@@ -118,14 +119,16 @@ func (s *scanner) add(ctx context.Context, found discover.Found) {
 	}
 	var t ScannedTable
 	if found.Dataset != nil {
-		t = s.examine(ctx, address, found)
+		kept := s.kept(ctx, found)
+		t = s.examine(ctx, address, found, kept)
 		for i, p := range t.Problems {
 			t.Problems[i].Step = s.withTableFlags(p.Step)
 		}
 		if found.Stored == 0 && local.Folder(found.Locator).OnDisk() { // where that is cheap; a failure leaves out its dead space
 			found.Stored, _ = liveness.Stored(ctx, new(tablefs.FS), found.Locator, nil)
 		}
-		t.reclaimable, _ = guessDead(found)
+		dead, _ := guessDead(found)
+		t.reclaimable = max(dead-kept.Unreclaimable(found.Dataset), 0)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -164,8 +167,8 @@ func (s *scanner) add(ctx context.Context, found discover.Found) {
 
 // examine reads a table's history before it advises work, which the application that has written it may rule out. In an
 // object store that costs many requests, so there it does so only for a build.
-func (s *scanner) examine(ctx context.Context, address string, found discover.Found) ScannedTable {
-	t := examine(address, found, s.Now())
+func (s *scanner) examine(ctx context.Context, address string, found discover.Found, kept liveness.Kept) ScannedTable {
+	t := examine(address, found, kept, s.Now())
 	if len(t.Unindexed) == 0 && (len(t.Cures()) == 0 || !local.Folder(found.Locator).OnDisk()) {
 		return t
 	}
@@ -174,7 +177,22 @@ func (s *scanner) examine(ctx context.Context, address string, found discover.Fo
 		return t
 	}
 	found.History = history
-	return examine(address, found, s.Now())
+	return examine(address, found, kept, s.Now())
+}
+
+// kept reads what tags, branches and clones keep, if the table has anything to compact or to free. In an object store, a search
+// for clones would double the requests of the scan, so it is left to the tables with much dead space.
+func (s *scanner) kept(ctx context.Context, found discover.Found) liveness.Kept {
+	h := health.Of(found.Dataset)
+	if dead, _ := guessDead(found); dead < leastDeadEach && h.WornFragments == 0 && h.SmallFragments < health.SmallFragments {
+		return liveness.Kept{}
+	}
+	var clones []discover.Clone
+	if local.Folder(found.Locator).OnDisk() || mayBeBloated(found) {
+		clones = s.place.clones(ctx)
+	}
+	kept, _ := liveness.ReadKept(ctx, new(tablefs.FS), found.Locator, s.place.options(ctx, found.Locator), clones) // it is only advice
+	return kept
 }
 
 // withTableFlags lets a repair find a table of a REST catalog. The other cures need a master that has the catalog.

@@ -3,6 +3,7 @@ package flow
 import (
 	"context"
 	"strings"
+	"sync"
 
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
@@ -37,6 +38,18 @@ func newScanned(s *Session, reader *inspect.Reader) (scanned, error) {
 	}
 	env := source.Env{Catalogs: func() []*catalog.Catalog { return []*catalog.Catalog{c} }, Secrets: dispatch.NewReferences(), Reader: reader, Finder: finder}
 	return &scannedCatalog{below: string(s.Folder), source: namespace.New(env, c), finder: finder, addresses: map[string]string{}}, nil
+}
+
+// searchedOnce shares one search for clones among all tables.
+type searchedOnce struct {
+	scanned
+	once  sync.Once
+	found []discover.Clone
+}
+
+func (s *searchedOnce) clones(ctx context.Context) []discover.Clone {
+	s.once.Do(func() { s.found = s.scanned.clones(ctx) })
+	return s.found
 }
 
 type scannedFolder struct {

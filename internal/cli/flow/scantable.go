@@ -20,6 +20,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -43,7 +44,7 @@ type ScannedTable struct {
 	newerWriter readers.LanceVersion
 
 	forgone      planner.Forgone
-	reclaimable  int64 // bytes of old versions and of deleted rows
+	reclaimable  int64 // bytes of old versions and of deleted rows, unless tags, branches or clones keep them
 	ownRetention times.Duration
 }
 
@@ -71,9 +72,10 @@ func (p ScanProblem) IsMaintenance() bool {
 var defaultSettings = sync.OnceValue(func() settings.Settings { return job.NewLive().Settings() })
 
 // examine says what a table needs: what a first run with a retention would do for it now, if it has a problem.
-func examine(address string, found discover.Found, now time.Time) ScannedTable {
+func examine(address string, found discover.Found, kept liveness.Kept, now time.Time) ScannedTable {
 	input := planner.Input{
-		Table: address, Rule: &rule.Rule{KeepVersions: rule.UsualRetention}, Manifest: found.Dataset, Evidence: planner.Evidence{StoredBytes: found.Stored, Loss: found.Loss, History: found.History},
+		Table: address, Rule: &rule.Rule{KeepVersions: rule.UsualRetention}, Manifest: found.Dataset,
+		Evidence: planner.Evidence{StoredBytes: found.Stored, Loss: found.Loss, History: found.History, Kept: kept},
 		Settings: defaultSettings(), Now: now,
 	}
 	plan := planner.For(input)

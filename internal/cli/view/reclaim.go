@@ -52,6 +52,9 @@ func stays(t *flow.ReclaimedTable) string {
 			left.DeletedRows = 0
 			left.DeadColumns = 0
 		}
+		if t.Erasure.Rewrites() {
+			left.KeptWaste = 0
+		}
 	} else {
 		left.Waits = "the cleanup has left them"
 	}
@@ -80,7 +83,7 @@ func releases(t *flow.ReclaimedTable) (lines []string) {
 	if flow.Matters(s.Detached, s.Stored) {
 		lines = append(lines, "no cleanup removes a detached version; to release its files, delete its _versions/dNUMBER.manifest")
 	}
-	pinsWaste := s.Pinned > 0 && !s.CompactionSaves && flow.Matters(s.Rewritable(), s.Stored)
+	pinsWaste := s.Doubled() > 0 && !s.CompactionSaves && flow.Matters(s.Rewritable(), s.Stored)
 	if s.ColumnChangeVersion > 0 && (flow.Matters(s.ColumnChange, s.Stored) || pinsWaste) {
 		lines = append(lines, fmt.Sprintf("version %d stays with its files for 31 days after the columns changed, since an append with the old ones would break "+
 			"the table; to release it, restart the writers, remove the table's _lancemaster/columns-replaced after a reclaim, and reclaim again", s.ColumnChangeVersion))

@@ -67,8 +67,9 @@ func statusCard(out *output.Page, s *local.Session, status api.Status) {
 			c.Add("calls", "none observed on "+text.Counted(others, "other table"))
 		}
 	}
-	if sum := status.Summary; sum.Reclaimable > 0 {
-		c.Addf("size", "%s, of which about %s are reclaimable", text.Bytes(sum.Stored), text.Bytes(sum.Reclaimable))
+	c.Add("size", sizeText(status.Summary))
+	if r := status.Summary.Requests; r.List > 0 && s.Own == nil {
+		c.Addf("polling", "about %s requests a day", text.Grouped(r.Head+r.Get+r.List))
 	}
 	holds := output.First(out, output.Few, status.Holds)
 	for _, h := range holds {
@@ -87,6 +88,21 @@ func statusCard(out *output.Page, s *local.Session, status api.Status) {
 	for _, j := range output.First(out, output.Few, status.Running) {
 		c.Addf(fmt.Sprint("job ", j.ID), "%s: %s%s, for %s", subjectOf(j), text.Happened(j), text.HowFar(j), text.Duration(text.Took(j, out.Now)))
 	}
+}
+
+// sizeText is empty if the tables have no dead bytes.
+func sizeText(sum report.Summary) string {
+	if sum.Reclaimable+sum.Kept == 0 {
+		return ""
+	}
+	said := text.Bytes(sum.Stored)
+	if sum.Reclaimable > 0 {
+		said += fmt.Sprintf(", of which about %s are reclaimable", text.Bytes(sum.Reclaimable))
+	}
+	if sum.Kept > 0 {
+		said += fmt.Sprintf("; tags, branches and clones keep %s of deleted rows and old files", text.Bytes(sum.Kept))
+	}
+	return said
 }
 
 func delaysText(out *output.Page, s *local.Session, status api.Status) {

@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -206,8 +207,9 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 	c := out.Card()
 	c.Addf("rows", "%d in %s, version %d", v.Health.Rows, text.Counted(v.Health.Fragments, "fragment"), v.Health.Version)
 	if v.Size() > 0 {
-		c.Addf("size", "%s, %s of it reclaimable", text.Bytes(v.Size()), text.Bytes(v.Reclaimable))
+		c.Addf("size", "%s, %s of it reclaimable", text.Bytes(v.Size()), text.Bytes(v.Freeable()))
 	}
+	spaceLines(out, c, v.Space)
 	for _, h := range v.Holds {
 		c.Add("held", h.Text())
 	}
@@ -249,6 +251,23 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 		c.Addf("  note", "the rule for %s is a copy of this one, with the columns that learn has seen", own)
 	}
 	c.End()
+}
+
+// spaceLines say where the size of a table goes. The breakdown may be nil.
+func spaceLines(out *output.Page, c *output.Card, b *liveness.Breakdown) {
+	if b == nil {
+		return
+	}
+	parts := b.Parts
+	if !out.Wide {
+		parts = b.Limited(output.Many)
+	}
+	for _, p := range parts {
+		c.Add("  "+text.Bytes(p.Bytes), text.Part(p))
+	}
+	if b.Partial {
+		c.Add("  note", text.PartialSpace)
+	}
 }
 
 // callLines say what the application was seen to get.

@@ -48,6 +48,7 @@ func applyFormed(v job.View, p job.Position, c job.Command) (job.Change, *refuse
 		change, refusal := complete(v, p, c)
 		if len(change.Jobs) > 0 {
 			change = job.CountMaintenance(v, c, change)
+			change.CountCost(v)
 			change.CountCreation(v, change.Jobs[0].New)
 			change.NoteEnd(v)
 		}

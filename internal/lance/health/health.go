@@ -45,7 +45,8 @@ var (
 type Report struct {
 	Version int64 `json:"version"`
 	Rows    int64 `json:"rows"` // -1: an old writer did not note it
-	// Fragments are the pieces of the table. Small ones have fewer than 100,000 rows, worn ones over 10 % deleted rows.
+	// Fragments are the pieces of the table. Small ones have fewer than 100,000 rows, worn ones over 10 % deleted rows
+	// that a rewrite would free.
 	Fragments      int `json:"fragments"`
 	SmallFragments int `json:"small_fragments"`
 	WornFragments  int `json:"worn_fragments"`
@@ -99,14 +100,10 @@ func Of(d *lance.Dataset) Report {
 		if f.Rows < smallRows {
 			t.SmallFragments++
 		}
-		if worn(f) {
-			t.WornFragments++
-		}
 		t.LiveBytes = sum(t.LiveBytes, f.Bytes)
-		if f.Deleted > 0 && f.Rows > 0 && f.Bytes > 0 {
-			t.DeletedBytes += int64(float64(f.Bytes) * float64(f.Deleted) / float64(f.Rows))
-		}
+		t.DeletedBytes += f.DeletedBytes()
 	}
+	t.WornFragments = len(wornFragments(d))
 	t.Tiered = t.SmallFragments >= SmallFragments && NextCompaction(d, Policy{}).Saves < tiers.Crowd
 	segments := map[string][]lance.Index{}
 	for _, x := range d.Indexes {

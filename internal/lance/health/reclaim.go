@@ -10,9 +10,10 @@ import (
 // than the estimate, which knows nothing of compression.
 func CompactionSaves(d *lance.Dataset, s liveness.Space) bool {
 	saved := s.Rewritable()
-	if s.Pinned > saved || s.ForeignIndex != "" {
+	if s.Doubled() > saved || s.ForeignIndex != "" {
 		return false
 	}
+	d = s.Kept.WithoutRoom().Mark(d)
 	worth := float64(saved) >= inspect.LeastWaste*float64(s.Live)
 	return s.Wasteful || (worth || Of(d).SmallFragments > 1) && NextCompaction(d, Policy{Floor: HighestFloor}).Bytes > 0
 }

@@ -29,11 +29,12 @@ func PaysAsOne(d *lance.Dataset, x IndexHealth, partitions int, room float64) bo
 }
 
 func indexOf(d *lance.Dataset, name string) (index tiers.Index) {
+	index.KeptRoom = float64(d.KeptRoom)
 	for _, x := range d.Indexes {
 		if x.Name != name || x.Covers == nil {
 			continue
 		}
-		s := tiers.Segment{Size: float64(max(x.Bytes, 0))}
+		s := tiers.Segment{Size: float64(max(x.Bytes, 0)), Kept: float64(x.Kept)}
 		for _, f := range d.Fragments {
 			if x.Covers.Contains(f.ID) {
 				s.Rows += f.Rows - f.Deleted

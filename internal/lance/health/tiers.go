@@ -81,16 +81,20 @@ func LiveBytes(f lance.Fragment) int64 {
 	return int64(float64(max(f.Bytes, 0)) * float64(f.Rows-f.Deleted) / float64(max(f.Rows, 1)))
 }
 
-func worn(f lance.Fragment) bool { return tiers.Default.IsSparse(f.Rows, f.Deleted) }
+// wornFragments returns those that are worth a rewrite for their deleted rows.
+func wornFragments(d *lance.Dataset) []tiers.Fragment {
+	if !slices.ContainsFunc(d.Fragments, func(f lance.Fragment) bool { return tiers.Default.IsSparse(f.Rows, f.Deleted) }) {
+		return nil
+	}
+	return slices.DeleteFunc(describe(d, Policy{}).fragments, func(f tiers.Fragment) bool { return !tiers.Default.IsWorn(f) })
+}
 
 // DeletedShareOfWorn returns the share of deleted rows in the fragments that have many.
 func DeletedShareOfWorn(d *lance.Dataset) float64 {
 	var deleted, rows int64
-	for _, f := range d.Fragments {
-		if worn(f) {
-			deleted += f.Deleted
-			rows += f.Rows
-		}
+	for _, f := range wornFragments(d) {
+		deleted += f.Deleted
+		rows += f.Rows
 	}
 	return float64(deleted) / float64(max(rows, 1))
 }
@@ -108,7 +112,7 @@ func describe(d *lance.Dataset, policy Policy) described {
 	t := described{indexes: d.Indexes, fragments: make([]tiers.Fragment, len(d.Fragments))}
 	for i, stored := range d.Fragments {
 		size := float64(LiveBytes(stored))
-		f := tiers.Fragment{ID: uint64(stored.ID), Rows: stored.Rows, Deleted: stored.Deleted, Size: max(size, 1), Weight: size}
+		f := tiers.Fragment{ID: uint64(stored.ID), Rows: stored.Rows, Deleted: stored.Deleted, Size: max(size, 1), Weight: size, Kept: float64(stored.Kept)}
 		if unsized {
 			f.Size = float64(max(stored.Rows-stored.Deleted, 1))
 			f.Weight = math.Inf(1)
@@ -119,6 +123,9 @@ func describe(d *lance.Dataset, policy Policy) described {
 				covering = append(covering, n)
 				f.Weight = max(f.Weight, weightOf(x))
 				f.Placed = f.Placed || slices.Contains(policy.Spared, x.Name)
+				if !d.HasStableRowIDs() {
+					f.Remaps += float64(x.Kept)
+				}
 			}
 		}
 		if i == 0 || !slices.Equal(covering, t.segments[len(t.segments)-1]) {
@@ -128,6 +135,7 @@ func describe(d *lance.Dataset, policy Policy) described {
 		f.Indexed = len(covering) > 0
 		t.fragments[i] = f
 	}
+	t.fragments = tiers.Default.Sparing(t.fragments, float64(d.KeptRoom))
 	return t
 }
 

@@ -25,6 +25,7 @@ const (
 type Waste struct {
 	DeletedRows int64
 	DeadColumns int64 // that were dropped, or rewritten
+	Kept        int64 // the part of both that a rewrite would not free, by the Kept of each fragment
 	Pays        bool  // some fragment is worth a rewrite
 }
 
@@ -72,7 +73,9 @@ func Weigh(ctx context.Context, in tablefs.Folder, d *lance.Dataset, rest int64)
 		}
 		w.DeletedRows += part.DeletedRows
 		w.DeadColumns += part.DeadColumns
-		w.Pays = w.Pays || part.Pays || float64(part.DeletedRows+part.DeadColumns) >= LeastWaste*float64(max(f.Bytes, 1))
+		dead := part.DeletedRows + part.DeadColumns
+		w.Kept += min(dead, f.Kept)
+		w.Pays = w.Pays || part.Pays && f.Kept == 0 || float64(dead-f.Kept) >= LeastWaste*float64(max(f.Bytes, 1))
 	}
 	return w
 }

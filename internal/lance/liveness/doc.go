@@ -6,5 +6,8 @@
 //
 // The engine adds what takes Lance to find out, such as the blobs that rows refer to. Such findings only ever keep more.
 //
+// Tags, branches and clones are the [Holders]: no retention ends their hold. [Kept] tells the planner and the engine what those keep,
+// and a [Breakdown] tells people. Neither reads the history, and neither permits a delete.
+//
 // A plan takes memory for each file of its table.
 package liveness

@@ -1,12 +1,10 @@
 package liveness
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"slices"
 	"strings"
@@ -92,50 +90,26 @@ func nameHolders(holders []holder) reason.Reason {
 	return reason.NotErased.With(strings.Join(parts, " and ") + " may keep removed values").Then(remedy.Do(cure))
 }
 
-// lastingReferences returns the tags and branches, without the pins that expire by a time.
-func lastingReferences(ctx context.Context, in tablefs.Folder, until time.Time) ([]holder, error) {
-	files, err := listFiles(ctx, in, nil, lance.RefsDir)
-	if err != nil {
+// lastingReferences returns the tags and branches, without the pins that expire by a time. It leaves out a damaged one, which
+// stops each cleanup and is named for that.
+func lastingReferences(ctx context.Context, in tablefs.Folder, until time.Time) (holders []holder, _ error) {
+	refs, err := listReferences(ctx, in, lance.RefsDir)
+	if _, damaged := errors.AsType[*DamageError](err); err != nil && !damaged {
 		return nil, err
 	}
-	files = slices.DeleteFunc(files, func(f tablefs.Entry) bool { return !refFile.MatchString(f.Path) || sidecar.MatchString(f.Path) })
-	holders := make([]holder, len(files))
-	err = inspect.InTurns(ctx, in, len(files), func(ctx context.Context, i int) error {
-		content, err := readWhole(ctx, in, files[i])
-		if err == nil {
-			holders[i] = holderIn(files[i].Path, content, until)
-		} else if !errors.Is(err, fs.ErrNotExist) {
-			return err
+	for _, r := range refs {
+		h := holder{heldByTag, r.name, []int64{r.onMain()}}
+		switch expires, isPin := r.expiry(); {
+		case !r.isTag:
+			h.kind = heldByBranch
+		case isPin && !expires.After(until):
+			continue
+		case isPin:
+			h.kind = heldByPin
 		}
-		return nil
-	})
-	return slices.DeleteFunc(holders, func(h holder) bool { return h.versions == nil }), err
-}
-
-// holderIn returns one without versions for a damaged file, which stops each cleanup and is named for that.
-func holderIn(path string, content []byte, until time.Time) holder {
-	content = bytes.TrimPrefix(content, []byte("\ufeff"))
-	name, isTag := strings.CutPrefix(strings.TrimSuffix(path, ".json"), tagsDir)
-	r := reference{isTag: isTag}
-	if json.Unmarshal(content, &r) != nil || r.version() == nil {
-		return holder{}
+		holders = append(holders, h)
 	}
-	h := holder{heldByTag, uri.UnescapePath(strings.TrimPrefix(name, branchesDir)), []int64{r.onMain()}}
-	var pin struct {
-		Metadata struct {
-			Expires time.Time `json:"lancemaster.pin.expires"`
-		} `json:"metadata"`
-	}
-	switch {
-	case !isTag:
-		h.kind = heldByBranch
-	case json.Unmarshal(content, &pin) != nil, pin.Metadata.Expires.IsZero():
-	case pin.Metadata.Expires.After(until):
-		h.kind = heldByPin
-	default:
-		return holder{}
-	}
-	return h
+	return holders, nil
 }
 
 // withRemovedValues returns those of the holders' versions that name more than the files which an erasure leaves as they are.

@@ -20,8 +20,10 @@ const (
 	conflicts
 	findings // of the engine
 
+	// holding are those of the [Holders].
+	holding = tags | branches | clones
 	// lasting are those that a reclaim cannot lift, so a compaction would not free what they keep.
-	lasting = tags | branches | clones | detached | recoverable | lostTags | jobs | lateDeletes | columnChange
+	lasting = holding | detached | recoverable | lostTags | jobs | lateDeletes | columnChange
 )
 
 func (k Keeper) strongest() Keeper { return k & -k }

@@ -78,6 +78,9 @@ func (s *account) add(p *Plan, f tablefs.Entry, counter *int64) {
 	*s.counterOf(cmp.Or(keeper, newest)) += f.Size
 	if keeper&newest != 0 && keeper&lasting != 0 && lance.Rewritable(f.Path) {
 		s.Pinned += f.Size
+		if keeper&holding != 0 {
+			s.Spared += f.Size
+		}
 	}
 	if folder, foreign := foreignIndex(f.Path); foreign && keeper == 0 {
 		s.ForeignIndex = cmp.Or(s.ForeignIndex, folder)

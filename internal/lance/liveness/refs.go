@@ -10,6 +10,7 @@ import (
 	"math"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
@@ -28,8 +29,10 @@ type reference struct {
 	Identifier struct {
 		Forks [][]any `json:"version_mapping"`
 	}
+	Metadata any
 
 	isTag bool
+	name  string
 }
 
 // versionNumber is 0 for a detached version, which has the highest bit set and needs no ref to stay.
@@ -50,6 +53,17 @@ func (r reference) version() *versionNumber {
 		return r.Version
 	}
 	return r.ParentVersion
+}
+
+// pinExpiry is the key in a tag's metadata that makes it a pin.
+const pinExpiry = "lancemaster.pin.expires"
+
+// expiry returns that of a pin. A tag whose expiry cannot be read is none, since nothing would remove it.
+func (r reference) expiry() (_ time.Time, isPin bool) {
+	metadata, _ := r.Metadata.(map[string]any)
+	text, _ := metadata[pinExpiry].(string)
+	expires, err := time.Parse(time.RFC3339, text)
+	return expires, err == nil
 }
 
 // onMain returns the version of the main branch that it needs, or 0.
@@ -84,6 +98,9 @@ var (
 	// sidecar matches what macOS puts beside a file.
 	sidecar = regexp.MustCompile(`^_refs/(tags|branches)/\._[^/]*$`)
 )
+
+// refName returns that of a reference from the name of its file. An object store escapes once more what Lance has escaped.
+func refName(file string) string { return unescaped(unescaped(strings.TrimSuffix(file, ".json"))) }
 
 // referenced returns the versions of the main branch that the references in a folder need, ascending.
 func referenced(ctx context.Context, in tablefs.Folder, folder string) ([]int64, error) {
@@ -132,7 +149,8 @@ func readListedReferences(ctx context.Context, in tablefs.Folder, listed []table
 		return nil, err
 	}
 	for i, f := range files {
-		r := reference{isTag: strings.HasPrefix(f.Path, tagsDir)}
+		_, name, _ := strings.Cut(strings.TrimPrefix(f.Path, lance.RefsDir), "/")
+		r := reference{isTag: strings.HasPrefix(f.Path, tagsDir), name: refName(name)}
 		err := json.Unmarshal(bytes.TrimPrefix(contents[i], []byte("\ufeff")), &r) // an editor may have saved it
 		if err == nil && r.version() == nil {
 			err = errors.New("it names no version")

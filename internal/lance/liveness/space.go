@@ -39,6 +39,8 @@ type Space struct {
 	DeadColumns     int64 `json:"dead_column_bytes,omitzero" doc:"the part of live_bytes in columns that were dropped or rewritten"`
 	Overhead        int64 `json:"fragment_overhead_bytes,omitzero" doc:"the part of live_bytes that merging its fragments would save, estimated"`
 	Pinned          int64 `json:"pinned_bytes,omitzero" doc:"of rows and indexes that would stay after a compaction: in the source of a clone, or for a tag, a lost tag, a branch, a clone, a detached version, recoverable rows, a job or a column change"`
+	Spared          int64 `json:"spared_bytes,omitzero" doc:"the part of pinned_bytes for a tag, a branch or a clone; a compaction leaves those files alone"`
+	KeptWaste       int64 `json:"kept_waste_bytes,omitzero" doc:"the part of deleted_row_bytes and dead_column_bytes in those files"`
 	DroppedColumns  bool  `json:"dropped_columns,omitzero" doc:"data files hold columns that were dropped or rewritten"`
 	Wasteful        bool  `json:"-"` // some fragment is worth a rewrite for these columns, or for its deleted rows
 	CompactionSaves bool  `json:"compaction_saves,omitzero" doc:"a compaction and a cleanup would make it smaller"`
@@ -47,13 +49,20 @@ type Space struct {
 	RecoverableFiles    []string `json:"recoverable_files,omitzero" doc:"that are back after a repair has dropped their rows"`
 	ColumnChangeVersion int64    `json:"column_change_version,omitzero" doc:"stays for 31 days after the columns have changed, so that an append with the old ones fails"`
 	ForeignIndex        string   `json:"foreign_index,omitzero" doc:"the folder of an index that Lance does not know, such as one of Tantivy; it rules out a compaction"`
+
+	Kept Kept `json:"-"`
 }
 
 // Dead is all that the rows and indexes of the newest version do not need.
 func (s Space) Dead() int64 { return s.Stored - s.Live + s.DeletedRows + s.DeadColumns }
 
-// Rewritable is what a compaction of all fragments would save.
-func (s Space) Rewritable() int64 { return s.DeletedRows + s.DeadColumns + s.Overhead }
+// Rewritable is what a compaction of all fragments would save, except those that it spares.
+func (s Space) Rewritable() int64 {
+	return max(s.DeletedRows+s.DeadColumns-s.KeptWaste, 0) + s.Overhead
+}
+
+// Doubled is what would stay beside its copy after that compaction.
+func (s Space) Doubled() int64 { return s.Pinned - s.Spared }
 
 // Removable is what a cleanup removes.
 func (s Space) Removable() int64 { return s.Expired + s.Orphans }
@@ -63,7 +72,7 @@ func (s Space) Compactable() int64 {
 	if !s.CompactionSaves {
 		return 0
 	}
-	return max(s.Rewritable()-s.Pinned, 0)
+	return max(s.Rewritable()-s.Doubled(), 0)
 }
 
 // Keep are what keeps the old files of a table, beside its tags and branches.
@@ -88,14 +97,14 @@ func Measure(ctx context.Context, r *inspect.Reader, locator string, options map
 		if err != nil {
 			return Space{}, err
 		}
-		d, err := inspect.OpenSource(ctx, in, true)
-		if err == nil {
-			d, err = r.WithBlobs(ctx, in, d)
+		d, err := openWithBlobs(ctx, r, in)
+		if err == nil && space.Spared > 0 {
+			space.Kept, err = readKept(ctx, in, locator, h.Clones)
 		}
 		if err != nil {
 			return Space{}, err
 		}
-		space.addFragments(ctx, in, d)
+		space.addFragments(ctx, in, space.Kept.Mark(d))
 		head, err := inspect.LatestOutline(ctx, in, true)
 		if err != nil {
 			return Space{}, err
@@ -103,6 +112,14 @@ func Measure(ctx context.Context, r *inspect.Reader, locator string, options map
 		space.addBorrowed(head)
 		return space.Space, nil
 	})
+}
+
+func openWithBlobs(ctx context.Context, r *inspect.Reader, in tablefs.Folder) (*lance.Dataset, error) {
+	d, err := inspect.OpenSource(ctx, in, true)
+	if err != nil {
+		return nil, err
+	}
+	return r.WithBlobs(ctx, in, d)
 }
 
 // terms finds the versions that open handles and clones need, as the leader does before it sends a cleanup.
@@ -150,7 +167,8 @@ func (s *account) addFragments(ctx context.Context, in tablefs.Folder, d *lance.
 	waste := inspect.Weigh(ctx, in, d, s.Live/int64(max(len(d.Fragments), 1)))
 	s.DeadColumns = min(waste.DeadColumns, s.Live)
 	s.DeletedRows = min(waste.DeletedRows, s.Live-s.DeadColumns)
-	s.Overhead = min(int64(max(len(d.Fragments)-1, 0)*len(d.Fields)*columnOverhead), s.Live-s.DeadColumns-s.DeletedRows)
+	s.KeptWaste = min(waste.Kept, s.DeadColumns+s.DeletedRows)
+	s.Overhead = min(int64(max(len(d.Fragments)-len(s.Kept.Fragments)-1, 0)*len(d.Fields)*columnOverhead), s.Live-s.DeadColumns-s.DeletedRows)
 	s.DroppedColumns = d.DeadColumns
 	s.Wasteful = waste.Pays
 }

@@ -45,6 +45,11 @@ func WithOneListing(ctx context.Context, locator string) context.Context {
 	return context.WithValue(ctx, listingKey{}, &sharedListing{bucket: bucket, root: root})
 }
 
+// WithoutListing returns a context that neither uses nor ends the shared listing of its parent.
+func WithoutListing(ctx context.Context) context.Context {
+	return context.WithValue(ctx, listingKey{}, (*sharedListing)(nil))
+}
+
 // ListAfresh ends the effect of [WithOneListing], and reports whether a shared listing had been made. A store does not list
 // all files at one instant, so call it before you conclude that one is missing.
 func ListAfresh(ctx context.Context) (wasShared bool) {

@@ -23,6 +23,8 @@ type Fragment struct {
 	Kin     int     // it merges only with neighbors of the same: Lance requires that the same segments cover them
 	Indexed bool
 	Placed  bool // it must stay as it is, as where its owner has put it in another base
+	// Kept are the bytes of its files that a tag, a branch or a clone keeps, and Remaps those of such segments that its rewrite replaces.
+	Kept, Remaps float64
 }
 
 // Group is fragments that are rewritten together.
@@ -51,7 +53,11 @@ func (l Limits) IsSparse(rows, deleted int64) bool {
 	return float64(deleted) > l.DeletedShare*float64(rows)
 }
 
-func (l Limits) isWorn(f Fragment) bool { return !f.Placed && l.IsSparse(f.Rows, f.Deleted) }
+// IsWorn reports whether a fragment is sparse, and its rewrite drops more bytes than it strands.
+func (l Limits) IsWorn(f Fragment) bool {
+	dropped := f.Size * float64(f.Deleted) / float64(max(f.Rows-f.Deleted, 1))
+	return !f.Placed && l.IsSparse(f.Rows, f.Deleted) && (f.stranding() == 0 || f.stranding() < dropped)
+}
 
 func (l Limits) merges(f Fragment) bool {
 	return !f.Placed && f.Rows < l.FullRows && f.Size < l.FullBytes
@@ -83,7 +89,7 @@ func (l Limits) Compaction(all []Fragment, floor float64, allWorn bool) (groups 
 	for _, f := range all {
 		// A large rewrite that frees little gets a job of its own, or the merges would wait for space along with it.
 		waits := !allWorn && saves >= Crowd && f.Size > size && 2*f.Deleted < f.Rows
-		if !merged[f.ID] && l.isWorn(f) && !waits {
+		if !merged[f.ID] && l.IsWorn(f) && !waits {
 			groups = append(groups, Group{f})
 		}
 	}
@@ -124,7 +130,7 @@ func (l Limits) Chosen(all []Fragment, isChosen func(Fragment) bool) []Group {
 
 // Bounded cuts groups into parts that are just full. A single fragment is rewritten only for its deleted rows.
 func (l Limits) Bounded(groups []Group) []Group {
-	return slices.DeleteFunc(l.cut(groups), func(part Group) bool { return len(part) == 1 && !l.isWorn(part[0]) })
+	return slices.DeleteFunc(l.cut(groups), func(part Group) bool { return len(part) == 1 && !l.IsWorn(part[0]) })
 }
 
 func (l Limits) cut(groups []Group) (parts []Group) {

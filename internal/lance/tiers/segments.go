@@ -20,6 +20,7 @@ const (
 type Segment struct {
 	Rows int64
 	Size float64 // 0 if an old writer has dropped it from the manifest
+	Kept float64 // its bytes, if a tag, a branch or a clone keeps it
 }
 
 // Index has the segments of one, the oldest first, and the rows that it lacks.
@@ -28,6 +29,7 @@ type Index struct {
 	NewRows  int64   `json:"new_rows"`
 	NewBytes float64 `json:"new_bytes"` // of their data files
 	IsGraph  bool    `json:"is_graph"`
+	KeptRoom float64 `json:"kept_room"` // how many bytes of kept segments a merge may strand
 }
 
 // largest returns the position of the segment with the most rows.
@@ -85,7 +87,7 @@ func (l Limits) Worthwhile(x Index, floor float64) int {
 		}
 		return s.Size < fullSegment && leastGrowth*float64(s.Rows) < float64(all)
 	}
-	for first := range x.Segments {
+	for first := x.oldestMergeable(); first < len(x.Segments); first++ {
 		count, all := len(x.Segments)-first, x.rowsFrom(first)
 		small := 0
 		for small < count && isSmall(first+small, all) {
@@ -129,7 +131,7 @@ func (l Limits) CheapTail(x Index) (count int) {
 // PaysAsOne reports whether to merge all of a vector index that is narrow, or whose queries probe every row. room is what merges
 // may still write.
 func (l Limits) PaysAsOne(x Index, room float64, isIdle, isNarrow bool) bool {
-	if x.IsGraph || len(x.Segments) == 0 {
+	if x.IsGraph || len(x.Segments) == 0 || x.oldestMergeable() > 0 {
 		return false
 	}
 	largest, rows := x.Segments[x.largest()], x.rowsFrom(0)

@@ -31,12 +31,12 @@ func TestSegmentsStayFewAndAreRarelyRewritten(t *testing.T) {
 		most            int
 		rewrites        float64
 	}{{0, 0, Default.MaxSegments, 5}, {400_000, 0, 3, 5}, {0, 1, 9, 8}, {0, 500_000, 3, 2 * eagerness}} {
-		x := Index{Segments: []Segment{{100_000, c.overhead + 100_000*rowBytes}}, NewRows: newRows}
+		x := Index{Segments: []Segment{{Rows: 100_000, Size: c.overhead + 100_000*rowBytes}}, NewRows: newRows}
 		written := 0.0
 		for range optimizes {
 			kept := len(x.Segments) - Default.ToMerge(x, c.floor)
 			rows := x.rowsFrom(kept)
-			x.Segments = append(x.Segments[:kept], Segment{rows, c.overhead + float64(rows*rowBytes)})
+			x.Segments = append(x.Segments[:kept], Segment{Rows: rows, Size: c.overhead + float64(rows*rowBytes)})
 			written += x.Segments[kept].Size
 			if kept == 0 || kept >= c.most {
 				t.Fatalf("%+v: an optimize leaves %d segments alone", c, kept)

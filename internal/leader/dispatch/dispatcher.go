@@ -92,7 +92,7 @@ type Config struct {
 	Resolver       source.Resolver
 	Refreshers     *refresh.Registry
 	Spare          func(context.Context, *job.Record, bool) (job.Spared, error) // what a cleanup must keep, or why it must not run
-	Referenced     func(context.Context, *job.Record) []int64                   // the versions that a repair must not fill with other content
+	Referenced     func(context.Context, *job.Record) []int64                   // the versions that a repair or a compaction heeds for other tables
 	Sends          *Sends                                                       // the process's one table
 
 	// Access returns the storage options of a table whose catalog has a service.

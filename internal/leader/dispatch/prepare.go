@@ -38,11 +38,12 @@ const (
 type lane struct {
 	catalog   string
 	searches  bool
+	compacts  bool // its search is short, so it waits behind no other
 	holdFiles bool // it only reads the lease files
 }
 
 func laneOf(rec *job.Record) lane {
-	return lane{catalog: rec.Target.Catalog, searches: searchesClones(rec)}
+	return lane{catalog: rec.Target.Catalog, searches: searchesClones(rec), compacts: rec.Spec.Mutation == mutation.Compact}
 }
 
 // leave notes that a preparation has ended. r.mu is held.
@@ -54,11 +55,13 @@ func (r *run) leave(in lane) {
 
 // searchesClones reports whether the preparation of a job reads the catalogs.
 func searchesClones(rec *job.Record) bool {
-	return rec.Spec.Mutation == mutation.Cleanup || plansRepair(rec)
+	return rec.Spec.Mutation == mutation.Cleanup || heedsClones(rec)
 }
 
-func plansRepair(rec *job.Record) bool {
-	return rec.Spec.Mutation == mutation.Verify || rec.Spec.Mutation == mutation.Repair
+// heedsClones reports whether a job that deletes no version is told those that clones refer to. An erasure spares no file.
+func heedsClones(rec *job.Record) bool {
+	m := rec.Spec.Mutation
+	return m == mutation.Verify || m == mutation.Repair || m == mutation.Compact && !rec.Spec.Erase
 }
 
 // Bounds of one dispatch; a job over them can never be sent.
@@ -76,7 +79,7 @@ type preparation struct {
 	done            bool
 	doneAt          time.Time
 	options         map[string]string
-	spared          job.Spared // by a cleanup or a repair
+	spared          job.Spared // by a cleanup, a repair or a compaction
 }
 
 // ready reports whether the preparation holds fresh options for the catalog as it
@@ -127,7 +130,7 @@ func (r *run) beginPreparing(rec *job.Record, st *jobState, catalog *catalog.Cat
 		if err == nil && rec.Spec.Mutation == mutation.Cleanup {
 			spared, err = r.spare(rec, recheck)
 		}
-		if err == nil && plansRepair(rec) {
+		if err == nil && heedsClones(rec) {
 			spared.Versions = r.d.cfg.Referenced(r.rounds, rec)
 		}
 		r.prepared(rec, p, options, spared, err)

@@ -35,6 +35,7 @@ func observed(stored *table, indexes comparison) *table {
 	if !t.SparedSince.IsZero() { // so that cleanup is repeated, also if the job ends without a commit
 		s.CleanedBefore = min(s.CleanedBefore, times.MillisOf(times.Earlier(t.SparedSince, t.Written)))
 	}
+	t.observeReleases()
 	s.Charges = slices.DeleteFunc(s.Charges, t.lapsed)
 	t.observeWaste(&s.Compaction)
 	return t

@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 )
 
 // Input is all that a plan depends on.
@@ -32,6 +33,7 @@ type Input struct {
 	Settings      settings.Settings
 	DeletionPause job.DeletionPause
 	Holds         hold.List // of batch jobs on the table
+	Level         int32     // the feature level in force
 	Now           time.Time
 	// SettingsChanged ends the backoffs of tasks that admission has refused, since a setting may have been the cause.
 	SettingsChanged times.Millis
@@ -54,6 +56,9 @@ type Evidence struct {
 	CatalogChanged times.Millis
 	// StoredBytes are those of all of the table's files, if somebody has counted them.
 	StoredBytes int64
+	// Kept is what tags, branches and clones keep. KeptRead says that somebody has looked.
+	Kept     liveness.Kept
+	KeptRead bool
 	// UnsizedRowBytes is what a row took in fragments without a noted size, when the files were last listed.
 	UnsizedRowBytes float64
 	// SparedSince is when the oldest job was admitted for which a cleanup spares versions, or zero.
@@ -248,7 +253,7 @@ func (p *planner) planWith(tasks []Task) Plan {
 func (p *planner) problems(tasks []Task) []health.Problem {
 	unsafe, _ := p.unsafeIndexes()
 	list := slices.Concat(p.lockOut(), unsafe, p.unsafeKeys(), p.slowedUpserts(), p.bypassedIndexes(),
-		p.report.Problems(p.StoredBytes), p.qualityProblems(), p.replacedIndexes(tasks))
+		p.report.Problems(p.StoredBytes-p.Kept.Stranded), p.qualityProblems(), p.replacedIndexes(tasks))
 	slices.SortStableFunc(list, func(a, b health.Problem) int { return cmp.Compare(b.Degree, a.Degree) })
 	for i := range list {
 		p.reword(&list[i].Reason)

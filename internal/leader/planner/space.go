@@ -13,6 +13,7 @@ import (
 
 // What maintenance replaces stays on disk until retention has passed. Within that time it may write as many bytes as the
 // table would take without it, so that the table takes at most twice that space. lasting.go has the rules without a cleanup.
+// What a tag, a branch or a clone keeps is never freed, so it comes off the budget for as long as it is kept.
 const (
 	// leastBudget is that of a smaller table: saving less is not worth slow searches.
 	leastBudget = 100e6
@@ -37,7 +38,7 @@ const (
 
 // account is the space budget of a table, in bytes.
 type account struct {
-	budget   float64    // the estimated size of the table without maintenance, or leastBudget
+	budget   float64    // the estimated size of the table without maintenance, or leastBudget; less what holders keep
 	spent    job.Charge // against it
 	data     int64      // of the newest version
 	indexes  int64      // likewise
@@ -74,7 +75,7 @@ func (t *table) account() (a account, binds bool) {
 	a.indexes = live - a.data
 	a.optimize = float64(t.status.OptimizeBytes) * t.growth()
 	appends := float64(min(t.Manifest.Version, a.spent.Fragments+int64(t.report.Fragments)))
-	a.budget = max(float64(live-a.spent.Written+a.spent.Replaced)+manifestEntry*appends*appends/2, leastBudget)
+	a.budget = max(float64(live-a.spent.Written+a.spent.Replaced)+manifestEntry*appends*appends/2, leastBudget) - float64(t.Kept.Charged())
 	return a, a.data > 0 && a.spent.Written > 0
 }
 
@@ -84,7 +85,7 @@ func (t *table) roomToMerge() float64 {
 	if t.lasting() {
 		return mergeShare * t.lastingRoomToRewrite(a)
 	}
-	return max(mergeShare*max(a.budget, leastBudget)-float64(a.spent.Written)-2*a.optimize, 0)
+	return max(mergeShare*cmp.Or(a.budget, leastBudget)-float64(a.spent.Written)-2*a.optimize, 0)
 }
 
 // mergeFloor returns the size below which pieces are merged eagerly, or 0. One job may merge in each of its indexes.
@@ -114,6 +115,18 @@ func (a account) reserved() float64 { return indexShare*a.budget - float64(a.spe
 func (t *table) lapsed(c job.Charge) bool {
 	committed := times.Later(c.First.Time(), times.Earlier(c.Last.Time(), t.Written))
 	return committed.Before(t.status.CleanedBefore.Time()) || c.Last < t.History.Created || !t.lasting() && t.expiry(c.Last).Before(t.Now)
+}
+
+// observeReleases has the cleanup repeated once a holder has let files go, since no write may follow that calls for one.
+func (t *table) observeReleases() {
+	s := t.status
+	if !t.KeptRead || t.Level < job.AccountLevel {
+		return
+	}
+	if t.Kept.Stranded < s.Stranded {
+		s.CleanedBefore = min(s.CleanedBefore, times.MillisOf(t.Written))
+	}
+	s.Stranded = t.Kept.Stranded
 }
 
 // expiry is when a charge ends if no cleanup succeeds.

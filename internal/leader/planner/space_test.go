@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 )
 
 // spent is a table of 10,000 indexed rows in 200 MB, with an index of 100 MB, after optimizes that replaced what they wrote.
@@ -228,6 +229,16 @@ func TestOrphansOfATableWithOneVersionGetOneCleanup(t *testing.T) {
 		})
 		if due := len(plan.Tasks) == 1 && plan.Tasks[0].Due(now); due != c.due {
 			t.Errorf("%s: the tasks are %+v", name, plan.Tasks)
+		}
+	}
+}
+
+// The charges leave room for the compaction, unless a quarter of the table stays for a tag.
+func TestWhatATagKeepsIsNeverFreed(t *testing.T) {
+	for stranded, waits := range map[int64]bool{0: false, 90e6: true} {
+		got := spent{600, 200e6, 1e6, 0}.waitsWith(mutation.Compact, func(in *Input) { in.Kept = liveness.Kept{Stranded: stranded, Live: 360e6} })
+		if got != waits {
+			t.Errorf("with %d stranded bytes, waits is %v", stranded, got)
 		}
 	}
 }

@@ -30,6 +30,7 @@ type table struct {
 
 // tableOf returns the table of an input, with its status as it was stored.
 func tableOf(in Input) *table {
+	in.Manifest = in.Kept.Mark(in.Manifest)
 	t := &table{
 		Input: in, given: in.Rule, status: cmp.Or(in.Status, &job.PlannerStatus{}), report: health.Of(in.Manifest),
 		reader: job.OldestReader(in.History.Recent(in.Record.SafetyFacts().Writers, in.Now), in.Rule),

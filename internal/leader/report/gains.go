@@ -20,6 +20,8 @@ type Gains struct {
 	Rows      int64 `json:"rows_indexed" doc:"by builds, and new rows by optimize"`
 	Fragments int64 `json:"fragments_compacted"`
 	Freed     int64 `json:"bytes_freed"`
+	Added     int64 `json:"bytes_added,omitzero" doc:"in the data and index files that jobs have written; less bytes_freed, that is about what the store has grown by"`
+	Requests  int64 `json:"requests,omitzero" doc:"that workers have made to object stores; those of polls come on top"`
 
 	Measured     int      `json:"indexes_measured" doc:"vector indexes whose recall is known"`
 	Recall       *float64 `json:"recall,omitzero" doc:"their median"`
@@ -30,6 +32,15 @@ type Gains struct {
 	IndexBytes           int64       `json:"index_bytes,omitzero" doc:"the space that the measured indexes add"`
 	Indexes              []IndexGain `json:"indexes,omitzero" doc:"the 20 that save our own query the most time, that one first, and the unused ones last"`
 	MoreIndexes          int         `json:"more_indexes,omitzero" doc:"how many others were timed"`
+}
+
+// AddDay counts the totals that the journal has of one table and day.
+func (g *Gains) AddDay(d job.MaintenanceDay) {
+	g.Rows += d.Rows
+	g.Fragments += d.Fragments
+	g.Freed += d.Freed
+	g.Added += d.Added
+	g.Requests += d.Requests
 }
 
 // mostIndexGains bounds Gains.Indexes.
@@ -83,6 +94,8 @@ func (t *Tally) Add(r *job.Record) {
 	if r.Result == nil {
 		return
 	}
+	t.sums.Added += r.Result.Added()
+	t.sums.Requests += r.Result.Requests()
 	amount := r.Result.Work.Amount
 	switch m := r.Spec.Mutation; {
 	case m == mutation.Optimize:
@@ -117,9 +130,7 @@ func (t *Tally) addBuild(locator string, rows int64) {
 func (t *Tally) AddRecord(table string, c *job.TableRecord, since times.Millis) {
 	for _, d := range c.Days {
 		if d.Day >= since {
-			t.sums.Rows += d.Rows
-			t.sums.Fragments += d.Fragments
-			t.sums.Freed += d.Freed
+			t.sums.AddDay(d)
 		}
 	}
 	if c.Status == nil {

@@ -42,13 +42,15 @@ type TableHealth struct {
 	LookedAt     times.Millis            `json:"looked_at,omitzero"`
 	LookAt       times.Millis            `json:"next_look_at,omitzero"`
 
-	UnindexedRows int64             `json:"unindexed_rows" doc:"of the index that has the most"`
-	Lag           times.Duration    `json:"lag,omitzero" doc:"for how long an index has had unindexed rows"`
-	Stored        int64             `json:"stored_bytes,omitzero" doc:"health.live_bytes, and the files that only old versions need"`
-	Reclaimable   int64             `json:"reclaimable_bytes" doc:"an estimated part of stored_bytes: deleted rows, and files that only old versions need"`
-	Timeline      *job.Timeline     `json:"timeline,omitempty" doc:"missing in lists; its last point is the present"`
-	Handles       *liveness.Handles `json:"open_handles,omitempty" doc:"what cleanup keeps for applications that do not refresh; missing: nothing, and in lists"`
-	MemWAL        *inspect.MemWAL   `json:"mem_wal,omitempty" doc:"its backlog; missing: the table has no MemWAL, and in lists"`
+	UnindexedRows int64               `json:"unindexed_rows" doc:"of the index that has the most"`
+	Lag           times.Duration      `json:"lag,omitzero" doc:"for how long an index has had unindexed rows"`
+	Stored        int64               `json:"stored_bytes,omitzero" doc:"health.live_bytes, and the files that only old versions need"`
+	Reclaimable   int64               `json:"reclaimable_bytes" doc:"an estimated part of stored_bytes: deleted rows, and files that only old versions need, unless they are in kept_bytes"`
+	Kept          int64               `json:"kept_bytes,omitzero" doc:"what tags, branches and clones keep of those"`
+	Space         *liveness.Breakdown `json:"space,omitempty" doc:"where the size in the store goes; missing unless it was asked for"`
+	Timeline      *job.Timeline       `json:"timeline,omitempty" doc:"missing in lists; its last point is the present"`
+	Handles       *liveness.Handles   `json:"open_handles,omitempty" doc:"what cleanup keeps for applications that do not refresh; missing: nothing, and in lists"`
+	MemWAL        *inspect.MemWAL     `json:"mem_wal,omitempty" doc:"its backlog; missing: the table has no MemWAL, and in lists"`
 
 	Verified *job.Verification `json:"verified,omitempty" doc:"the last verification or repair; missing: there was none"`
 	VerifyAt times.Millis      `json:"next_verification_at,omitzero" doc:"of the routine one; missing: there is none"`
@@ -67,12 +69,23 @@ func Having(c Condition, tables []TableHealth) []TableHealth {
 	return slices.DeleteFunc(slices.Clone(tables), func(v TableHealth) bool { return v.Condition != c })
 }
 
-// Size is the bytes of which Reclaimable is a part, or -1 if they are not known.
+// Size is the bytes of which Freeable is a part, or -1 if they are not known.
 func (v TableHealth) Size() int64 {
+	if v.Space != nil {
+		return v.Space.Stored
+	}
 	if v.Health.LiveBytes == lance.BytesUnknown {
 		return lance.BytesUnknown
 	}
 	return v.Stored
+}
+
+// Freeable is Reclaimable, by the listing of all files if there was one.
+func (v TableHealth) Freeable() int64 {
+	if v.Space != nil {
+		return v.Space.Reclaimable
+	}
+	return v.Reclaimable
 }
 
 // Soonest is what will be done first, or nil.
@@ -110,6 +123,7 @@ type Details struct {
 	Lacks    []string             // columns that its rule names
 	Others   map[string]time.Time // what somebody else did, and when it was seen
 	Notes    []reason.Reason      // of the request that has read it
+	Space    *liveness.Breakdown
 	NextPoll time.Time
 	Halted   reason.Reason
 }
@@ -125,6 +139,7 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 		Quality: o.Quality, OldestReader: o.OldestReader, LookedAt: times.MillisOf(t.Polled), LookAt: times.MillisOf(d.NextPoll),
 		Application: o.Application.Name, Engine: o.Engine, FreshHandles: o.Application.FreshHandles(),
 		UnindexedRows: t.UnindexedRows(), Lag: times.Duration(t.lag(now)), Stored: t.stored(), Reclaimable: t.Reclaimable(),
+		Kept: t.kept(), Space: d.Space,
 	}
 	v.Findings = slices.DeleteFunc(all, func(f Finding) bool { return f.repeats })
 	v.Observed = t.observed()

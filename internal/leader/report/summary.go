@@ -28,6 +28,7 @@ type Summary struct {
 	Bytes       int64             `json:"bytes" doc:"of their newest versions, where that is known"`
 	Stored      int64             `json:"stored_bytes,omitzero" doc:"bytes, and the files that only old versions need"`
 	Reclaimable int64             `json:"reclaimable_bytes" doc:"a part of stored_bytes"`
+	Kept        int64             `json:"kept_bytes,omitzero" doc:"another part: deleted rows and old files that tags, branches and clones keep"`
 	Halted      string            `json:"halted,omitzero" doc:"why no work begins anywhere"`
 	HaltedWhy   reason.Reason     `json:"halted_why,omitzero" doc:"the same, with its code"`
 
@@ -113,6 +114,7 @@ func (s *Summary) Add(t *Table, now time.Time) {
 	s.Bytes += max(t.Outlook.Report.LiveBytes, 0)
 	s.Stored += t.stored()
 	s.Reclaimable += t.Reclaimable()
+	s.Kept += t.kept()
 	s.Overdue = max(s.Overdue, times.Duration(late))
 	if late > 0 {
 		s.Late++

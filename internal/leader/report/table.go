@@ -27,6 +27,7 @@ type Table struct {
 	FailedAt times.Millis
 	Outlook  Outlook
 	Unused   int64     // bytes, by the last audit and the jobs since
+	Kept     int64     // what tags, branches and clones keep of those and of its deleted rows, as last read
 	DueSince time.Time // since when tasks wait to be submitted
 
 	// Unsaved are the latest reports of the instances of learn that have nothing new for the journal. The list is replaced, never changed.
@@ -118,5 +119,11 @@ func (t *Table) stored() int64 {
 	return t.Unused + max(t.Outlook.Report.LiveBytes, t.Outlook.Report.DeletedBytes)
 }
 
-// Reclaimable are the bytes of old versions and of deleted rows.
-func (t *Table) Reclaimable() int64 { return t.Unused + t.Outlook.Report.DeletedBytes }
+// dead are the bytes of old versions and of deleted rows.
+func (t *Table) dead() int64 { return t.Unused + t.Outlook.Report.DeletedBytes }
+
+// kept are the dead bytes that tags, branches and clones keep.
+func (t *Table) kept() int64 { return min(t.Kept, t.dead()) }
+
+// Reclaimable are the other dead bytes.
+func (t *Table) Reclaimable() int64 { return t.dead() - t.kept() }

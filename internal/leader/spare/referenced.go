@@ -18,8 +18,12 @@ const (
 const searchTime = 2 * time.Minute
 
 // Referenced returns the versions that known clones and permutations refer to, which a repair must not fill with other
-// content. What cannot be read is left out, or a table could stay damaged for good.
+// content. What cannot be read is left out, or a table could stay damaged for good. For a compaction, they are those
+// whose files it would rewrite in vain.
 func (g *Guard) Referenced(ctx context.Context, rec *job.Record) []int64 {
+	if rec.Spec.Mutation == mutation.Compact {
+		return g.borrowed(ctx, rec)
+	}
 	fresh := freshness{asked: time.Now(), slack: verifyReuse}
 	if rec.Spec.Mutation == mutation.Verify {
 		reuse := verifyReuse

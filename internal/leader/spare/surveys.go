@@ -40,7 +40,10 @@ type survey struct {
 	turn  chan struct{} // a lock that can be waited for within a context
 	began time.Time
 	found discover.Survey
-	cost  atomic.Int64 // of the next one
+	cost  atomic.Int64                     // of the next one
+	known atomic.Pointer[[]discover.Clone] // those of found, for whoever must not wait for the turn
+	// tooSlow is when a search for a hint last ran out of time.
+	tooSlow atomic.Pointer[time.Time]
 }
 
 // pause is how long a search waits before it begins. All that ask meanwhile share it.
@@ -91,6 +94,18 @@ func (s *surveys) cost() (sum int64) {
 	return sum
 }
 
+// known returns the clones that the last searches have found.
+func (s *surveys) known() (clones []discover.Clone) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, one := range s.of {
+		if found := one.known.Load(); found != nil {
+			clones = append(clones, *found...)
+		}
+	}
+	return clones
+}
+
 // clones returns the clones in all catalogs. It also fails if something in the table's store cannot be read. Clones in other
 // stores are rare, and an outage there should not stop all cleanups.
 func (g *Guard) clones(ctx context.Context, table job.Target, fresh freshness) (clones []discover.Clone, err error) {
@@ -137,6 +152,7 @@ func (g *Guard) search(ctx context.Context, c *catalog.Catalog, s *survey, fresh
 	if ctx.Err() == nil {
 		s.began = began
 		s.found = found
+		s.known.Store(&found.Clones)
 		s.cost.Store(int64(found.Cost()))
 	}
 	return found

@@ -161,3 +161,17 @@ func (r *Reader) Space(ctx context.Context, table job.Target, keepers liveness.K
 		return liveness.Measure(ctx, &r.whole, table.Locator, options, keepers)
 	})
 }
+
+// Kept says what the tags, branches and clones of a table keep; see [liveness.ReadKept].
+func (r *Reader) Kept(ctx context.Context, table job.Target, clones []discover.Clone) (liveness.Kept, error) {
+	return read(ctx, r, table, func(options storage.Options) (liveness.Kept, error) {
+		return liveness.ReadKept(ctx, &r.whole.FS, table.Locator, options, clones)
+	})
+}
+
+// BreakDown says where the size of a table goes; see [liveness.BreakDown].
+func (r *Reader) BreakDown(ctx context.Context, table job.Target, clones []discover.Clone) (*liveness.Breakdown, error) {
+	return read(ctx, r, table, func(options storage.Options) (*liveness.Breakdown, error) {
+		return liveness.BreakDown(ctx, &r.whole, table.Locator, options, clones)
+	})
+}

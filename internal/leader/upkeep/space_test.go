@@ -11,10 +11,15 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/tables"
+	"github.com/lancemaster/lancemaster/internal/objectstore"
 )
 
 // The table is larger than the least budget.
@@ -97,4 +102,112 @@ func TestACleanupThatSparedVersionsIsRepeated(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestDeletedRowsThatATagKeepsWaitForItsRelease(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", tableBytes)
+		w.keep(rule.Rule{Tables: "lake/t"})
+		w.wait(hour)
+		w.locked(func() { w.kept = liveness.Kept{Fragments: map[uint32]int64{0: tableBytes}} })
+		w.edit(func(d *lance.Dataset) { d.Fragments[0].Deleted = tableBytes / 8 })
+		w.wait(hour)
+		w.restart()
+		w.wait(3 * day)
+		v, jobs := w.worst(), w.jobs()
+		fragmented := slices.ContainsFunc(v.Findings, func(f report.Finding) bool { return f.Code == reason.Fragmented })
+		if jobs["compact t"] > 0 || fragmented || v.Reclaimable > 0 || v.Kept != tableBytes/8 {
+			t.Errorf("the jobs were %v, the findings are %v, and %d bytes are reclaimable and %d kept", jobs, v.Findings, v.Reclaimable, v.Kept)
+		}
+
+		w.locked(func() { w.kept = liveness.Kept{} })
+		w.wait(2 * day)
+
+		if jobs := w.jobs(); jobs["compact t"] != 1 || w.worst().Kept > 0 {
+			t.Errorf("after the release the jobs were %v", jobs)
+		}
+	})
+}
+
+func TestTheReleaseOfATagIsFollowedByOneCleanup(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.write("t", 1000)
+		w.locked(func() {
+			w.loss.Unused = tableBytes
+			w.kept.Stranded = tableBytes
+		})
+		w.keep(rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(hour)})
+		w.wait(3 * day)
+		w.jobs() // those so far
+		if v := w.worst(); v.Reclaimable > 0 || v.Kept != tableBytes {
+			t.Errorf("%d bytes are reclaimable, and %d are kept", v.Reclaimable, v.Kept)
+		}
+
+		w.locked(func() { w.kept.Stranded = 0 })
+		w.restart()
+		w.wait(5 * day)
+
+		if jobs := w.jobs(); jobs["cleanup t"] != 1 {
+			t.Errorf("after the release the jobs were %v", jobs)
+		}
+	})
+}
+
+func TestNobodyLooksForTheTagsOfATableWithoutDeadBytes(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.keep(rule.Rule{Tables: "lake/t"})
+
+		w.wait(3 * day)
+
+		w.locked(func() {
+			if w.weighings > 0 || w.requests[objectstore.List] == 0 {
+				t.Errorf("the tags were read %d times, among the requests %v", w.weighings, w.requests)
+			}
+		})
+	})
+}
+
+func TestABreakdownNamesOnlyTheClonesInTheCallersScope(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		var found tables.Found
+		w.Read(func(l *job.Live) { found.Target, _ = job.FindTable(l, "lake/t", "") })
+		for scope, want := range map[rule.Scope]string{"": "lake/t-clone", "lake/t*": "lake/t-clone", "lake/t": ""} {
+			v, err := w.service.Overview().ShowWithSpace(w.t.Context(), found, scope)
+
+			if err != nil || v.Space.Parts[0].Name != want {
+				t.Errorf("the scope %q sees %+v: %v", scope, v.Space, err)
+			}
+		}
+	})
+}
+
+func TestTheAccountHasWhatJobsOfAnyKindHaveCost(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.locked(func() {
+			w.amend = func(_ *job.Record, end *job.Complete) {
+				end.Figures = job.Figures{{Name: job.FigureBytesWritten, Value: 500}, {Name: job.FigureRequests, Value: 7}}
+			}
+		})
+		for _, m := range []mutation.Kind{mutation.Create, mutation.Compact} {
+			s := intake.Submission{Actor: "ann", Table: "lake/t", Mutation: m}
+			if m.Builds() {
+				s.Column = "id"
+			}
+			if _, err := w.submit(w.t.Context(), s); err != nil {
+				t.Fatal(err)
+			}
+			w.wait(day)
+		}
+		w.restart()
+
+		g, err := w.service.Overview().Gains(w.t.Context(), "")
+
+		if err != nil || g.Added != 1000 || g.Requests != 14 {
+			t.Errorf("the gains are %+v: %v", g, err)
+		}
+	})
 }

@@ -76,7 +76,7 @@ func New(cfg Config) (*Service, error) {
 	}
 	s := &Service{metrics: newMetrics(), sleep: longestSleep, limits: tracker.DefaultLimits, env: &visit.Env{
 		State: cfg.State, Tables: cfg.Tables, Submit: cfg.Submit, Propose: cfg.Propose, Heartbeats: cfg.Heartbeats, Now: cfg.Now,
-		OnDemand: cfg.OnDemand, Logger: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
+		Clones: cfg.Guard.Clones, OnDemand: cfg.OnDemand, Logger: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}}
 	s.Previews = preview.New(s.env, cfg.Guard, func() int { return s.current.Load().tracker.Count() })
 	s.rest()

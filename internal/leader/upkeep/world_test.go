@@ -25,6 +25,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -77,6 +78,8 @@ type world struct {
 	done       []*job.Record
 	history    inspect.History // of all tables
 	loss       inspect.Loss
+	kept       liveness.Kept
+	weighings  int // readings of that
 	lateDelete string
 	inFile     lance.Definition
 	parameters []string               // of vector indexes, besides the metric

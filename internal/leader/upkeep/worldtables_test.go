@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -100,6 +101,20 @@ func (w *world) MemWAL(context.Context, job.Target, *lance.Dataset) *inspect.Mem
 
 func (w *world) OpenHandles(context.Context, job.Target) (liveness.Handles, error) {
 	return liveness.Handles{}, nil
+}
+
+// Kept is the same for all tables.
+func (w *world) Kept(ctx context.Context, t job.Target, _ []discover.Clone) (k liveness.Kept, _ error) {
+	w.locked(func() {
+		k = w.kept
+		w.weighings++
+	})
+	return k, w.request(ctx, t.Locator, objectstore.List)
+}
+
+// BreakDown has one clone for any table.
+func (w *world) BreakDown(_ context.Context, t job.Target, _ []discover.Clone) (*liveness.Breakdown, error) {
+	return &liveness.Breakdown{Parts: []liveness.Part{{Kind: liveness.PartClone, Name: strings.TrimSuffix(t.Locator, lance.Suffix) + "-clone.lance"}}}, nil
 }
 
 // CheckCommit refuses all jobs on tables that clean themselves, if they are cloned.

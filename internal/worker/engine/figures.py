@@ -1,15 +1,19 @@
-"""Measures the bytes that a commit has written and replaced. The master's space budget rests on them."""
+"""Measures the bytes that a commit has written and replaced. The master's space budget rests on them.
+
+Also counts the requests of a job, for the master's account.
+"""
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from lance import LanceDataset
 from lance.fragment import FragmentMetadata
 
 from engine.job import Job
-from engine.lancelib.private import data_path
+from engine.lancelib import disk
+from engine.lancelib.private import data_path, store_requests
 from engine.lancelib.table import Table
 
 # Index segments and data files by their paths in the table, with their sizes. Old writers noted none.
@@ -51,3 +55,17 @@ def total(table: Table, sizes: Sizes) -> int:
 
     known = sum(size or 0 for size in sizes.values())
     return known + sum(table.files.each([path for path, size in sizes.items() if not size], measure))
+
+
+@contextlib.contextmanager
+def counting_requests(job: Job) -> Iterator[None]:
+    """Add the requests to object stores to the figures. A process does one job at a time."""
+    if disk.local(job.table.uri):
+        yield
+        return
+    before = store_requests()
+    try:
+        yield
+    finally:
+        if made := store_requests() - before:
+            job.figures["requests"] = made

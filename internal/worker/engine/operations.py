@@ -10,7 +10,7 @@ from typing import Any, cast
 
 import lance
 
-from engine import commit, failures, pin
+from engine import commit, failures, figures, pin
 from engine.commit import Change
 from engine.job import Cluster, Job
 from engine.lancelib import disk, relative
@@ -89,7 +89,7 @@ def run(dispatch: Mapping[str, Any], supervisor: Supervisor, cluster: Cluster | 
     operation = OPERATIONS[kind]
     job = Job(decode(dispatch), supervisor, cluster)
     try:
-        with disk.reclaiming(job.request.reclaim):
+        with disk.reclaiming(job.request.reclaim), figures.counting_requests(job):
             result = perform(job, operation)
     except BaseException as error:  # a panic in Lance is no Exception
         index = job.index if operation.reads_data and job.request.step != Step.SETTLE else None

@@ -13,6 +13,7 @@ type Merge struct {
 	Choice    string   // of fragments: "compaction", "below_floor", "bulk" or "chosen"
 	AllWorn   bool     `json:"all_worn"`
 	Chosen    []uint64 // their ids
+	KeptRoom  float64  `json:"kept_room"` // see tiers.Limits.Sparing; chosen fragments are not spared
 
 	Index    tiers.Index
 	Room     float64
@@ -38,14 +39,15 @@ func (m *Merge) tails(l tiers.Limits) *tails {
 // groups returns the ids of the fragments in each.
 func (m *Merge) groups(l tiers.Limits) (ids [][]uint64) {
 	var groups []tiers.Group
+	mergeable := l.Sparing(m.Fragments, m.KeptRoom)
 	switch m.Choice {
 	case "compaction":
-		groups, _ = l.Compaction(m.Fragments, m.Floor, m.AllWorn)
+		groups, _ = l.Compaction(mergeable, m.Floor, m.AllWorn)
 		groups = l.Bounded(groups)
 	case "below_floor":
-		groups = l.Bounded(l.BelowFloor(m.Fragments, m.Floor))
+		groups = l.Bounded(l.BelowFloor(mergeable, m.Floor))
 	case "bulk":
-		if group := l.Bulk(m.Fragments); group != nil {
+		if group := l.Bulk(mergeable); group != nil {
 			groups = []tiers.Group{group}
 		}
 	case "chosen":

@@ -24,7 +24,7 @@ type Question struct {
 	NowNs   int64   `json:"now_ns"`
 	Keep    []int64 // versions that the engine has found a reason to keep
 
-	Terms         liveness.Terms // of "make"
+	Terms         liveness.Terms // of "make"; "kept" takes only Lent
 	Retired       []int64        // of "witnesses"
 	WithoutValues []int64        `json:"without_values"` // of "witnesses"
 	Paths         []string       // of "returned", "named" and "orphans"
@@ -61,6 +61,8 @@ type Answer struct {
 
 	Groups [][]uint64 `json:"groups,omitzero"`
 	Tails  *tails     `json:"tails,omitzero"`
+
+	Kept *liveness.Kept `json:"kept,omitzero"`
 }
 
 // MarshalJSON writes an empty list as one, and not as null.
@@ -93,6 +95,7 @@ type Planner struct {
 	Limits tiers.Limits
 
 	own, byLance *liveness.Plan
+	holders      *liveness.Holders
 }
 
 // Answer answers a question about a table. A question that fails ends its plan, which may be incomplete then.
@@ -102,6 +105,8 @@ func (p *Planner) Answer(ctx context.Context, files *tablefs.FS, locator string,
 		return Answer{Groups: q.Merge.groups(p.Limits)}
 	case "tails":
 		return Answer{Tails: q.Merge.tails(p.Limits)}
+	case "kept":
+		return p.kept(ctx, files, locator, options, q.Terms.Lent)
 	}
 	slot := &p.own
 	if q.ByLance {
@@ -125,6 +130,30 @@ func (p *Planner) Answer(ctx context.Context, files *tablefs.FS, locator string,
 	}
 	*slot = s.plan
 	return answer
+}
+
+// kept reads the table's holders once, and compares them with the version that is the newest at each question.
+func (p *Planner) kept(ctx context.Context, files *tablefs.FS, locator string, options map[string]string, lent []int64) Answer {
+	type reading struct {
+		holders *liveness.Holders
+		kept    liveness.Kept
+	}
+	known := p.holders
+	r, err := tablefs.InTime(tablefs.WithOneListing(ctx, locator), readingTime, locator, func(ctx context.Context) (r reading, _ error) {
+		in, err := files.Open(ctx, locator, options)
+		if r.holders = known; err == nil && known == nil {
+			r.holders, err = liveness.ReadHolders(ctx, in, lent)
+		}
+		if err == nil {
+			r.kept, err = r.holders.Weigh(ctx, in)
+		}
+		return r, err
+	})
+	if err != nil {
+		return Answer{Failure: FailureOf(err)}
+	}
+	p.holders = r.holders
+	return Answer{Kept: &r.kept}
 }
 
 // readingTime only ends a hang. The job's deadline usually comes first.

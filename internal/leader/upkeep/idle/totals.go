@@ -25,7 +25,7 @@ func plainTotals(s *report.Summary) (counts map[string]*int, sizes map[string]*i
 		"late": &s.Late, unreadableCount: &s.Unreadable, "wrong": &s.Wrong, "low_recall": &s.LowRecall, "unread": &s.Unread,
 		Warned: &s.AllWarnings, Delayed: &s.AllDelays,
 	}
-	return counts, map[string]*int64{"rows": &s.Rows, "bytes": &s.Bytes, "stored": &s.Stored, reclaimableCount: &s.Reclaimable}
+	return counts, map[string]*int64{"rows": &s.Rows, "bytes": &s.Bytes, "stored": &s.Stored, reclaimableCount: &s.Reclaimable, "kept": &s.Kept}
 }
 
 const reclaimableCount, unreadableCount = "reclaimable", "unreadable"

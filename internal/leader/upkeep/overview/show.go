@@ -18,6 +18,15 @@ import (
 
 // Show reads a table now, under a rule or not, and says how it is.
 func (o *Overview) Show(ctx context.Context, found tables.Found) (report.TableHealth, error) {
+	return o.show(ctx, found, nil)
+}
+
+// ShowWithSpace also says where the table's size goes, which takes a listing of all its files. It names the clones in a scope.
+func (o *Overview) ShowWithSpace(ctx context.Context, found tables.Found, scope rule.Scope) (report.TableHealth, error) {
+	return o.show(ctx, found, &scope)
+}
+
+func (o *Overview) show(ctx context.Context, found tables.Found, spaceFor *rule.Scope) (report.TableHealth, error) {
 	var p policy.Policy
 	var halted reason.Reason
 	o.env.State.Read(func(l *job.Live) {
@@ -58,6 +67,10 @@ func (o *Overview) Show(ctx context.Context, found tables.Found) (report.TableHe
 	d.Halted = halted
 	handles, unknown := v.OpenHandles()
 	d.Notes = []reason.Reason{unknown}
+	if spaceFor != nil {
+		d.Space, unknown = v.Breakdown(*spaceFor)
+		d.Notes = append(d.Notes, unknown)
+	}
 	if found.Aside.Code != "" {
 		d.Notes = append(d.Notes, reason.TableSkipped.With("rules leave it alone: "+found.Aside.Detail).Then(found.Aside.Step))
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/transition"
+	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/spare"
@@ -47,6 +48,8 @@ const (
 type Guard struct {
 	Forecaster func() spare.Forecast
 	Space      func(context.Context, *job.Record) (liveness.Space, error) // see [spare.Guard.Space]
+	// Clones is [spare.Guard.Clones], or nil if none is known.
+	Clones func(context.Context, job.Target, spare.Search) []discover.Clone
 	// ErasureHolders is nil if previews name none.
 	ErasureHolders func() spare.Holders
 	// PauseDeletionsIfBehind pauses deletions if a table shows that the journal is behind; nil: previews read no marks.

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
+	"github.com/lancemaster/lancemaster/internal/leader/spare"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/pace"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/workers"
@@ -43,6 +44,8 @@ type Tables interface {
 	LateDelete(ctx context.Context, table job.Target, d *lance.Dataset, since inspect.Since) (string, error)
 	Missing(ctx context.Context, table job.Target) (inspect.Loss, error)
 	OpenHandles(ctx context.Context, table job.Target) (liveness.Handles, error)
+	Kept(ctx context.Context, table job.Target, clones []discover.Clone) (liveness.Kept, error)
+	BreakDown(ctx context.Context, table job.Target, clones []discover.Clone) (*liveness.Breakdown, error)
 	HoldFiles(ctx context.Context, table job.Target, now time.Time) (hold.List, error)
 	MemWAL(ctx context.Context, table job.Target, d *lance.Dataset) *inspect.MemWAL
 }
@@ -53,6 +56,7 @@ type Env struct {
 	Tables     Tables
 	Submit     func(context.Context, intake.Submission) (intake.SubmissionOutcome, error)
 	Propose    func(context.Context, job.Command) (job.Answer, error)
+	Clones     func(context.Context, job.Target, spare.Search) []discover.Clone // nil: none is known
 	Heartbeats workers.Heartbeats
 	Now        func() time.Time // the cluster's time
 	// OnDemand has jobs ordered only for a catch-up.

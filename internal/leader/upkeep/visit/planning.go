@@ -36,7 +36,7 @@ func (v *Visit) reconcile() (*planner.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan := v.planUnderHolds(v.plan)
+	plan := v.weighKept(v.planUnderHolds(v.plan))
 	due := planner.Candidates(plan.Tasks, v.ReadAt)
 	files := v.auditDue(len(due) > 0)
 	history := v.historyDue(plan, due) || v.writerDue(plan, files) || v.upsertsDue(plan) || v.rollbackDue(plan)
@@ -45,7 +45,7 @@ func (v *Visit) reconcile() (*planner.Plan, error) {
 		if err := v.inspect(files, history); err != nil {
 			return nil, err
 		}
-		plan = v.plan()
+		plan = v.weighKept(v.plan())
 	}
 	v.noticeOthers(previous, plan)
 	plan.Remember(v.toRemember(plan))
@@ -148,6 +148,7 @@ func (v *Visit) planInput() planner.Input {
 	v.Input.Lot = pace.Lot(v.Target.Locator, v.Tables, v.ReadAt)
 	v.Input.Now = v.ReadAt
 	v.Input.Holds = v.policy.HoldsOn(v.Target).With(v.HoldFiles)
+	v.Input.Level = v.policy.Level
 	v.Input.CatchUp = v.CatchUp
 	v.Input.Asked = rule.AskedFor(v.Asked, v.Input.Table)
 	return v.Input

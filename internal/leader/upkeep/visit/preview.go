@@ -30,7 +30,7 @@ func (v *Visit) Preview(thorough bool) (planner.Plan, error) {
 	if err != nil {
 		return planner.Plan{}, err
 	}
-	plan := v.planUnderHolds(v.plan)
+	plan := v.weighKept(v.planUnderHolds(v.plan))
 	for i, c := range plan.Tasks {
 		plan.Tasks[i].Warn(v.Input.Manifest)
 		if !thorough || v.Rule.Tables == "" || !c.Due(v.Rule.Opens(v.ReadAt)) {
@@ -54,6 +54,7 @@ func (v *Visit) Glance() (planner.Plan, error) {
 	}
 	if v.local() {
 		_ = v.inspect(true, false) // the list does without it
+		return v.weighKept(v.plan()), nil
 	}
 	return v.plan(), nil
 }

@@ -44,6 +44,8 @@ type saved struct {
 	Failed   reason.Reason `cbor:"16,keyasint,omitzero"`
 	Unpolled bool          `cbor:"17,keyasint,omitzero"` // no poll has succeeded
 	Troubles []reason.Code `cbor:"18,keyasint,omitzero"` // see report.Table.Remembered
+
+	Kept int64 `cbor:"19,keyasint,omitzero"`
 }
 
 var encoding, decoding = func() (cbor.EncMode, cbor.DecMode) {
@@ -59,7 +61,7 @@ func (t *Table) Save() ([]byte, error) {
 	s := saved{
 		Version: c.Version, Scheme: c.scheme, Stored: c.stored, Written: c.Written, FirstWritten: c.FirstWritten, OnlyVersion: c.OnlyVersion,
 		Searched: c.searched, NoChecks: c.NoChecks, NoVerify: c.NoVerify, Outlook: t.Outlook, Unused: t.Unused, Mismatch: c.Mismatch,
-		Others: c.Others, Failed: t.Failed, Unpolled: t.Polled.IsZero(), Troubles: t.Remembered,
+		Others: c.Others, Failed: t.Failed, Unpolled: t.Polled.IsZero(), Troubles: t.Remembered, Kept: t.Kept,
 	}
 	if !c.probed.Equal(c.stored) {
 		s.Probed = c.probed
@@ -92,6 +94,7 @@ func (t *Table) Restore(data []byte, read, polled time.Time) error {
 	}
 	t.Outlook = s.Outlook
 	t.Unused = s.Unused
+	t.Kept = s.Kept
 	t.Failed = s.Failed
 	t.Remembered = s.Troubles
 	if s.Failed.Code != "" {

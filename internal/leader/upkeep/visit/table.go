@@ -34,7 +34,9 @@ type Cache struct {
 	restored       bool      // it is from the inventory, so ReadAt is only when its plan was last known to hold
 	inspected      time.Time // when its history was last read
 	searched       int64     // the newest version that was read for late deletes
-	Compacted      bool      // only then are they read
+	weighed        time.Time // when it was last read what its holders keep
+	weighedVersion int64
+	Compacted      bool // only then are they read
 	planner.Evidence
 	spared    time.Time // what the next reading takes for SparedSince at the latest
 	Mismatch  Mismatch

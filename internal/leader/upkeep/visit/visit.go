@@ -44,6 +44,8 @@ type Visit struct {
 	wasDue   bool // a task has been waiting for its turn
 	unused   int64
 	revision int64 // of the status that the journal has
+
+	unreclaimable int64 // see report.Table.Kept
 }
 
 // Begin begins a visit for a person.
@@ -69,6 +71,7 @@ func (v *Visit) Recall(t *Table) {
 	v.before = t.Outlook
 	v.wasDue = !t.DueSince.IsZero()
 	v.unused = t.Unused
+	v.unreclaimable = t.Kept
 }
 
 // Update writes into a table what the visit has found. The plan is nil if the table has not changed.
@@ -82,6 +85,9 @@ func (v *Visit) Update(t *Table, plan *planner.Plan) {
 	t.Remembered = nil
 	if v.Audited.Equal(v.Began) {
 		t.Unused = v.unused
+	}
+	if v.weighed.Equal(v.Began) {
+		t.Kept = v.unreclaimable
 	}
 	if plan != nil {
 		t.Outlook = report.OutlookOf(*plan)

@@ -55,3 +55,11 @@ def encoded_bitmap(numbers: Iterable[int]) -> bytes:
     """Only its pickle has the bytes."""
     pickled: Any = bitmap_of(numbers).__reduce__()
     return bytes(pickled[1][0])
+
+
+def store_requests() -> int:
+    """Count the requests of this process to object stores, from the first call on. An older pylance counts none."""
+    if not hasattr(lance.lance, "snapshot_lance_metrics") or not lance.lance.register_lance_metrics_recorder():
+        return 0
+    counters = (m for m in lance.lance.snapshot_lance_metrics() if m.name == "lance_object_store_requests_total")
+    return int(sum(m.value or 0 for m in counters if not m.attributes.get("base", "").startswith(("file", "memory"))))

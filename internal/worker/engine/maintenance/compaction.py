@@ -65,16 +65,19 @@ def what_pays(job: Job[MergeRequest], ds: LanceDataset, fragments: list[tiers.Fr
     """Choose by the size tiers, and add the fragments that hide rows. For a person, add those with many dead bytes."""
     merging = job.request.merging
     floor = merging.merge_floor_bytes if merging.budgeted else tiers.LIMITS.floor
+    kept = tiers.Kept.of(job)
+    fragments = kept.mark(fragments, remapped=not ds.has_stable_row_ids)
     if room := merging.merge_room_bytes:
-        bulk = tiers.groups(job, fragments, "bulk")
+        bulk = tiers.groups(job, fragments, "bulk", kept_room=kept.room)
         return [group for group in bulk if sum(f.size for f in group) <= room and (floor or not group[0].segments)]
     choice = "below_floor" if merging.merge_only else "compaction"
-    groups = tiers.groups(job, fragments, choice, floor=floor, all_worn=merging.all_worn)
+    groups = tiers.groups(job, fragments, choice, floor=floor, all_worn=merging.all_worn, kept_room=kept.room)
     hiding = MovedRows(job, ds).hidden_in({f.id for f in fragments if not f.placed} - tiers.ids(groups))
     groups += [[f] for f in fragments if f.id in hiding]
     if not removes_waste(job):
         return groups
-    others = {f.id for f in fragments if not f.placed} - tiers.ids(groups)
+    taken = tiers.ids(groups)
+    others = {f.id: f.kept + f.remaps for f in fragments if not f.placed and f.id not in taken}
     share = waste.LEAST_SHARE if job.request.reclaim else tiers.LIMITS.deleted_share
     wasteful = waste.Scale(job.table, ds).worth_rewriting(others, share)
     return groups + tiers.groups(job, fragments, "chosen", chosen=sorted(wasteful)) if wasteful else groups
@@ -139,7 +142,7 @@ def compact_from(job: Job[MergeRequest], ds: LanceDataset, choice: Choice, finis
     newest = run.rewrite(ds, purge, fixed)
     if lost := run.lost():
         raise lost.after(caught_up)
-    notices = run.notices(waiting=sum(tiers.sparse(f) and f.id not in chosen | excluded for f in fragments))
+    notices = run.notices({f.id for f in fragments if tiers.sparse(f)} - chosen - excluded)
     if tally.removed:
         notices += readers.warnings(job.request, ds, {d.name for d in ds.describe_indices()} - unsafe.keys())
     notices += why_some_stay(ds, fragments, sorted(name for name, ids in stale.items() if ids & wanted), sorted(unsafe))
@@ -237,14 +240,19 @@ class Run:
             return f", and deletes are not carried over since {self.tally.caution}"
         return " by more than deletes, as with a partial upsert, a new column, an index build or optimize()"
 
-    def notices(self, waiting: int) -> list[Message]:
-        """`waiting` is how many fragments with many deleted rows were not chosen."""
+    def notices(self, sparse: set[int]) -> list[Message]:
+        """`sparse` are the fragments with many deleted rows that were not chosen."""
+        kept = sparse & tiers.Kept.of(self.job).fragments.keys() if sparse and self.job.erasure is None else set()
+        waiting = len(sparse - kept)
         busy = len(self.tally.busy)
         left_out = f"left out {busy:,} that others were changing{self.cause()}" if busy else ""
         notices = [note(Reason.TABLE_BUSY, left_out)] if left_out else []
         notices += self.tally.obstacles.notices()
         if self.bloating:
             notices.append(note(Reason.NOT_WORTHWHILE, f"{stay(self.bloating)}, since a rewrite would take more space"))
+        if kept:
+            why = f"{stay(len(kept))} with many deleted rows, since a tag, a branch or a clone keeps those files"
+            notices.append(note(Reason.NOT_WORTHWHILE, why))
         if self.postponed:
             notices.append(replace(self.postponed, severity=Severity.NOTE))
         if self.tally.removed and waiting and not self.job.request.merging.merge_only:

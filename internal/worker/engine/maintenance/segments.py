@@ -6,6 +6,7 @@ import functools
 import math
 import os
 import shlex
+from dataclasses import replace
 from itertools import zip_longest
 from typing import TYPE_CHECKING
 
@@ -111,7 +112,10 @@ class Index:
         is_vector = self.description.type_url.endswith("VectorIndexDetails")
         target = (self.description.details or {}).get("target_partition_size") if is_vector else None
         narrow = (target or math.inf) < tiers.LIMITS.narrow_rows
-        tails = tiers.tails(self.job, self.described(new_bytes), room, floor=floor, is_idle=idle, is_narrow=narrow)
+        ask = functools.partial(tiers.tails, self.job, room=room, floor=floor, is_idle=idle, is_narrow=narrow)
+        tails = ask(self.described(new_bytes))
+        if merging.budgeted and (tails.merged > tails.forced or tails.as_one):  # only a choice is worth the requests
+            tails = ask(self.described(new_bytes) | self.kept())
         if not is_vector:
             return tails.merged
         partitions = functools.cache(lambda: max(map(len, self.partition_sizes())))
@@ -127,6 +131,13 @@ class Index:
     def described(self, new_bytes: int = 0) -> dict[str, object]:
         is_graph = "HNSW" in self.description.index_type
         return {"segments": self.segments, "new_rows": self.new_rows, "new_bytes": new_bytes, "is_graph": is_graph}
+
+    def kept(self) -> dict[str, object]:
+        """Describe the segments with what tags, branches and clones keep of them."""
+        kept = tiers.Kept.of(self.job)
+        pairs = zip(self.segments, self.description.segments, strict=True)
+        segments = [replace(segment, kept=kept.segments.get(stored.uuid, 0)) for segment, stored in pairs]
+        return {"segments": segments, "kept_room": kept.room}
 
     def recurring(self) -> int:
         """Return the bytes that the next optimize rewrites, however few rows are new."""

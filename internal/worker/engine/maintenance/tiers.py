@@ -6,15 +6,17 @@ import json
 import math
 import sys
 from collections.abc import Hashable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from engine.job import Job
-from engine.outcome import Failure, Outcome
+from engine.request import merging_of
+from engine.safety.plan import failure_of
 
 UNBOUNDED = sys.float_info.max  # JSON has no infinity
 PLAIN_TIERS = 1  # a floor that nothing is below
+NO_ROOM = -1  # not even for tiny files
 
 
 @dataclass
@@ -44,6 +46,8 @@ class Fragment:
     placed: bool = False  # it must stay as it is, as where its owner has put it in another base
     weight: float = math.inf  # bytes of the largest piece that its rewrite writes: itself, or one of its segments
     partition: Hashable = None  # it merges only with those of the same; see partitions.py
+    kept: int = 0  # bytes of its files that a tag, a branch or a clone keeps
+    remaps: int = 0  # bytes of such segments that its rewrite replaces
 
     @property
     def kin(self) -> Hashable:
@@ -55,6 +59,31 @@ class Fragment:
 class Segment:
     rows: int
     size: int  # 0 if an old writer dropped it from the manifest
+    kept: int = 0  # its bytes, if a tag, a branch or a clone keeps it
+
+
+@dataclass(frozen=True)
+class Kept:
+    """The bytes that tags, branches and clones keep of the newest version. To rewrite those files frees nothing."""
+
+    fragments: dict[int, int]
+    segments: dict[str, int]
+    room: float  # how many of them merges may rewrite all the same
+
+    @staticmethod
+    def of(job: Job) -> Kept:
+        """A rule keeps to the table's room. A person's job has no limit, unless it is meant to free space."""
+        found = answer(job, "kept", terms={"lent": list(job.request.keep_versions)})
+        room = found["room"] if merging_of(job.request).budgeted else UNBOUNDED
+        fragments = {int(number): size for number, size in found["fragments"].items()}
+        return Kept(fragments, found["segments"], NO_ROOM if job.request.reclaim else room)
+
+    def mark(self, fragments: list[Fragment], *, remapped: bool) -> list[Fragment]:
+        marked = []
+        for f in fragments:
+            remaps = sum(self.segments.get(uuid, 0) for uuid in f.segments) if remapped else 0
+            marked.append(replace(f, kept=self.fragments.get(f.id, 0), remaps=remaps))
+        return marked
 
 
 @dataclass(frozen=True)
@@ -83,6 +112,8 @@ def groups(job: Job, fragments: list[Fragment], choice: str, **details: object) 
             "kin": kins.setdefault(f.kin, len(kins)),
             "indexed": bool(f.segments),
             "placed": f.placed,
+            "kept": f.kept,
+            "remaps": f.remaps,
         }
         for f in fragments
     ]
@@ -96,10 +127,14 @@ def tails(job: Job, index: dict[str, object], room: float = 0, **details: object
 
 
 def ask(job: Job, question: str, **merge: object) -> Any:
-    answer = job.supervisor.plan(job.request, {"ask": question, "merge": merge})
-    if failure := answer.get("failure"):
-        raise Failure(Outcome.FAILED, failure["detail"], retry=True)
-    return answer[question]
+    return answer(job, question, merge=merge)
+
+
+def answer(job: Job, question: str, **details: object) -> Any:
+    found = job.supervisor.plan(job.request, {"ask": question} | details)
+    if failure := found.get("failure"):
+        raise failure_of(job.table, **failure)
+    return found[question]
 
 
 def ids(groups: list[Group]) -> set[int]:

@@ -47,24 +47,27 @@ class Scale:
         self.ds = ds
         self.current = field_ids(ds)
 
-    def worth_rewriting(self, among: set[int], share: float) -> set[int]:
-        """Return the fragments of which at least a share is dead."""
-        found = wasteful(self.ds).keys() & among
-        return {f.fragment_id for f in self.ds.get_fragments() if f.fragment_id in found and self.exceeds(f, share)}
+    def worth_rewriting(self, among: dict[int, int], share: float) -> set[int]:
+        """Return the fragments whose rewrite frees at least a share. `among` has the bytes that each would strand."""
+        found = wasteful(self.ds).keys() & among.keys()
+        fragments = (f for f in self.ds.get_fragments() if f.fragment_id in found)
+        return {f.fragment_id for f in fragments if self.exceeds(f, share, among[f.fragment_id])}
 
-    def exceeds(self, fragment: LanceFragment, share: float) -> bool:
+    def exceeds(self, fragment: LanceFragment, share: float, stranded: int) -> bool:
         stored = fragment.metadata
-        if stored.num_deletions >= share * stored.physical_rows:
+        if not stranded and stored.num_deletions >= share * stored.physical_rows:
             return True
         if any(file.base_id is not None or not file.column_indices for file in stored.files):  # it is not read here
-            return any(dead_fields(file, self.current) for file in stored.files)
+            return not stranded and any(dead_fields(file, self.current) for file in stored.files)
         sizes = [file.file_size_bytes or self.table.files.size(f"data/{file.path}") or 0 for file in stored.files]
         blobs = sum(self.table.files.folder_size(folder_of(file.path)) for file in stored.files)
+        if stranded >= sum(sizes) + blobs:  # spares reading it
+            return False
         dead = blobs - self.live_blobs(fragment) if blobs else 0
         offsets = deleted_offsets(fragment)
         for file, size in zip(stored.files, sizes, strict=True):
             dead += min(self.dead_columns(file) + self.deleted_rows(file, offsets), size)
-        return dead >= share * (sum(sizes) + blobs)
+        return dead - stranded >= share * (sum(sizes) + blobs)
 
     def dead_columns(self, file: DataFile) -> int:
         dead = dead_fields(file, self.current)

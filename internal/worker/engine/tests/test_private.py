@@ -55,6 +55,13 @@ def encoded_bitmap(ds):
     assert private.encoded_bitmap([7, 5]) == struct.pack("<IIHHIHH", 12346, 1, 0, 1, 16, 5, 7)
 
 
+def store_requests(ds):
+    before = private.store_requests()
+    lance.dataset(ds.uri).to_table()
+    assert private.store_requests() == before  # those to a disk do not count; test_stores.py has the others
+    assert any(metric.name == "lance_object_store_requests_total" for metric in lance.lance.snapshot_lance_metrics())
+
+
 @pytest.mark.parametrize("name", [name for name, _ in inspect.getmembers(private, inspect.isfunction)])
 def test_a_private_call_works(uri, name):
     """A new function in private.py needs one of its name here."""

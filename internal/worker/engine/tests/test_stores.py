@@ -15,7 +15,10 @@ from engine.lancelib.table import Table
 from engine.maintenance.cleanup import denies_deletes
 from engine.outcome import Outcome
 from engine.protocol import Upload
+from engine.tests import bucket
+from engine.tests.test_archive import Lake
 from engine.tests.test_engine import request, run
+from engine.tests.test_maintenance import keep
 
 LISTING = (
     "<ListBucketResult><Contents><Key>t/data/there</Key><Size>1</Size>"
@@ -136,3 +139,20 @@ def test_many_local_files_go_with_their_folders(tmp_path, monkeypatch):
         patch.setattr(os, "unlink", unless_denied)
         assert open_store(str(tmp_path), None).remove_all([*paths, "data/denied", "data/gone"]) == {"data/denied"}
     assert not list((tmp_path / "_indices").iterdir())
+
+
+def test_a_job_counts_the_requests_of_its_process(tmp_path, monkeypatch):
+    with bucket.serving(tmp_path) as served:
+        seen = []
+        monkeypatch.setattr(bucket.Handler, "log_request", lambda handler, *_: seen.append(handler.headers))
+        lake = Lake(served)
+        lake.append(3)
+
+        ended = lake.job("COMPACT")
+
+    own = [
+        headers for headers in seen if not headers["User-Agent"].startswith(("aws-sdk-go", "Go"))
+    ]  # not the worker's
+    assert ended["outcome"] == Outcome.DONE
+    assert ended["figures"]["requests"] == pytest.approx(len(own), rel=0.1)
+    assert "requests" not in keep(str(lake.folder), "CLEANUP")["figures"]
