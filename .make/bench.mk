@@ -32,6 +32,10 @@ $(BIN)/recall/matplotlib: $(BIN)/recall/$(LANCEDB_PYTHON)
 bench-year: build pylance $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done ## Size and searches over a year of daily runs without cleanup, beside a twin; ONLY=default|stable|forever, DAYS=365 (Linux)
 	LANCEDB_LOG=error $(call MODULE,$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/bin/python3) life.year --only '$(ONLY)' $(if $(DAYS),--days '$(DAYS)')
 
+.PHONY: bench-tags
+bench-tags: build pylance $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done ## Size after ten weeks of tags and corrected labels, beside a twin and a cron job; ONLY=rows|column|indexed, ROWS=64000
+	LANCE_LOG=error $(call MODULE,$(LANCEMASTER_PYTHON)) life.tags '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)' --only '$(ONLY)' $(if $(ROWS),--rows '$(ROWS)')
+
 .PHONY: bench-learn
 bench-learn: build pylance $(BIN)/tools/versitygw $(BIN)/recall/$(LANCEDB_PYTHON) ## An application's calls after learn, beside the right flags, a grid and no index; ROWS=500000, ONLY=calls|keys|scalars|wrapper|choice|cold (Linux, apt, Hugging Face)
 	LANCEDB_LOG=error $(call MODULE,$(BIN)/recall/env/bin/python3) learn.bench '$(BIN)/recall/data' \
@@ -55,6 +59,7 @@ bench-sample: ## Check that the benchmarks run, and the recall on one real data 
 	$(MAKE) bench-recall ONLY=fashion
 	$(MAKE) bench-large ROWS=50000 ONLY='key|verify|deletes'
 	$(MAKE) bench-reading ROWS=20000 ONLY='three'
+	$(MAKE) bench-tags ROWS=4000 ONLY=column
 	$(MAKE) bench-learn ROWS=50000 ONLY=calls
 	$(MAKE) bench-busy ROWS=10000 RATES=3 ONLY='local|s3 up'
 
