@@ -101,12 +101,15 @@ class Gains:
     speed_up: float | None
     lowest_filtered_recall: float | None = None
     indexes: tuple[IndexGain, ...] = ()  # the 20 that save the most time
+    bytes_added: int = 0  # in the data and index files that jobs have written
+    requests: int = 0  # that workers have made to object stores
 
     @classmethod
     def of(cls, g: JSON) -> Gains:
         sums = g["indexes_built"], g["rows_indexed"], g["fragments_compacted"], g["bytes_freed"]
         indexes = tuple(IndexGain.of(x) for x in g.get("indexes", []))
-        return cls(*sums, g.get("recall"), g.get("speed_up"), g.get("lowest_filtered_recall"), indexes)
+        costs = g.get("bytes_added", 0), g.get("requests", 0)
+        return cls(*sums, g.get("recall"), g.get("speed_up"), g.get("lowest_filtered_recall"), indexes, *costs)
 
 
 def unprotected_in(answer: JSON) -> list[tuple[str, str]]:

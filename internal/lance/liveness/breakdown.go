@@ -66,7 +66,8 @@ func (b *Breakdown) Limited(most int) (parts []Part) {
 	var holders int
 	for _, p := range b.Parts {
 		if p.IsHolder() {
-			if holders++; holders > most {
+			holders++
+			if holders > most {
 				p = Part{Kind: PartMoreHolders, Bytes: p.Bytes, Holders: 1}
 			}
 		}

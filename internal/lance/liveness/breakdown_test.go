@@ -118,7 +118,8 @@ func TestWhatHoldersKeep(t *testing.T) {
 	t.Run("a reclaim promises only the deleted rows that nobody keeps", func(t *testing.T) {
 		s := measure(t)
 
-		if s.CompactionSaves = true; !s.Wasteful || !near(s.KeptWaste, 40) || !near(s.Compactable(), 40) {
+		s.CompactionSaves = true
+		if !s.Wasteful || !near(s.KeptWaste, 40) || !near(s.Compactable(), 40) {
 			t.Errorf("it promises %d bytes of %+v", s.Compactable(), s)
 		}
 	})

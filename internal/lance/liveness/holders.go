@@ -210,10 +210,10 @@ func heldUnit(path string) string {
 
 // holderOf returns the position of a file's holder, or several.
 func (h *Holders) holderOf(path string) (holder int, held bool) {
-	if holder, held = h.of[heldUnit(path)]; held || !strings.Contains(path, "%") {
-		return holder, held
+	holder, held = h.of[heldUnit(path)]
+	if !held && strings.Contains(path, "%") { // see Plan.keeperOf
+		holder, held = h.of[heldUnit(unescaped(path))]
 	}
-	holder, held = h.of[heldUnit(unescaped(path))] // see Plan.keeperOf
 	return holder, held
 }
 

@@ -158,9 +158,9 @@ func readHead(ctx context.Context, in tablefs.Folder) (*newestVersion, error) {
 
 // unitOf returns the unit of a listed file, and whether the version needs it.
 func (v *newestVersion) unitOf(path string) (unit string, needed bool) {
-	if unit = lance.Unit(path); v.units[unit] || !strings.Contains(path, "%") {
-		return unit, v.units[unit]
+	unit = lance.Unit(path)
+	if !v.units[unit] && strings.Contains(path, "%") { // see Plan.keeperOf
+		unit = lance.Unit(unescaped(path))
 	}
-	unit = lance.Unit(unescaped(path)) // see Plan.keeperOf
 	return unit, v.units[unit]
 }

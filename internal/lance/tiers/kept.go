@@ -51,7 +51,8 @@ func (x Index) oldestMergeable() int {
 		if s.Kept <= tinyFile {
 			continue
 		}
-		if room -= s.Kept; room < 0 {
+		room -= s.Kept
+		if room < 0 {
 			return at + 1
 		}
 	}

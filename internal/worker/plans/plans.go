@@ -141,7 +141,8 @@ func (p *Planner) kept(ctx context.Context, files *tablefs.FS, locator string, o
 	known := p.holders
 	r, err := tablefs.InTime(tablefs.WithOneListing(ctx, locator), readingTime, locator, func(ctx context.Context) (r reading, _ error) {
 		in, err := files.Open(ctx, locator, options)
-		if r.holders = known; err == nil && known == nil {
+		r.holders = known
+		if err == nil && known == nil {
 			r.holders, err = liveness.ReadHolders(ctx, in, lent)
 		}
 		if err == nil {

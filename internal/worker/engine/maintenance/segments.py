@@ -115,7 +115,10 @@ class Index:
         ask = functools.partial(tiers.tails, self.job, room=room, floor=floor, is_idle=idle, is_narrow=narrow)
         tails = ask(self.described(new_bytes))
         if merging.budgeted and (tails.merged > tails.forced or tails.as_one):  # only a choice is worth the requests
-            tails = ask(self.described(new_bytes) | self.kept())
+            try:
+                tails = ask(self.described(new_bytes) | self.kept())
+            except Failure:  # new rows do not wait for a tag that cannot be read
+                return tails.forced
         if not is_vector:
             return tails.merged
         partitions = functools.cache(lambda: max(map(len, self.partition_sizes())))

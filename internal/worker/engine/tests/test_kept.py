@@ -128,3 +128,14 @@ def test_new_rows_get_a_segment_of_their_own_beside_a_kept_one(tmp_path, tagged,
 
     assert keep(str(uri), "OPTIMIZE", **OF_A_RULE)["figures"]["rows_indexed"] == 500
     assert len(segments(str(uri))["idx"]) == left
+
+
+def test_tags_that_cannot_be_read_hold_up_merges_and_no_new_rows(tmp_path):
+    uri = tmp_path / "table"
+    write(uri, 600).create_scalar_index("image", "BTREE", name="idx")
+    write(uri, 500)
+    (uri / "_refs").symlink_to(tmp_path / "unmounted")
+
+    assert keep(str(uri), "OPTIMIZE", **OF_A_RULE)["figures"]["rows_indexed"] == 500
+    assert len(segments(str(uri))["idx"]) == 2
+    assert keep(str(uri), "COMPACT", **OF_A_RULE)["outcome"] == Outcome.UNREACHABLE
