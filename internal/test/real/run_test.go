@@ -60,6 +60,9 @@ func TestRun(t *testing.T) {
 			if l := tb.look("id_idx"); len(first.Jobs)+len(second.Jobs) != 1 || first.Gains.Rows+second.Gains.Rows != 2000 || !l.Used || l.Covered != 2000 {
 				t.Errorf("two runs did %+v and %+v, and the table is %+v", first, second, l)
 			}
+			if first.Gains.Added+second.Gains.Added == 0 || (first.Gains.Requests+second.Gains.Requests > 0) != (s3 != nil) {
+				t.Errorf("the accounts of the runs are %+v and %+v", first.Gains, second.Gains)
+			}
 
 			up := programs.Launch(t, "up", slices.Concat(env, tb.lanceEnv), programs.Path(t, "lancemaster"),
 				"up", strings.TrimSuffix(tb.address, "/items.lance"), "--listen", "127.0.0.1:0", "--python", python)
