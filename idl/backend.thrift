@@ -178,6 +178,8 @@ struct TLanceIndexJobDispatch {
   20050: optional double max_index_share
   /** With choose: a person has named the oldest reader, so no older one has to be served. That allows an HNSW graph. */
   20051: optional bool knows_readers
+  /** PIN and UNPIN: a JSON object, as intent.pin in the API. */
+  20060: optional string pin_json
 }
 
 /**

@@ -61,6 +61,10 @@ enum TLanceIndexMutationType {
   REPAIR = 20006
   /** Take back what an earlier job did. */
   UNDO = 20007
+  /** Create or extend a tag that expires. */
+  PIN = 20009
+  /** Remove such a tag, and those that have lapsed, but none that keeps one of keep_versions. */
+  UNPIN = 20010
 }
 
 /** The typed outcome of one invocation. Message text is never read. */

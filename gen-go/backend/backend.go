@@ -125,6 +125,7 @@ var _ = shared.GoUnusedProtection__
 //   - AcceptsClientBugs: Index rows even if that exposes the oldest reader to a bug of its own, in a call that it was not seen to make.
 //   - MaxIndexShare: In place of max_index_bytes: a share of the column's bytes. With choose, only one of the two allows compression.
 //   - KnowsReaders: With choose: a person has named the oldest reader, so no older one has to be served. That allows an HNSW graph.
+//   - PinJSON: PIN and UNPIN: a JSON object, as intent.pin in the API.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -195,6 +196,8 @@ type TLanceIndexJobDispatch struct {
 	// unused fields # 20048 to 20049
 	MaxIndexShare *float64 `thrift:"max_index_share,20050" db:"max_index_share" json:"max_index_share,omitempty"`
 	KnowsReaders  *bool    `thrift:"knows_readers,20051" db:"knows_readers" json:"knows_readers,omitempty"`
+	// unused fields # 20052 to 20059
+	PinJSON *string `thrift:"pin_json,20060" db:"pin_json" json:"pin_json,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -716,6 +719,15 @@ func (p *TLanceIndexJobDispatch) GetKnowsReaders() bool {
 	}
 	return *p.KnowsReaders
 }
+
+var TLanceIndexJobDispatch_PinJSON_DEFAULT string
+
+func (p *TLanceIndexJobDispatch) GetPinJSON() string {
+	if !p.IsSetPinJSON() {
+		return TLanceIndexJobDispatch_PinJSON_DEFAULT
+	}
+	return *p.PinJSON
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -930,6 +942,10 @@ func (p *TLanceIndexJobDispatch) IsSetMaxIndexShare() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetKnowsReaders() bool {
 	return p.KnowsReaders != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetPinJSON() bool {
+	return p.PinJSON != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1624,6 +1640,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20051:
 			if fieldTypeId == thrift.BOOL {
 				if err := p.ReadField20051(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20060:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20060(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -2367,6 +2393,15 @@ func (p *TLanceIndexJobDispatch) ReadField20051(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20060(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20060: ", err)
+	} else {
+		p.PinJSON = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -2568,6 +2603,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20051(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20060(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -3600,6 +3638,21 @@ func (p *TLanceIndexJobDispatch) writeField20051(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20060(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetPinJSON() {
+		if err := oprot.WriteFieldBegin(ctx, "pin_json", thrift.STRING, 20060); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20060:pin_json: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.PinJSON)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.pin_json (20060) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20060:pin_json: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -4077,6 +4130,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.KnowsReaders) != (*other.KnowsReaders) {
+			return false
+		}
+	}
+	if p.PinJSON != other.PinJSON {
+		if p.PinJSON == nil || other.PinJSON == nil {
+			return false
+		}
+		if (*p.PinJSON) != (*other.PinJSON) {
 			return false
 		}
 	}

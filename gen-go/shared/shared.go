@@ -170,6 +170,8 @@ const (
 	TLanceIndexMutationType_VERIFY   TLanceIndexMutationType = 20005
 	TLanceIndexMutationType_REPAIR   TLanceIndexMutationType = 20006
 	TLanceIndexMutationType_UNDO     TLanceIndexMutationType = 20007
+	TLanceIndexMutationType_PIN      TLanceIndexMutationType = 20009
+	TLanceIndexMutationType_UNPIN    TLanceIndexMutationType = 20010
 )
 
 func (p TLanceIndexMutationType) String() string {
@@ -194,6 +196,10 @@ func (p TLanceIndexMutationType) String() string {
 		return "REPAIR"
 	case TLanceIndexMutationType_UNDO:
 		return "UNDO"
+	case TLanceIndexMutationType_PIN:
+		return "PIN"
+	case TLanceIndexMutationType_UNPIN:
+		return "UNPIN"
 	}
 	return "<UNSET>"
 }
@@ -220,6 +226,10 @@ func TLanceIndexMutationTypeFromString(s string) (TLanceIndexMutationType, error
 		return TLanceIndexMutationType_REPAIR, nil
 	case "UNDO":
 		return TLanceIndexMutationType_UNDO, nil
+	case "PIN":
+		return TLanceIndexMutationType_PIN, nil
+	case "UNPIN":
+		return TLanceIndexMutationType_UNPIN, nil
 	}
 	return TLanceIndexMutationType(0), fmt.Errorf("not a valid TLanceIndexMutationType string")
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/pin"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -142,6 +143,8 @@ func TestALimitedTokenCannotNameOtherTables(t *testing.T) {
 	} {
 		expect(want, http.MethodGet, "/tables/inspect?table="+table, nil)
 		expect(want, http.MethodGet, "/tables/health?table="+table, nil)
+		expect(want, http.MethodGet, "/pins?table="+table, nil)
+		expect(want, http.MethodPost, "/jobs", intake.Submission{Table: table, Mutation: mutation.Unpin, DryRun: true})
 		expect(want, http.MethodPost, api.ObservePath, api.Observations{Reports: []usage.Report{{Table: table, ID: "1"}}})
 		expect(want, http.MethodPost, "/jobs", intake.Submission{Table: table, Mutation: mutation.Compact, DryRun: true})
 	}
@@ -202,6 +205,10 @@ func TestMaintainLosesNoRowsAndOverridesNoProtection(t *testing.T) {
 		{"", intake.Submission{Table: guarded, Mutation: mutation.Optimize}},
 		{"", intake.Submission{Table: guarded, Mutation: mutation.Verify}},
 		{"", intake.Submission{Table: guarded, Mutation: mutation.Replace, Column: "id", IndexName: "new"}},
+		{"", intake.Submission{Table: guarded, Mutation: mutation.Pin, Options: job.Options{Pin: pin.Request{Name: "a", For: day}}}},
+		{"", intake.Submission{Table: guarded, Mutation: mutation.Unpin}},
+		{"to release a pin", intake.Submission{Table: open, Mutation: mutation.Unpin, Options: job.Options{Pin: pin.Request{Name: "a"}}}},
+		{"optimize() fail", intake.Submission{Table: open, Mutation: mutation.Pin, Options: job.Options{Pin: pin.Request{Name: "a", For: day, AcceptClientBugs: true}}}},
 		{"REPAIR can change", intake.Submission{Table: open, Mutation: mutation.Repair}},
 		{"kept for 30 days", intake.Submission{Table: open, Mutation: mutation.Cleanup, Options: job.Options{OlderThan: 29 * day}}},
 		{"no --keep-versions", intake.Submission{Table: unruled, Mutation: mutation.Cleanup, Options: job.Options{OlderThan: 99 * day}}},

@@ -46,7 +46,7 @@ type jobID struct {
 
 func (s *Server) registerJobs() {
 	register(s, operation{id: "submit-job", method: http.MethodPost, path: "/jobs", role: authz.RoleMaintain, access: writes, scoped: true,
-		summary: "Create, replace, drop or check an index, maintain, verify or repair a table, or undo a job", lost: repeatSubmit}, s.submit)
+		summary: "Create, replace, drop or check an index, maintain, verify or repair a table, change a pin, or undo a job", lost: repeatSubmit}, s.submit)
 	register(s, operation{id: "submit-batch", method: http.MethodPost, path: "/jobs/batch", role: authz.RoleMaintain, access: writes, scoped: true,
 		summary: "Submit many jobs as locks and quotas allow, and say how far each is", lost: repeatBatch}, s.submitBatch)
 	register(s, operation{id: "list-jobs", method: http.MethodGet, path: "/jobs", role: authz.RoleRead, access: reads, scoped: true,

@@ -100,6 +100,7 @@ func operations(t *testing.T) []operation {
 		{"remove-catalog", authz.RoleOperate, "DELETE", "/catalogs/unused", nil, `"name":"unused"`, nil},
 		{"list-catalog-tables", authz.RoleRead, "GET", "/catalogs/rooted/tables?limit=1", nil, `{"tables":["behind"],"next_page_token":"behind"}`, rooted},
 		{"inspect-table", authz.RoleRead, "GET", "/tables/inspect?catalog=lake&column=id&table=" + submission(t, "").Table, nil, `"held":[{"index_key":"pending","job_id":1,"store":"file"}`, nil},
+		{"list-pins", authz.RoleRead, "GET", "/pins?catalog=lake&table=" + submission(t, "").Table, nil, `"pins":[]`, nil},
 		{"list-rules", authz.RoleRead, "GET", "/rules", nil, `"rules":[`, nil},
 		{"change-rules", authz.RoleOperate, "PATCH", "/rules", api.RulesBody{Rules: []rule.Rule{{Tables: "rooted/**"}}}, `"updated_by":"operate"`, rooted},
 		{"edit-rules", authz.RoleOperate, "POST", "/rules/edit", `{"rules":[{"tables":"rooted/**","never":"cleanup","lag":null}]}`, `"updated_by":"operate"`, rooted},

@@ -34,6 +34,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/lance/pins"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
 	"github.com/lancemaster/lancemaster/internal/leader/holds"
@@ -97,6 +98,7 @@ type Config struct {
 	Holds           *holds.Service
 	HoldFiles       func(job.ID) hold.List // that a job waits for; nil: none is known
 	Scopes          func(ctx context.Context, tables string) (_ []hold.Scope, exists bool, _ error)
+	Pins            func(ctx context.Context, table job.Target, now time.Time) ([]pins.Pin, error)
 	Webhook         func() webhook.Fault
 	Heartbeats      func(id job.BackendID) (backends.Status, bool)
 	AskBackend      func(id job.BackendID) // for a heartbeat at once
@@ -152,6 +154,7 @@ func New(cfg Config) *Server {
 	s.registerObservations()
 	s.registerNotices()
 	s.registerHolds()
+	s.registerPins()
 	s.registerBackends()
 	s.registerSettings()
 	s.registerTokens()

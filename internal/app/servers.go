@@ -91,7 +91,7 @@ func (a *App) startAPI(ctx context.Context) error {
 		Submit: a.admission.Submit, Retry: a.admission.Retry, Writes: a.tables.Writes, Holds: a.holds, HoldFiles: a.dispatcher.HoldFiles, Scopes: a.tables.Scopes,
 		Upkeep: a.upkeep, Webhook: a.webhook.Fault, List: a.tables.List, ForceRelease: a.releaser.ForceRelease, Explain: a.explainer().Explain, Open: a.tables.Open,
 		Find: a.tables.Find, TryCatalog: a.tables.Try, CompleteCatalog: a.tables.Complete, Heartbeats: a.monitor.Status, AskBackend: a.monitor.Ask,
-		Node: a.status, Snapshot: snapshots.Make, Leader: a.endpoint,
+		Pins: a.tables.Pins, Node: a.status, Snapshot: snapshots.Make, Leader: a.endpoint,
 		Ready: a.Ready, Standby: a.standby, WhoLeads: a.whoLeads, Metrics: metrics.Handler(a.registry),
 		Stopping: a.stopping, Now: a.now, Logger: a.log.With("part", "api"),
 	})

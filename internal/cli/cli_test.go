@@ -41,7 +41,7 @@ completion,config,config check,config show,doctor,health,help,index,index check,
 job,job cancel,job explain,job force-release,job history,job list,job release-slot,job retry,job show,job wait,job watch,
 keep,plan,rule,rule confirm,rule history,rule list,rule remove,run,scan,status,serve,settings,settings get,settings history,settings list,settings reset,settings set,
 snapshot,snapshot inspect,snapshot restore,snapshot save,table,table cleanup,table compact,table inspect,table list,table optimize,table show,tls,tls ca,tls cert,token,token create,token list,token revoke,up,version,worker,
-learn,hold,reclaim,repair,undo,verify`
+learn,hold,pin,pin extend,pin list,pin release,reclaim,repair,undo,verify`
 
 // TestHelp: every command says what it does, how it exits, and how it is used.
 func TestHelp(t *testing.T) {

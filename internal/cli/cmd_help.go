@@ -25,7 +25,7 @@ var tasks = []helpGroup{
 	{"Get started", []string{"learn", "run", "status", "up", "scan", "reclaim"}},
 	{"Find and repair damage", []string{"verify", "repair", "undo"}},
 	{"Build indexes and maintain tables", []string{"index", "table"}},
-	{"Have tables maintained automatically", []string{"keep", "rule", "plan", "apply", "hold"}},
+	{"Have tables maintained automatically", []string{"keep", "rule", "plan", "apply", "hold", "pin"}},
 	{"Follow jobs and find problems", []string{"job", "doctor", "health"}},
 	{"Run a cluster", []string{"serve", "worker", "catalog", "cluster", "settings", "config", "snapshot", "backend"}},
 	{"Control access", []string{"tls", "token"}},

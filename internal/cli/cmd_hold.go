@@ -91,12 +91,8 @@ func (a *cli) ownHolds() []string { return strings.Fields(a.Getenv(holdVariable,
 
 // runHeld runs a command between the grant and the release of a hold.
 func (a *cli) runHeld(ctx context.Context, h *holder.Hold, id string, command []string) error {
-	stops := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}
-	waiting, end := signal.NotifyContext(ctx, slices.DeleteFunc(stops, signal.Ignored)...)
+	waiting, end := untilStopped(ctx)
 	defer end() // only after the release, which no signal is to cut short
-	closed := make(chan os.Signal, 1)
-	signal.Notify(closed, syscall.SIGPIPE) // nor a warning that nobody reads
-	defer signal.Stop(closed)
 	if err := h.Take(waiting); err != nil {
 		h.Release(ctx)
 		return err
@@ -109,6 +105,23 @@ func (a *cli) runHeld(ctx context.Context, h *holder.Hold, id string, command []
 	}
 	verdict := h.Verdict(ctx)
 	h.Release(ctx)
+	return a.conclude(ended, verdict)
+}
+
+// untilStopped returns a context that a signal ends. Until end is called, none ends this process, nor does a warning that nobody reads.
+func untilStopped(ctx context.Context) (_ context.Context, end func()) {
+	stops := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}
+	ctx, cancel := signal.NotifyContext(ctx, slices.DeleteFunc(stops, signal.Ignored)...)
+	closed := make(chan os.Signal, 1)
+	signal.Notify(closed, syscall.SIGPIPE)
+	return ctx, func() {
+		signal.Stop(closed)
+		cancel()
+	}
+}
+
+// conclude ends as a command has, unless the hold or the pin under which it ran has failed it.
+func (a *cli) conclude(ended watch.Exit, verdict *exit.Error) error {
 	switch {
 	case verdict == nil:
 	case ended.Code == exit.OK:

@@ -80,6 +80,7 @@ func TestTheDocumentsCommandsExist(t *testing.T) {
 			case err != nil:
 				t.Errorf("%s: %s: %v", filepath.Base(path), command, err)
 				continue
+			case strings.Contains(found.Use, " "): // it has arguments of its own
 			case found.HasSubCommands() && len(found.Flags().Args()) == 0 && len(rest) > 0 && !strings.HasPrefix(rest[0], "-") && !strings.Contains(rest[0], ">"):
 				t.Errorf("%s: %s: %s has no command %q", filepath.Base(path), command, found.CommandPath(), rest[0])
 				continue

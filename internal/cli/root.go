@@ -229,6 +229,7 @@ func (a *cli) checkGlobals(cmd *cobra.Command, _ []string) error {
 var variables = []string{
 	"LANCEMASTER_ADDR", "LANCEMASTER_CLIENT_NAME", "LANCEMASTER_CONFIG", "LANCEMASTER_HEALTH_PORT", "LANCEMASTER_TLS_CA", "LANCEMASTER_TLS_CERT",
 	"LANCEMASTER_TLS_KEY", "LANCEMASTER_TLS_SERVER_NAME", "LANCEMASTER_TOKEN", "LANCEMASTER_TOKEN_FILE", holdVariable,
+	pinVariable, pinVersionVariable, pinURIVariable,
 }
 
 // commands are the commands of the root, in no order: help sorts them.
@@ -236,7 +237,7 @@ func (a *cli) commands() []*cobra.Command {
 	return []*cobra.Command{
 		a.upCmd(), a.runCmd(), a.learnCmd(), a.statusCmd(), a.serveCmd(), a.workerCmd(),
 		a.indexCmd(), a.tableCmd(), a.keepCmd(), a.ruleCmd(), a.planCmd(), a.applyCmd(), a.jobCmd(), a.catalogCmd(), a.backendCmd(), a.settingsCmd(),
-		a.verifyCmd(), a.repairCmd(), a.undoCmd(), a.reclaimCmd(), a.holdCmd(),
+		a.verifyCmd(), a.repairCmd(), a.undoCmd(), a.reclaimCmd(), a.holdCmd(), a.pinCmd(),
 		a.clusterCmd(), a.snapshotCmd(), a.tokenCmd(),
 		a.healthCmd(), a.doctorCmd(), a.scanCmd(), a.configCmd(), a.tlsCmd(), a.versionCmd(), a.completionCmd(),
 	}

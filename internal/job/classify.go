@@ -1,6 +1,9 @@
 package job
 
-import "github.com/lancemaster/lancemaster/internal/job/mutation"
+import (
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/pin"
+)
 
 // Outcome is what a result means for a job.
 type Outcome struct {
@@ -14,7 +17,7 @@ type Outcome struct {
 // nothing safe follows from it.
 func Classify(m mutation.Kind, ifExists bool, code ResultCode, metadataAdvanced bool) Outcome {
 	outcome := classify(m, ifExists, code, metadataAdvanced)
-	if m.Def().ReadOnly {
+	if m.Def().ReadOnly || pin.Changes(m) {
 		outcome.Refresh = RefreshNotRequired
 	}
 	return outcome

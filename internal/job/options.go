@@ -2,6 +2,7 @@ package job
 
 import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
+	"github.com/lancemaster/lancemaster/internal/job/pin"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -26,6 +27,8 @@ type Options struct {
 	HeedRules bool `cbor:"27,keyasint,omitzero" json:"heed_rules,omitzero" level:"6" doc:"refuse or stop the job if never, keep_versions or hours of the table's rule stand against it"`
 
 	Step CleanupStep `cbor:"29,keyasint,omitzero" json:"step,omitzero" level:"6" enum:"versions,files" doc:"CLEANUP of many tables: with versions it may leave the files, and then has the figure versions_retired; once all have ended, submit those again with files. They share one search for clones"`
+
+	Pin pin.Request `cbor:"40,keyasint,omitzero" json:"pin,omitzero" level:"9" doc:"of PIN and UNPIN"`
 }
 
 // Routine is what a rule's plan tells a job, so that it does no more than pays.

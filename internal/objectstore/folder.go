@@ -19,8 +19,7 @@ import (
 // transferTime bounds the upload or download of a whole file.
 const transferTime = 30 * time.Minute
 
-// Folder is a folder of plain files in an object store, reached with this machine's credentials. Its errors are
-// those of a [Bucket].
+// Folder is a folder of plain files in an object store. Its errors are those of a [Bucket].
 type Folder struct {
 	store   writableStore
 	prefix  string
@@ -34,14 +33,19 @@ type writableStore interface {
 	remove(ctx context.Context, key string) error
 }
 
-// Folder connects to a folder, which need not exist.
+// Folder connects to a folder, which need not exist, with this machine's credentials.
 func (c *Client) Folder(ctx context.Context, at storage.Location) (*Folder, error) {
+	return c.FolderWith(ctx, at, nil)
+}
+
+// FolderWith is [Client.Folder] with Lance's storage options, which come before the machine's.
+func (c *Client) FolderWith(ctx context.Context, at storage.Location, given map[string]string) (*Folder, error) {
 	f := &Folder{prefix: keyOf(at, "")}
 	err := plainly(ctx, ReadTime, func(ctx context.Context) (err error) {
-		if f.options, err = c.resolve(ctx, at, nil); err != nil {
+		if f.options, err = c.resolve(ctx, at, given); err != nil {
 			return err
 		}
-		connected, err := c.Connect(ctx, at, nil)
+		connected, err := c.Connect(ctx, at, given)
 		if err != nil {
 			return err
 		}

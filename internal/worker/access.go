@@ -10,6 +10,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/worker/keyring"
 )
 
@@ -34,6 +35,15 @@ func accessOf(ctx context.Context, d *backend.TLanceIndexJobDispatch) access {
 		a.uri = at.String()
 	}
 	return a
+}
+
+// locator is the table's, for the worker's own requests.
+func (a access) locator() (string, error) {
+	if strings.HasPrefix(a.uri, "/") {
+		return uri.Normalize(a.uri)
+	}
+	table, _, _ := strings.Cut(a.uri, "?") // the query names a DynamoDB table
+	return table, nil
 }
 
 // profileEndpoint returns the endpoint that Lance takes from this machine's AWS profile, as a variable.

@@ -1,21 +1,16 @@
 package worker
 
-import (
-	"strings"
-
-	"github.com/lancemaster/lancemaster/internal/job/uri"
-	"github.com/lancemaster/lancemaster/internal/worker/plans"
-)
+import "github.com/lancemaster/lancemaster/internal/worker/plans"
 
 // plan answers the event "plan" of a child, which waits for that.
 func (t *task) plan(c *child, planner *plans.Planner, q plans.Question) plans.Answer {
 	ctx, cancel := t.whileAlive(c)
 	defer cancel()
-	table, _, _ := strings.Cut(t.access.uri, "?") // the query names a DynamoDB table
-	options, err := t.access.current(ctx)
-	if err == nil && strings.HasPrefix(t.access.uri, "/") {
-		table, err = uri.Normalize(t.access.uri)
+	table, err := t.access.locator()
+	if err != nil {
+		return plans.Answer{Failure: plans.FailureOf(err)}
 	}
+	options, err := t.access.current(ctx)
 	if err != nil {
 		return plans.Answer{Failure: plans.FailureOf(err)}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/pin"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 	"github.com/lancemaster/lancemaster/internal/lance/tiers"
@@ -104,6 +105,9 @@ func (w *Worker) run(ctx context.Context, d *backend.TLanceIndexJobDispatch, to 
 
 // perform has a child process do the job, once a slot is free. It returns the report when no process works on it any more.
 func (w *Worker) perform(t *task) *report.TLanceIndexJobReport {
+	if pin.Changes(t.kind().Mutation) { // a few requests, which need neither a process nor a slot
+		return t.report(t.changePins(), shared.TLanceIndexTerminationProof_CHILD_REAPED)
+	}
 	release := w.slots.acquire(t)
 	if release == nil {
 		return t.report(t.died(nil), shared.TLanceIndexTerminationProof_NEVER_LAUNCHED)

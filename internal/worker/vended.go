@@ -52,6 +52,15 @@ func (a access) current(ctx context.Context) (map[string]string, error) {
 	return a.ring.Current(ctx)
 }
 
+// with is a [holdfile.Access].
+func (a access) with(ctx context.Context, work func(map[string]string) error) error {
+	options, err := a.current(ctx)
+	if err != nil {
+		return err
+	}
+	return work(options)
+}
+
 // awaitLastingKey comes before a permit, since the engine checks the table again after a long wait for that.
 func (a access) awaitLastingKey(ctx context.Context) error {
 	if a.ring == nil {

@@ -99,6 +99,7 @@ func (w *Worker) Start(ctx context.Context) (err error) {
 		return err
 	}
 	if w.found, err = w.selftest(ctx); err == nil {
+		w.found.Does = withPins(w.found.Does)
 		err = w.endpoint.Start(ctx)
 	}
 	if err != nil {

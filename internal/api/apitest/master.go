@@ -113,7 +113,7 @@ func NewAt(t testing.TB, level int32) *Master {
 		t.Fatal(err)
 	}
 	m.Config = api.Config{
-		Holds: terms, Scopes: datasets.Scopes,
+		Holds: terms, Scopes: datasets.Scopes, Pins: datasets.Pins,
 		Upkeep: stored, Webhook: func() webhook.Fault { return webhook.Fault{} }, State: state, Journal: m, Leadership: m, Cluster: m, Auth: auth.New(auth.Config{Now: m.Now, Anonymous: authz.RoleAdmin, Registry: func() (all []*job.Token) {
 			state.Read(func(l *job.Live) { all = l.Tokens() })
 			return all

@@ -21,7 +21,7 @@ const (
 	Unknown        = 4
 	TimedOut       = 5
 	Damaged        = 6 // also: an index gives wrong rows
-	HoldBroken     = 7 // maintenance has landed while a hold had lapsed
+	HoldBroken     = 7 // maintenance has landed while a hold had lapsed, or a pin has lost its version
 )
 
 // UsageError says that the command line is wrong.

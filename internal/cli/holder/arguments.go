@@ -52,6 +52,8 @@ type arguments struct {
 	remote local.Remote
 	master *client.Client // nil until a name needs it
 	namer  *api.Namer
+	// mustExist says that no table is yet to come.
+	mustExist bool
 
 	places []Place
 	names  []string
@@ -77,6 +79,8 @@ func (a *arguments) add(ctx context.Context, arg string) error {
 	case local.Listens(ctx, local.DefaultAddress):
 	case strings.HasSuffix(arg, lance.Suffix):
 		return a.addPlace(arg)
+	case a.mustExist:
+		return exit.Usagef("there is no folder %s, and no master at %s that could know it as a name; check the path, or give a master with --addr", arg, local.DefaultAddress)
 	default:
 		return exit.Usagef("there is no folder %s, and no master at %s that could know it as a name; give a master with --addr, or write ./%s for a folder that is yet to come",
 			arg, local.DefaultAddress, arg)

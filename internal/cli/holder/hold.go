@@ -1,4 +1,4 @@
-// Package holder takes a hold on tables for a batch job, renews it, and releases it.
+// Package holder takes a hold on tables for a batch job, or a pin for a long reader, renews it, and releases it.
 package holder
 
 import (

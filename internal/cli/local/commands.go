@@ -66,7 +66,7 @@ func (s *Session) Locate(why reason.Reason, table, locator string) reason.Reason
 
 // NeedsMaster reports whether a command needs a master that runs, as it takes no folder.
 func NeedsMaster(c remedy.Command) bool {
-	standalone := []string{"run", "learn", "reclaim", "verify", "repair", "undo", "scan", "status", "up"}
+	standalone := []string{"run", "learn", "reclaim", "verify", "repair", "undo", "scan", "status", "up", "pin"}
 	return len(c) > 1 && c[0] == "lancemaster" && !slices.Contains(standalone, c[1]) && !confirmsRules(c)
 }
 

@@ -34,7 +34,7 @@ type Submission struct {
 	Table           string                 `json:"table" doc:"CATALOG/NAME, an address such as s3://bucket/items.lance, or an absolute path; for UNDO it may be empty"`
 	Column          string                 `json:"column,omitempty" doc:"the column to index; a nested one as in meta.source"`
 	IndexName       string                 `json:"index_name,omitempty" doc:"default: COLUMN_idx; DROP needs it; OPTIMIZE: default: each index of the table"`
-	Mutation        mutation.Kind          `json:"mutation,omitzero" doc:"CREATE (the default), REPLACE or DROP an index; OPTIMIZE: index new rows; COMPACT: rewrite small fragments; CLEANUP: remove old versions; CHECK: query indexes and compare with a scan; VERIFY: look for damaged files; REPAIR them; UNDO a job"`
+	Mutation        mutation.Kind          `json:"mutation,omitzero" doc:"CREATE (the default), REPLACE or DROP an index; OPTIMIZE: index new rows; COMPACT: rewrite small fragments; CLEANUP: remove old versions; CHECK: query indexes and compare with a scan; VERIFY: look for damaged files; REPAIR them; UNDO a job; PIN a version, or UNPIN it"`
 	IfNotExists     bool                   `json:"if_not_exists,omitempty" doc:"CREATE: do nothing if the index is there"`
 	IfExists        bool                   `json:"if_exists,omitempty" doc:"DROP: do nothing if the index is not there"`
 	IndexType       string                 `json:"index_type,omitempty" doc:"default: follows from the column"`

@@ -24,6 +24,8 @@ const (
 	Verify   Kind = 8
 	Repair   Kind = 9
 	Undo     Kind = 10
+	Pin      Kind = 12
+	Unpin    Kind = 13
 )
 
 // Lock is what a job keeps other jobs away from.
@@ -66,6 +68,8 @@ var defs = []Def{
 	{Mutation: Verify, Name: "VERIFY", Wire: 20005, Level: 3, Lock: LockOwnKind, Idempotent: true, ReadOnly: true, LanceDB: "verify"},
 	{Mutation: Repair, Name: "REPAIR", Wire: 20006, Level: 3, Lock: LockTable, Idempotent: true, LanceDB: "repair"},
 	{Mutation: Undo, Name: "UNDO", Wire: 20007, Level: 3, Lock: LockTable, Idempotent: true, LanceDB: "undo"},
+	{Mutation: Pin, Name: "PIN", Wire: 20009, Level: 9, Lock: LockOwnKind, Idempotent: true, LanceDB: "pin"},
+	{Mutation: Unpin, Name: "UNPIN", Wire: 20010, Level: 9, Lock: LockOwnKind, Idempotent: true, LanceDB: "unpin"},
 }
 
 var kindNames = func() map[Kind]string {

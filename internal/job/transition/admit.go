@@ -221,7 +221,7 @@ func checkSpec(level int32, s settings.Settings, spec job.Spec) *refuse.Refusal 
 	}
 	if r := cmp.Or(mutation.CheckLevel(level, spec.Mutation), CheckOlderThan(leastRetention(level, s), spec), CheckEngine(spec),
 		indextype.CheckGoal(spec.Mutation, spec.Goal), job.CheckGoalFits(spec), checkQueries(spec),
-		spec.Integrity.Check(spec.Mutation), checkUndoes(spec)); r != nil {
+		spec.Integrity.Check(spec.Mutation), checkUndoes(spec), spec.Pin.CheckJob(spec.Mutation)); r != nil {
 		return r
 	}
 	if spec.Mutation.Builds() {

@@ -2,16 +2,17 @@ package holdfile
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job/storage"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/tablefs"
 )
@@ -19,18 +20,18 @@ import (
 // ErrNoTable says that a table does not exist. It gets no lease file, whose folder would keep Lance from creating it.
 var ErrNoTable = errors.New("there is no such table")
 
-// writer changes the files of one table, by their paths in it.
-type writer interface {
-	Write(ctx context.Context, name string, content []byte) error
-	Remove(ctx context.Context, name string) error
-}
+// NewID returns a random one for a lease.
+func NewID() string { return strings.ToLower(rand.Text()[:16]) }
 
-// Lease is one holder's file in one table.
+// Lease is one holder's file in one table. It is that of a pin if its content names one.
 type Lease struct {
 	Files   *tablefs.FS
 	Table   string // its locator
+	Access  Access
 	ID      string
 	Content Content
+
+	commits bool // it is the file of a Lock
 
 	// version names a version file that the table had when it was last checked. It is atomic because work on a table
 	// may outlast its time limit.
@@ -46,7 +47,7 @@ func (l *Lease) Renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return l.inTable(ctx, func(ctx context.Context, table tablefs.Folder, w writer) error {
+	return l.inTable(ctx, func(ctx context.Context, table tablefs.Folder, w Writer) error {
 		if err := l.checkExists(ctx, table); err != nil {
 			return err
 		}
@@ -54,7 +55,15 @@ func (l *Lease) Renew(ctx context.Context) error {
 	})
 }
 
-func (l *Lease) path() string { return path.Join(Folder, l.ID+holdSuffix) }
+func (l *Lease) path() string {
+	suffix := holdSuffix
+	if l.commits {
+		suffix = commitSuffix
+	} else if l.Content.Pin != "" {
+		suffix = pinSuffix
+	}
+	return path.Join(Folder, l.ID+suffix)
+}
 
 // checkExists keeps a write from bringing back the folder of a table that was dropped. It lists the versions only if the
 // one that it knows is gone, since S3 charges twelve times as much for a listing as for a HEAD.
@@ -81,7 +90,7 @@ func (l *Lease) checkExists(ctx context.Context, table tablefs.Folder) error {
 
 // NoteEnd tells workers that the commits of the last while were made under a hold. They then need not guess that writer's pauses.
 func (l *Lease) NoteEnd(ctx context.Context, held time.Duration) error {
-	return l.inTable(ctx, func(ctx context.Context, table tablefs.Folder, w writer) error {
+	return l.inTable(ctx, func(ctx context.Context, table tablefs.Folder, w Writer) error {
 		if err := l.checkExists(ctx, table); err != nil {
 			return err
 		}
@@ -95,7 +104,7 @@ func (l *Lease) NoteEnd(ctx context.Context, held time.Duration) error {
 // Granted reports whether no commit is under way, right after a Renew. It deletes the files that have expired.
 func (l *Lease) Granted(ctx context.Context) (bool, error) {
 	errCommitting := errors.New("a commit is under way")
-	err := l.inTable(ctx, func(ctx context.Context, table tablefs.Folder, w writer) error {
+	err := l.inTable(ctx, func(ctx context.Context, table tablefs.Folder, w Writer) error {
 		files, now, err := l.list(ctx, table)
 		if err != nil {
 			return err
@@ -103,7 +112,7 @@ func (l *Lease) Granted(ctx context.Context) (bool, error) {
 		for _, e := range files {
 			if e.Expired(now) {
 				_ = w.Remove(ctx, e.Path) // it binds nobody
-			} else if !e.IsHold() {
+			} else if e.IsCommit() {
 				err = errCommitting
 			}
 		}
@@ -120,7 +129,7 @@ func (l *Lease) list(ctx context.Context, table tablefs.Folder) (files []Entry, 
 	if files, err = List(ctx, table); err != nil {
 		return nil, now, err
 	}
-	own := slices.IndexFunc(files, func(e Entry) bool { return e.IsHold() && e.ID() == l.ID })
+	own := slices.IndexFunc(files, func(e Entry) bool { return e.Path == l.path() })
 	if own < 0 {
 		return nil, now, errors.New("the store does not list the lease file that was just written")
 	}
@@ -134,7 +143,7 @@ func (l *Lease) ClockAhead(ctx context.Context) (time.Duration, error) {
 	}
 	written := time.Now()
 	stored := make(chan time.Time, 1) // the work may outlast its time limit
-	err := l.inTable(ctx, func(ctx context.Context, table tablefs.Folder, _ writer) error {
+	err := l.inTable(ctx, func(ctx context.Context, table tablefs.Folder, _ Writer) error {
 		_, now, err := l.list(ctx, table)
 		stored <- now
 		return err
@@ -147,7 +156,7 @@ func (l *Lease) ClockAhead(ctx context.Context) (time.Duration, error) {
 
 // Release deletes the file, if it is there.
 func (l *Lease) Release(ctx context.Context) error {
-	return l.inTable(ctx, func(ctx context.Context, _ tablefs.Folder, w writer) error {
+	return l.inTable(ctx, func(ctx context.Context, _ tablefs.Folder, w Writer) error {
 		err := w.Remove(ctx, l.path())
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
@@ -156,22 +165,10 @@ func (l *Lease) Release(ctx context.Context) error {
 	})
 }
 
-// inTable does some work within a time limit, also on a disk that hangs.
-func (l *Lease) inTable(ctx context.Context, work func(context.Context, tablefs.Folder, writer) error) error {
-	_, err := tablefs.InTime(ctx, tablefs.StoreTime, l.Table, func(ctx context.Context) (none struct{}, _ error) {
-		table, err := l.Files.Open(ctx, l.Table, nil)
-		if err != nil {
-			return none, err
-		}
-		if dir, local := table.(tablefs.Dir); local {
-			return none, work(ctx, table, onDisk(dir))
-		}
-		at, _ := storage.Parse(l.Table)
-		folder, err := l.Files.Stores().Folder(ctx, at)
-		if err != nil {
-			return none, err
-		}
-		return none, work(ctx, table, folder)
+func (l *Lease) inTable(ctx context.Context, work func(context.Context, tablefs.Folder, Writer) error) error {
+	table := Table{Files: l.Files, Locator: l.Table, Access: l.Access}
+	_, err := In(ctx, table, tablefs.StoreTime, func(ctx context.Context, folder tablefs.Folder, w Writer) (none struct{}, _ error) {
+		return none, work(ctx, folder, w)
 	})
 	return err
 }

@@ -33,6 +33,10 @@ func checkAccess(p *plan) error {
 	case !sub.Access.Maintains:
 	case authz.RoleFor(sub.Mutation) != authz.RoleMaintain:
 		return p.needsSubmit("%s can change a table's rows", sub.Mutation)
+	case sub.Mutation == mutation.Unpin && sub.Pin.Name != "":
+		return p.needsSubmit("to release a pin lets a cleanup remove its version")
+	case sub.Pin.AcceptClientBugs:
+		return p.needsSubmit("the pin can make the application's optimize() fail")
 	case sub.Erase:
 		return p.needsSubmit("an erasure deletes what repairs have set aside")
 	case sub.Reclaim || sub.OrphanAge != 0:

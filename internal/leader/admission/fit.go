@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/pin"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -23,7 +24,7 @@ func (s *Service) fitTable(ctx context.Context, p *plan) (err error) {
 	switch {
 	case !p.sub.FitTable:
 		return nil
-	case !p.sub.Mutation.Upkeep() || p.sub.Mutation.OnDamage():
+	case !p.sub.Mutation.Upkeep() || p.sub.Mutation.OnDamage() || pin.Changes(p.sub.Mutation):
 		return invalid("leave it out", "fit_table goes with OPTIMIZE, COMPACT, CLEANUP and CHECK only, not with %s", p.sub.Mutation)
 	case p.sub.Mutation != mutation.Check: // a check is how damage is found
 		if p.skip, err = s.damage(ctx, p); err != nil || p.skip.Code != "" {

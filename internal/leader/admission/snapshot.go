@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/pin"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -52,7 +53,7 @@ func (s *Service) takeSnapshot(ctx context.Context, p *plan) (noop string, err e
 	if err := s.checkRetry(p, d); err != nil {
 		return "", err
 	}
-	if noop, err = s.manifestSnapshot(p, d); noop != "" || err != nil {
+	if noop, err = s.manifestSnapshot(p, d); noop != "" || err != nil || pin.Changes(p.sub.Mutation) { // the guards are for commits
 		return noop, err
 	}
 	p.keepGoal()

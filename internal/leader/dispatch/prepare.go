@@ -55,7 +55,12 @@ func (r *run) leave(in lane) {
 
 // searchesClones reports whether the preparation of a job reads the catalogs.
 func searchesClones(rec *job.Record) bool {
-	return rec.Spec.Mutation == mutation.Cleanup || heedsClones(rec)
+	return sparesVersions(rec) || heedsClones(rec)
+}
+
+// sparesVersions reports whether a job must be told which versions others need.
+func sparesVersions(rec *job.Record) bool {
+	return rec.Spec.Mutation == mutation.Cleanup || rec.Spec.Mutation == mutation.Unpin && !rec.Spec.Pin.Force
 }
 
 // heedsClones reports whether a job that deletes no version is told those that clones refer to. An erasure spares no file.
@@ -127,7 +132,7 @@ func (r *run) beginPreparing(rec *job.Record, st *jobState, catalog *catalog.Cat
 	r.running.Go(func() {
 		options, err := r.resolve(rec, catalog)
 		var spared job.Spared
-		if err == nil && rec.Spec.Mutation == mutation.Cleanup {
+		if err == nil && sparesVersions(rec) {
 			spared, err = r.spare(rec, recheck)
 		}
 		if err == nil && heedsClones(rec) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -26,6 +27,9 @@ func (r *run) spare(rec *job.Record, recheck bool) (job.Spared, error) {
 	}
 	if lance.StoreDown(err) && !r.hasWaitedOut(rec) {
 		return spared, err
+	}
+	if rec.Spec.Mutation == mutation.Unpin {
+		return spared, r.end(rec, job.NothingSent+err.Error(), err)
 	}
 	return spared, r.end(rec, job.NothingRemoved+err.Error(), err)
 }

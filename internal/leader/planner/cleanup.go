@@ -124,6 +124,17 @@ func (p *planner) orphans(keep times.Duration) []Task {
 	return []Task{c}
 }
 
+// unpin removes the pins that have lapsed, under any rule. Those that the last job has kept for a clone or a branch are tried again
+// once a day, and by each run.
+func (p *planner) unpin() []Task {
+	last := p.last(mutation.Unpin)
+	wereKept := last.After(p.Pins.LastLapse.Time())
+	if p.Pins.Lapsed == 0 || wereKept && p.Now.Sub(last) < times.Day && !last.Before(p.CatchUp) {
+		return nil
+	}
+	return []Task{{Mutation: mutation.Unpin, Text: "remove the pins that have lapsed", Reason: "the time of a pin has passed, and no command keeps it"}}
+}
+
 // Forgone is what a retention would bring a table whose rule has none. It is zero for any other table.
 type Forgone struct {
 	Retention times.Duration `json:"keep_versions" doc:"the one to give: 7d, the table's own if that is longer, or forever if the rule forbids cleanups"`

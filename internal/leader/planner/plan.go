@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
+	"github.com/lancemaster/lancemaster/internal/lance/pins"
 )
 
 // Input is all that a plan depends on.
@@ -67,6 +68,7 @@ type Evidence struct {
 	UnnamedBuilds []job.ID
 	// LateDelete is the transaction file of the last commit that was seen to delete from a fragment that was gone.
 	LateDelete string
+	Pins       pins.Expiry
 	// NoChecks says that there are workers, and none of them measures indexes.
 	NoChecks bool
 	// NoVerify is the same for verifying and repairing tables.
@@ -190,7 +192,7 @@ func (p *planner) firstOfAll() []Task {
 
 // maintenance returns the tasks of each kind of work, before they are judged.
 func (p *planner) maintenance() []Task {
-	drops := slices.Concat(p.dropUnsafe(), p.dropSuperseded())
+	drops := slices.Concat(p.unpin(), p.dropUnsafe(), p.dropSuperseded())
 	builds := p.build()
 	optimizes := p.optimize(builds)
 	rewrites := p.withErasure(p.compact(builds, optimizes), slices.Concat(builds, optimizes))

@@ -15,6 +15,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/joblist"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/pin"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
@@ -44,11 +46,15 @@ func New(state State, reader *tables.Reader, now func() time.Time) *Guard {
 	return &Guard{state: state, tables: reader, now: now, rechecks: rechecks{of: map[job.TableKey]*retirement{}, life: life, end: end}}
 }
 
-// Spare returns the versions that a cleanup must keep if it is sent now. The error says why it must not run. recheck says
+// Spare returns the versions that a cleanup or an UNPIN must keep if it is sent now. The error says why it must not run. recheck says
 // that its worker will call Lent.
 func (g *Guard) Spare(ctx context.Context, rec *job.Record, recheck bool) (job.Spared, error) {
 	if err := g.tables.CheckUnmanaged(ctx, rec.Target); err != nil {
 		return job.Spared{}, err
+	}
+	if rec.Spec.Mutation == mutation.Unpin { // it deletes no file, and each cleanup of ours searches for itself
+		versions, err := g.pinned(ctx, rec.Target, freshness{asked: time.Now(), slack: verifyReuse})
+		return job.Spared{Versions: versions}, err
 	}
 	fresh := freshness{asked: time.Now(), hint: recheck && rec.Spec.Step != ""}
 	if rec.Creator == job.ActorSystem {
@@ -161,7 +167,7 @@ func (g *Guard) neededByJobs(ctx context.Context, table job.Target, cleanup job.
 		for _, r := range page.Jobs {
 			if r.NeedsHistory(times.Millis(at.UnixMilli())) {
 				spared.From = min(spared.From, r.Snapshot.DatasetVersion)
-				spared.Busy = spared.Busy || r.ID != cleanup && !r.Spec.Mutation.Def().ReadOnly
+				spared.Busy = spared.Busy || r.ID != cleanup && !r.Spec.Mutation.Def().ReadOnly && !pin.Changes(r.Spec.Mutation)
 			}
 		}
 		if q.PageToken = page.Next; page.Next == "" {

@@ -86,6 +86,7 @@ type world struct {
 	stored     map[string][]time.Time // when each version was written
 	cloned     bool
 	holdFiles  hold.List
+	pinExpires time.Time                 // of one pin in each table; zero: there is none
 	registry   map[string]discover.Table // what a namespace says of tables, by locator
 	requests   map[objectstore.Request]int64
 	notes      int

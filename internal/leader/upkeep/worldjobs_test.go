@@ -153,7 +153,7 @@ func (w *world) change(rec *job.Record, before *lance.Dataset) (folded int64) {
 	}
 	name := rec.Target.IndexName
 	switch rec.Spec.Mutation {
-	case mutation.Cleanup, mutation.Check:
+	case mutation.Cleanup, mutation.Check, mutation.Unpin:
 		return 0
 	case mutation.Compact:
 		var rows int64

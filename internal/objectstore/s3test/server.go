@@ -59,6 +59,13 @@ func (s *Server) Put(key string, data []byte) {
 	}
 }
 
+// Remove deletes an object, without a request.
+func (s *Server) Remove(key string) {
+	if _, err := s.backend.DeleteObject("lake", key); err != nil {
+		s.t.Error(err)
+	}
+}
+
 // PutFolder uploads all files below a folder.
 func (s *Server) PutFolder(folder string) {
 	s.t.Helper()

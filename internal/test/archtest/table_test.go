@@ -31,6 +31,7 @@ var rooms = map[string][]string{
 	"lance/tablefs":  {"lance"},
 	"lance/holdfile": {"lance", "lance/tablefs"},
 	"lance/inspect":  {"lance", "lance/datafile", "lance/tablefs"},
+	"lance/pins":     {"lance", "lance/tablefs", "lance/holdfile", "lance/inspect"},
 	"lance/discover": {"lance", "lance/datafile", "lance/tablefs", "lance/inspect"},
 	"lance/liveness": {"lance", "lance/tablefs", "lance/inspect", "lance/discover"},
 	"lance/health":   {"lance", "lance/inspect", "lance/liveness", "lance/tiers"},

@@ -328,13 +328,15 @@ func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 	}
 }
 
-// addIntegrity tells a worker what to verify, repair or undo.
-func addIntegrity(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
+// addArguments tells a worker what to verify, repair, undo or pin.
+func addArguments(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 	switch spec.Mutation {
 	case mutation.Verify, mutation.Repair:
 		d.IntegrityJSON = encoded(spec.Integrity)
 	case mutation.Undo:
 		d.UndoesJSON = encoded(spec.Undoes)
+	case mutation.Pin, mutation.Unpin:
+		d.PinJSON = encoded(spec.Pin)
 	default:
 	}
 }
@@ -368,7 +370,7 @@ func dispatchOf(inv *backendapi.Invocation) *backend.TLanceIndexJobDispatch {
 	addRoutine(d, &rec.Spec)
 	addGuards(d, inv)
 	addGoal(d, &rec.Spec)
-	addIntegrity(d, &rec.Spec)
+	addArguments(d, &rec.Spec)
 	if inv.Others != (backendapi.Others{}) {
 		d.OthersJSON = encoded(inv.Others)
 	}

@@ -301,6 +301,6 @@ func following(implied rule.Rule, given []rule.Rule, stored []*rule.Rule) rule.R
 // expense orders mutations by what they cost. Drops come first, since they take something away.
 func expense(m mutation.Kind) int {
 	return slices.Index([]mutation.Kind{
-		mutation.Cleanup, mutation.Verify, mutation.Check, mutation.Optimize, mutation.Compact, mutation.Create, mutation.Replace, mutation.Repair, mutation.Drop,
+		mutation.Unpin, mutation.Cleanup, mutation.Verify, mutation.Check, mutation.Optimize, mutation.Compact, mutation.Create, mutation.Replace, mutation.Repair, mutation.Drop,
 	}, m)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/discover"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
+	"github.com/lancemaster/lancemaster/internal/lance/pins"
 	"github.com/lancemaster/lancemaster/internal/leader/spare"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep/pace"
@@ -47,6 +48,7 @@ type Tables interface {
 	Kept(ctx context.Context, table job.Target, clones []discover.Clone) (liveness.Kept, error)
 	BreakDown(ctx context.Context, table job.Target, clones []discover.Clone) (*liveness.Breakdown, error)
 	HoldFiles(ctx context.Context, table job.Target, now time.Time) (hold.List, error)
+	PinExpiry(ctx context.Context, table job.Target, now time.Time) (pins.Expiry, error)
 	MemWAL(ctx context.Context, table job.Target, d *lance.Dataset) *inspect.MemWAL
 }
 

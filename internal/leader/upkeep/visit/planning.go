@@ -45,6 +45,9 @@ func (v *Visit) reconcile() (*planner.Plan, error) {
 		if err := v.inspect(files, history); err != nil {
 			return nil, err
 		}
+		if files && !v.pinsDue() {
+			v.readPins()
+		}
 		plan = v.weighKept(v.plan())
 	}
 	v.noticeOthers(previous, plan)
@@ -108,7 +111,11 @@ func (v *Visit) open() (err error) {
 	if err != nil {
 		return err
 	}
+	pinned := in.Record.Last(mutation.Pin).Time().After(v.ReadAt)
 	v.take(in.Manifest)
+	if pinned || v.pinsDue() {
+		v.readPins()
+	}
 	return v.supplement()
 }
 

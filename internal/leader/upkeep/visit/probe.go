@@ -14,7 +14,7 @@ import (
 // Poll plans the table again if it has changed, or if its plan is outdated. Otherwise the plan is nil. For a table whose
 // newest manifest is damaged, it returns both that error and a plan.
 func (v *Visit) Poll() (*planner.Plan, error) {
-	if !v.events.Outdated() && !v.expired() && (len(v.HoldFiles) == 0 || !v.readHoldFiles()) {
+	if !v.events.Outdated() && !v.expired() && (len(v.HoldFiles) == 0 || !v.readHoldFiles()) && (!v.pinsMatter() || !v.readPins()) {
 		if changed, err := v.probe(); !changed || err != nil {
 			return nil, err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/lance/pins"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -45,7 +46,8 @@ type saved struct {
 	Unpolled bool          `cbor:"17,keyasint,omitzero"` // no poll has succeeded
 	Troubles []reason.Code `cbor:"18,keyasint,omitzero"` // see report.Table.Remembered
 
-	Kept int64 `cbor:"19,keyasint,omitzero"`
+	Kept int64       `cbor:"19,keyasint,omitzero"`
+	Pins pins.Expiry `cbor:"20,keyasint,omitzero"`
 }
 
 var encoding, decoding = func() (cbor.EncMode, cbor.DecMode) {
@@ -61,7 +63,7 @@ func (t *Table) Save() ([]byte, error) {
 	s := saved{
 		Version: c.Version, Scheme: c.scheme, Stored: c.stored, Written: c.Written, FirstWritten: c.FirstWritten, OnlyVersion: c.OnlyVersion,
 		Searched: c.searched, NoChecks: c.NoChecks, NoVerify: c.NoVerify, Outlook: t.Outlook, Unused: t.Unused, Mismatch: c.Mismatch,
-		Others: c.Others, Failed: t.Failed, Unpolled: t.Polled.IsZero(), Troubles: t.Remembered, Kept: t.Kept,
+		Others: c.Others, Failed: t.Failed, Unpolled: t.Polled.IsZero(), Troubles: t.Remembered, Kept: t.Kept, Pins: c.Pins,
 	}
 	if !c.probed.Equal(c.stored) {
 		s.Probed = c.probed
@@ -105,6 +107,7 @@ func (t *Table) Restore(data []byte, read, polled time.Time) error {
 		Version: s.Version, scheme: s.Scheme, stored: s.Stored, probed: s.Probed, searched: s.Searched, Mismatch: s.Mismatch, Others: s.Others, restored: true,
 		Evidence: planner.Evidence{
 			Loss: s.Loss, Written: s.Written, FirstWritten: s.FirstWritten, OnlyVersion: s.OnlyVersion, NoChecks: s.NoChecks, NoVerify: s.NoVerify,
+			Pins: s.Pins,
 		},
 	}
 	if !s.Unpolled {

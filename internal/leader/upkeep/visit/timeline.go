@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/pin"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -49,7 +50,9 @@ func (v *Visit) worthKeeping(p job.Point, transition bool, due []planner.Task) b
 	return !p.Like(last) && (transition || before || v.events.Ended >= ReshapingJob || v.ReadAt.Sub(last.At.Time()) >= pointEvery)
 }
 
-func reshapes(m mutation.Kind) bool { return m != mutation.Optimize && !m.Def().ReadOnly }
+func reshapes(m mutation.Kind) bool {
+	return m != mutation.Optimize && !m.Def().ReadOnly && !pin.Changes(m)
+}
 
 // UnusedAfter follows the unused bytes of a table from one audit to the next.
 func UnusedAfter(unused int64, ended *job.Record) int64 {
