@@ -14,6 +14,7 @@ from lancemaster._client import Client, connect
 from lancemaster._hold import hold
 from lancemaster._integrity import Verified, repair, undo, verify
 from lancemaster._local import Master, run, up
+from lancemaster._pin import Pin, create_pin, extend_pin, list_pins, pin, release_pin
 from lancemaster._program import Error, Failed, Rule, TimedOut, UsageError
 from lancemaster._results import Gains, IndexGain, Job, Measurement, Plan, Run, Status
 
@@ -27,6 +28,7 @@ __all__ = [
     "Job",
     "Master",
     "Measurement",
+    "Pin",
     "Plan",
     "Rule",
     "Run",
@@ -35,7 +37,12 @@ __all__ = [
     "UsageError",
     "Verified",
     "connect",
+    "create_pin",
+    "extend_pin",
     "hold",
+    "list_pins",
+    "pin",
+    "release_pin",
     "repair",
     "run",
     "undo",

@@ -5,13 +5,15 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from lancemaster._hold import hold
-from lancemaster._program import Folder, Process, Rule, T, Timeout, flags
+from lancemaster._pin import Choice, Pin, Reach, create_pin, extend_pin, list_pins, pin, release_pin
+from lancemaster._program import Duration, Folder, Process, Rule, T, Timeout, flags
 from lancemaster._results import JSON, Job, Measurement, Plan, Status
 
 if TYPE_CHECKING:
+    from lance import LanceDataset
     from typing_extensions import Unpack
 
 
@@ -82,6 +84,43 @@ class Client:
     ) -> AbstractContextManager[str]:
         """Hold tables for a batch job during a `with` block. They may be patterns, as `lake/**`."""
         return hold(*tables, holder=holder, timeout=timeout, env=self._env)
+
+    def pin(
+        self,
+        table: Folder,
+        name: str | None = None,
+        keep: Duration | None = None,
+        *,
+        holder: str | None = None,
+        open_with: Mapping[str, Any] | None = None,
+        **choice: Unpack[Choice],
+    ) -> AbstractContextManager[LanceDataset]:
+        """Keep one version of a table during a `with` block. This machine must be able to write in the table."""
+        choice["env"] = self._with(choice)
+        return pin(table, name, keep, holder=holder, open_with=open_with, **choice)
+
+    def create_pin(self, table: Folder, name: str, keep: Duration, **choice: Unpack[Choice]) -> Pin:
+        """Keep one version of a table for some time."""
+        choice["env"] = self._with(choice)
+        return create_pin(table, name, keep, **choice)
+
+    def list_pins(self, table: Folder, **reach: Unpack[Reach]) -> list[Pin]:
+        """Return the pins of a table, by name."""
+        reach["env"] = self._with(reach)
+        return list_pins(table, **reach)
+
+    def extend_pin(self, table: Folder, name: str, keep: Duration, **reach: Unpack[Reach]) -> Pin:
+        """Keep a pin at least so long from now."""
+        reach["env"] = self._with(reach)
+        return extend_pin(table, name, keep, **reach)
+
+    def release_pin(self, table: Folder, name: str, *, force: bool = False, **reach: Unpack[Reach]) -> None:
+        """Remove a pin."""
+        reach["env"] = self._with(reach)
+        release_pin(table, name, force=force, **reach)
+
+    def _with(self, reach: Reach) -> Mapping[str, str]:
+        return {**self._env, **reach.get("env", {})}
 
     def status(self) -> Status:
         """Say what needs attention, what runs, and what was gained."""

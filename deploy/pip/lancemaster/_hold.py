@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from lancemaster._program import Folder, Process, Timeout, UsageError, flags, log
+from lancemaster._program import Folder, Process, T, Timeout, UsageError, flags, log
 
 VARIABLE = "LANCEMASTER_HOLD"
 # The held command names the hold, and ends with its standard input: when the block ends, or Python is killed.
@@ -39,7 +39,7 @@ def hold(
         if hold_id is None:
             process.child.wait()
         else:
-            with announced(hold_id), watched(process):
+            with announced(hold_id), watched(process, "the hold has ended, so maintenance can harm the job"):
                 yield hold_id
             process.finish(VERDICT_SECONDS)
     finally:
@@ -80,14 +80,14 @@ def announced(hold_id: str) -> Iterator[None]:
 
 
 @contextmanager
-def watched(process: Process[str]) -> Iterator[None]:
-    """Warn if the process that renews the hold ends before the block does."""
+def watched(process: Process[T], consequence: str) -> Iterator[None]:
+    """Warn if the process that renews a lease ends before the block does."""
     over = threading.Event()
 
     def watch() -> None:
         process.listener.join()
         if not over.is_set():
-            log.warning("warning: the process that renews the hold has ended, so maintenance can harm the job")
+            log.warning("warning: the process that renews %s", consequence)
 
     threading.Thread(target=watch, daemon=True).start()
     try:

@@ -146,3 +146,44 @@ with lancemaster.hold(sys.argv[1]):
         while list(table.glob("_lancemaster/holds/*")):
             assert time.monotonic() < deadline
             time.sleep(0.05)
+
+
+def test_a_block_reads_its_version_across_a_cleanup(tmp_path):
+    table = tmp_path / 'odd "name".lance'
+    write(table, 100)
+    with lancemaster.pin(table, holder="trainer") as dataset:
+        (pinned,) = lancemaster.list_pins(table)
+        assert (pinned.version, pinned.state, pinned.holders) == (1, "running", ["trainer"])
+        newest = lance.write_dataset(pa.table({"id": [0]}), table, mode="overwrite")
+        newest.cleanup_old_versions(timedelta(0), error_if_tagged_old_versions=False)
+        assert dataset.to_table()["id"].to_pylist() == list(range(100))
+    assert lance.dataset(table).tags.list() == {}
+    with pytest.raises(KeyError), lancemaster.pin(table):
+        raise KeyError
+    assert lance.dataset(table).tags.list() == {}
+    with pytest.raises(lancemaster.Failed, match="no version 9"), lancemaster.pin(table, version=9):
+        pytest.fail("the block has run")
+    with pytest.raises(lancemaster.Failed, match="lost its version"), lancemaster.pin(table, "run"):
+        lance.dataset(table).tags.delete("run")
+        lance.write_dataset(pa.table({"id": [1]}), table, mode="overwrite").cleanup_old_versions(timedelta(0))
+
+
+def test_pins_outlast_their_block_with_and_without_a_master(tmp_path):
+    table = tmp_path / "items.lance"
+    write(table, 100)
+    with lancemaster.pin(table, "run-1", "90d"):
+        write(table, 10)
+    (first,) = lancemaster.list_pins(table)
+    longer = lancemaster.extend_pin(table, "run-1", timedelta(days=180))
+    assert (longer.version, round((longer.expires - first.expires) / timedelta(days=1))) == (1, 90)
+    assert lancemaster.create_pin(table, "run-2", "1d").version == 2
+    lancemaster.release_pin(table, "run-2")
+    with lancemaster.up(tmp_path) as master:
+        assert master.create_pin("local/items", "again", "1d", version="run-1").version == 1
+        assert master.extend_pin("local/items", "again", "365d").expires > longer.expires
+        with master.pin("local/items", "again") as dataset:
+            assert dataset.count_rows() == 100
+        master.release_pin("local/items", "run-1")
+        assert [pin.name for pin in master.list_pins("local/items")] == ["again"]
+        with pytest.raises(lancemaster.Failed, match="no pin run-1"):
+            master.release_pin("local/items", "run-1")
