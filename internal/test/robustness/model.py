@@ -12,6 +12,7 @@ from lance import LanceOperation
 from lance.fragment import FragmentMetadata
 
 from robustness import batch
+from robustness.client import Client
 from robustness.values import Row, word
 
 Result = dict[str, Any]  # of a job, as the engine reports it
@@ -170,6 +171,21 @@ class Twin:
     clones: dict[Path, list[Row]] = field(default_factory=dict)  # of the table, in another database
 
 
+@dataclass
+class Pin:
+    lasts: bool = True  # its time has not passed
+    lapsed: bool = False  # and no loader keeps it
+
+
+@dataclass
+class Loader:
+    """An application that reads one version in batches, as the command of a pin."""
+
+    client: Client
+    name: str  # of the pin
+    batches: list[pa.Table] = field(default_factory=list)
+
+
 class Effect(NamedTuple):
     """A statement of a batch engine, with what the table must hold after it."""
 
@@ -215,6 +231,7 @@ class Model(Root):
     versions: dict[int, Version] = field(default_factory=dict)
     restored: int = 0  # the version that the last restore went back to
     tags: dict[str, int] = field(default_factory=dict)
+    pins: dict[str, Pin] = field(default_factory=dict)  # those of the tags that expire
     unsynced: list[Write] = field(default_factory=list)
     originals: dict[str, bytes] = field(default_factory=dict)  # of each file that was ever damaged
     incident: Incident | None = None

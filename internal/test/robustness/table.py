@@ -15,7 +15,7 @@ import pyarrow as pa
 from robustness import Failed, present, reading, values
 from robustness.batch import Engines
 from robustness.client import CallFailed, Client
-from robustness.model import BRANCH, ORIGINAL, Fork, Model, Race, Result, Root, Running, Twin, Version
+from robustness.model import BRANCH, ORIGINAL, Fork, Loader, Model, Race, Result, Root, Running, Twin, Version
 from robustness.values import Row
 
 MEASURED = Path(__file__).parents[1] / "compatibility/measured"
@@ -75,6 +75,7 @@ class Table:
         self.client = clients.client(release)
         self.current = clients.client(CURRENT_RELEASE)
         self.engines = clients.engines
+        self.release_name = release
         self.release = release_of(release)
         self.lance = json.loads((MEASURED / f"{release}.json").read_text())["lance"]
         self.stable = stable
@@ -84,7 +85,8 @@ class Table:
         self.statement: Running | None = None
         self.hold: contextlib.ExitStack | None = None
         self.hold_id = ""
-        self.running = contextlib.ExitStack()  # ends both with the history
+        self.loader: Loader | None = None
+        self.running = contextlib.ExitStack()  # ends all three with the history
         self.races: list[Race] = []
         self.raced: list[str] = []  # the names of the steps that have fallen into this one
         self.last_job = 0  # of the master, that the history has seen

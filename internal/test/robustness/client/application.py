@@ -1,5 +1,6 @@
 """The calls of a plain application, in any Python release of LanceDB."""
 
+import os
 from datetime import timedelta
 from functools import cached_property
 from typing import Any
@@ -81,6 +82,19 @@ class Application:
 
     def tag(self, name: str, version: int, move: bool = False) -> None:
         (self.table.tags.update if move else self.table.tags.create)(name, version)
+
+    def check_out_pin(self) -> int:
+        """Open the pin whose command this process is."""
+        self.table.checkout(os.environ["LANCEMASTER_PIN_NAME"])
+        assert self.table.version == int(os.environ["LANCEMASTER_PIN_VERSION"])
+        return self.table.version
+
+    def batch(self, start: int, rows: int) -> pa.Table:
+        """Return some rows of a new scan. With stable row ids, lancedb 0.30 would miss rows by their offsets."""
+        return self.search().sort_by("id").slice(start, rows)
+
+    def process_id(self) -> int:
+        return os.getpid()
 
     def branch(self, name: str) -> None:
         self.table.branches.create(name, self.branch_name or None)

@@ -9,6 +9,7 @@ from robustness.checks.compactions import CARRIED
 from robustness.checks.defaults import USED
 from robustness.mixes import drawn, engines, scenarios
 from robustness.steps.defaults import CONTROL
+from robustness.steps.pins import OUTLIVED
 
 
 class Mix(NamedTuple):
@@ -44,6 +45,9 @@ MIXES = {
         drawn.compactions,
         done(optimize=20, compact=50, cleanup=35, verify=50, repair=25, undo=5) | {CARRIED: 25},
         random=True,
+    ),
+    "pins": Mix(
+        drawn.pins, done(compact=10, cleanup=100) | {"pinned": 100, "pin expired": 40, OUTLIVED: 10}, random=True
     ),
     "twins": Mix(scenarios.twins, done(create=15, replace=8, optimize=20, compact=30, cleanup=30), at_once=8),
     "defaults": Mix(scenarios.defaults, done(create=100, optimize=100) | {USED: 100, CONTROL: 50}, at_once=3, idle=0),

@@ -7,7 +7,9 @@ from pathlib import Path
 from random import Random
 
 from robustness import Failed
+from robustness.table import release_of
 
+OPTIMIZE_SPARES_TAGS = (0, 41)  # the first lancedb whose optimize() does not fail on an old tag
 FRAGILE_SHARE = 0.2  # of the compactions
 
 
@@ -55,6 +57,17 @@ def erasures(args: Namespace) -> Iterator[tuple[str, str]]:
         create = f"{release} plain|plain|stable {driver}; create 300 key number remark labels {' '.join(columns)}"
         steps = [f"${own}INDEX"] * dice.randint(3, 6) + [f"${own}REMOVAL"] * dice.randint(2, 9)
         yield name, expand("; ".join([create, *steps, "erase release"]), dice)
+
+
+def pins(args: Namespace) -> Iterator[tuple[str, str]]:
+    """The history of an older application begins with the optimize() for which a pin is refused."""
+    current, *older = args.releases
+    for name, dice, driver in seeded(args):
+        release = dice.choice([current] * (len(older) + 1) + older)
+        steps = [f"{release} plain|plain|stable {driver}; create 40 annotated; append 30"]
+        steps += ["optimize; pin-refused"] if release_of(release) < OPTIMIZE_SPARES_TAGS else ["[index id]"]
+        steps += ["start-loader 0|0|90", *["$TRAINING"] * 3, "end-loader; maintain cleanup"]
+        yield name, expand("; ".join(steps), dice)
 
 
 def compactions(args: Namespace) -> Iterator[tuple[str, str]]:
