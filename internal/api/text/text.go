@@ -23,6 +23,9 @@ func Change(j api.Job) string {
 	if undone := j.Spec.Undoes; undone.Job != 0 {
 		text += fmt.Sprintf(": the %s of job %d", undone.Mutation, undone.Job)
 	}
+	if name := j.Spec.Pin.Name; name != "" {
+		text += ": " + name
+	}
 	if j.Spec.OlderThan > 0 {
 		text += fmt.Sprintf(": versions older than %s", j.Spec.OlderThan)
 	} else if j.Spec.Reclaim {
