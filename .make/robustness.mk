@@ -11,7 +11,7 @@ MIX_OPTIONS = $(if $(N),--count $(N)) $(if $(MASTERS),--masters $(MASTERS)) $(if
 	--engine '$(ENGINE)' --replay '$(REPLAY)' $(if $(KEEP_GOING),--keep-going) $(if $(VERBOSE),--verbose)
 PROGRAMS := $(if $(MASTERS)$(REPLAY),build $(BIN)/tools/versitygw)
 
-.PHONY: histories compactions erasures pins twins defaults repairs pinned pinned-faults
+.PHONY: histories compactions erasures pins redactions twins defaults repairs pinned pinned-faults
 histories: pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) $(NODE_CLIENT)/done ## Random writes, jobs, races, damage, repair and erasure against a model; N=200, MASTERS=n, SEED=n, REPLAY=steps (npm)
 	@$(call MIX,histories) $(MIX_OPTIONS)
 
@@ -23,6 +23,9 @@ erasures: pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) ## Erase from every type
 
 pins: build pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) ## Tags, pins and a slow loader beside cleanups and kills; N=200, MASTERS=n, SEED=n
 	@$(call MIX,pins) $(MIX_OPTIONS)
+
+redactions: build pylance $(PROGRAMS) $(HISTORY_CLIENTS:=/done) ## Erase chosen rows from tags and branches, with kills, and decode every file; N=200, MASTERS=n, SEED=n
+	@$(call MIX,redactions) $(MIX_OPTIONS)
 
 twins: build pylance $(TWINS:=/done) ## Maintained tables against untouched copies; SEED=n, EPOCHS=n, PAUSE=s, ONLY=regexp, LONG=1
 	@$(call MIX,twins) $(MIX_OPTIONS) --keep-going --epochs $(or $(EPOCHS),$(if $(LONG),2,1)) --pause $(or $(PAUSE),$(if $(LONG),0.5,0))

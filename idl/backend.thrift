@@ -49,7 +49,7 @@ struct TLanceIndexJobDispatch {
    * master asks again.
    */
   20004: optional bool settle
-  /** CLEANUP: remove only versions that are older than this. */
+  /** CLEANUP: remove only versions that are older than this. FIND and ERASE: leave out what such a cleanup removes. */
   20005: optional i64 older_than_ms
   /**
    * CLEANUP: keep this version and all later ones, and those in keep_versions.
@@ -178,6 +178,8 @@ struct TLanceIndexJobDispatch {
   20050: optional double max_index_share
   /** With choose: a person has named the oldest reader, so no older one has to be served. That allows an HNSW graph. */
   20051: optional bool knows_readers
+  /** FIND and ERASE: the filter. It is personal data, and belongs in no log, file or report. */
+  20052: optional string where
   /** PIN and UNPIN: a JSON object, as intent.pin in the API. */
   20060: optional string pin_json
 }

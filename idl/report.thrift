@@ -57,6 +57,8 @@ struct TLanceIndexJobReport {
   20016: optional list<string> command
   /** Remarks on the job as a whole: a JSON list, as result.notices in the API. */
   20017: optional string notices_json
+  /** FIND and ERASE: the rows of each branch, tag and pin, as a JSON list like result.losses in the API. */
+  20018: optional string losses_json
 }
 
 struct TLanceIndexJobTerminationReport {

@@ -61,10 +61,14 @@ enum TLanceIndexMutationType {
   REPAIR = 20006
   /** Take back what an earlier job did. */
   UNDO = 20007
+  /** Take the rows that match a filter out of every version, and their values out of every file. */
+  ERASE = 20008
   /** Create or extend a tag that expires. */
   PIN = 20009
   /** Remove such a tag, and those that have lapsed, but none that keeps one of keep_versions. */
   UNPIN = 20010
+  /** Count those rows, and plan their erasure. It writes nothing. */
+  FIND = 20011
 }
 
 /** The typed outcome of one invocation. Message text is never read. */

@@ -52,12 +52,12 @@ var _ = shared.GoUnusedProtection__
 // report whether one has. NATIVE_OK: yes. NATIVE_COMMIT_CONFLICT: no.
 // NATIVE_NOT_FOUND: the history that would tell is gone. After any other code the
 // master asks again.
-//   - OlderThanMs: CLEANUP: remove only versions that are older than this.
+//   - OlderThanMs: CLEANUP: remove only versions that are older than this. FIND and ERASE: leave out what such a cleanup removes.
 //   - KeepFromVersion: CLEANUP: keep this version and all later ones, and those in keep_versions.
 //
 // admitted_dataset_version is the least of all these, so a worker that knows
 // neither field keeps them, too.
-//   - KeepVersions: With VERIFY and REPAIR: the versions that other tables refer to.
+//   - KeepVersions: With VERIFY, REPAIR and COMPACT: the versions that other tables refer to.
 //   - OldestReader: The oldest Lance that uses the table, as "3.0.0". Absent: a current one.
 //   - UnreadableIndexTypes: Types of indexes that this job must not write, each with the newer Lance that it needs.
 //   - TextFormatVersion: The format of a new full-text index. Absent: that of the old index, or the default.
@@ -125,6 +125,7 @@ var _ = shared.GoUnusedProtection__
 //   - AcceptsClientBugs: Index rows even if that exposes the oldest reader to a bug of its own, in a call that it was not seen to make.
 //   - MaxIndexShare: In place of max_index_bytes: a share of the column's bytes. With choose, only one of the two allows compression.
 //   - KnowsReaders: With choose: a person has named the oldest reader, so no older one has to be served. That allows an HNSW graph.
+//   - Where: FIND and ERASE: the filter. It is personal data, and belongs in no log, file or report.
 //   - PinJSON: PIN and UNPIN: a JSON object, as intent.pin in the API.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
@@ -196,7 +197,8 @@ type TLanceIndexJobDispatch struct {
 	// unused fields # 20048 to 20049
 	MaxIndexShare *float64 `thrift:"max_index_share,20050" db:"max_index_share" json:"max_index_share,omitempty"`
 	KnowsReaders  *bool    `thrift:"knows_readers,20051" db:"knows_readers" json:"knows_readers,omitempty"`
-	// unused fields # 20052 to 20059
+	Where         *string  `thrift:"where,20052" db:"where" json:"where,omitempty"`
+	// unused fields # 20053 to 20059
 	PinJSON *string `thrift:"pin_json,20060" db:"pin_json" json:"pin_json,omitempty"`
 }
 
@@ -720,6 +722,15 @@ func (p *TLanceIndexJobDispatch) GetKnowsReaders() bool {
 	return *p.KnowsReaders
 }
 
+var TLanceIndexJobDispatch_Where_DEFAULT string
+
+func (p *TLanceIndexJobDispatch) GetWhere() string {
+	if !p.IsSetWhere() {
+		return TLanceIndexJobDispatch_Where_DEFAULT
+	}
+	return *p.Where
+}
+
 var TLanceIndexJobDispatch_PinJSON_DEFAULT string
 
 func (p *TLanceIndexJobDispatch) GetPinJSON() string {
@@ -942,6 +953,10 @@ func (p *TLanceIndexJobDispatch) IsSetMaxIndexShare() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetKnowsReaders() bool {
 	return p.KnowsReaders != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetWhere() bool {
+	return p.Where != nil
 }
 
 func (p *TLanceIndexJobDispatch) IsSetPinJSON() bool {
@@ -1640,6 +1655,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20051:
 			if fieldTypeId == thrift.BOOL {
 				if err := p.ReadField20051(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20052:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20052(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -2393,6 +2418,15 @@ func (p *TLanceIndexJobDispatch) ReadField20051(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20052(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20052: ", err)
+	} else {
+		p.Where = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) ReadField20060(ctx context.Context, iprot thrift.TProtocol) error {
 	if v, err := iprot.ReadString(ctx); err != nil {
 		return thrift.PrependError("error reading field 20060: ", err)
@@ -2603,6 +2637,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20051(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20052(ctx, oprot); err != nil {
 			return err
 		}
 		if err := p.writeField20060(ctx, oprot); err != nil {
@@ -3638,6 +3675,21 @@ func (p *TLanceIndexJobDispatch) writeField20051(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20052(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetWhere() {
+		if err := oprot.WriteFieldBegin(ctx, "where", thrift.STRING, 20052); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20052:where: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.Where)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.where (20052) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20052:where: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) writeField20060(ctx context.Context, oprot thrift.TProtocol) (err error) {
 	if p.IsSetPinJSON() {
 		if err := oprot.WriteFieldBegin(ctx, "pin_json", thrift.STRING, 20060); err != nil {
@@ -4130,6 +4182,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.KnowsReaders) != (*other.KnowsReaders) {
+			return false
+		}
+	}
+	if p.Where != other.Where {
+		if p.Where == nil || other.Where == nil {
+			return false
+		}
+		if (*p.Where) != (*other.Where) {
 			return false
 		}
 	}

@@ -52,6 +52,7 @@ var _ = shared.GoUnusedProtection__
 //   - Action: The next step in words, which lead up to the command if there is one. Without both, the usual step of the reason applies.
 //   - Command: The program and its arguments, not quoted. The argument TABLE stands for the table.
 //   - NoticesJSON: Remarks on the job as a whole: a JSON list, as result.notices in the API.
+//   - LossesJSON: FIND and ERASE: the rows of each branch, tag and pin, as a JSON list like result.losses in the API.
 type TLanceIndexJobReport struct {
 	JobID                    int64                               `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision         int64                               `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -81,6 +82,7 @@ type TLanceIndexJobReport struct {
 	Action               *string          `thrift:"action,20015" db:"action" json:"action,omitempty"`
 	Command              []string         `thrift:"command,20016" db:"command" json:"command,omitempty"`
 	NoticesJSON          *string          `thrift:"notices_json,20017" db:"notices_json" json:"notices_json,omitempty"`
+	LossesJSON           *string          `thrift:"losses_json,20018" db:"losses_json" json:"losses_json,omitempty"`
 }
 
 func NewTLanceIndexJobReport() *TLanceIndexJobReport {
@@ -298,6 +300,15 @@ func (p *TLanceIndexJobReport) GetNoticesJSON() string {
 	}
 	return *p.NoticesJSON
 }
+
+var TLanceIndexJobReport_LossesJSON_DEFAULT string
+
+func (p *TLanceIndexJobReport) GetLossesJSON() string {
+	if !p.IsSetLossesJSON() {
+		return TLanceIndexJobReport_LossesJSON_DEFAULT
+	}
+	return *p.LossesJSON
+}
 func (p *TLanceIndexJobReport) IsSetCompletionReason() bool {
 	return p.CompletionReason != nil
 }
@@ -384,6 +395,10 @@ func (p *TLanceIndexJobReport) IsSetCommand() bool {
 
 func (p *TLanceIndexJobReport) IsSetNoticesJSON() bool {
 	return p.NoticesJSON != nil
+}
+
+func (p *TLanceIndexJobReport) IsSetLossesJSON() bool {
+	return p.LossesJSON != nil
 }
 
 func (p *TLanceIndexJobReport) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -674,6 +689,16 @@ func (p *TLanceIndexJobReport) Read(ctx context.Context, iprot thrift.TProtocol)
 		case 20017:
 			if fieldTypeId == thrift.STRING {
 				if err := p.ReadField20017(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20018:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20018(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -989,6 +1014,15 @@ func (p *TLanceIndexJobReport) ReadField20017(ctx context.Context, iprot thrift.
 	return nil
 }
 
+func (p *TLanceIndexJobReport) ReadField20018(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20018: ", err)
+	} else {
+		p.LossesJSON = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobReport) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobReport"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -1073,6 +1107,9 @@ func (p *TLanceIndexJobReport) Write(ctx context.Context, oprot thrift.TProtocol
 			return err
 		}
 		if err := p.writeField20017(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20018(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -1499,6 +1536,21 @@ func (p *TLanceIndexJobReport) writeField20017(ctx context.Context, oprot thrift
 	return err
 }
 
+func (p *TLanceIndexJobReport) writeField20018(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetLossesJSON() {
+		if err := oprot.WriteFieldBegin(ctx, "losses_json", thrift.STRING, 20018); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20018:losses_json: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.LossesJSON)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.losses_json (20018) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20018:losses_json: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobReport) Equals(other *TLanceIndexJobReport) bool {
 	if p == other {
 		return true
@@ -1695,6 +1747,14 @@ func (p *TLanceIndexJobReport) Equals(other *TLanceIndexJobReport) bool {
 			return false
 		}
 		if (*p.NoticesJSON) != (*other.NoticesJSON) {
+			return false
+		}
+	}
+	if p.LossesJSON != other.LossesJSON {
+		if p.LossesJSON == nil || other.LossesJSON == nil {
+			return false
+		}
+		if (*p.LossesJSON) != (*other.LossesJSON) {
 			return false
 		}
 	}

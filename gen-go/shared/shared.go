@@ -170,8 +170,10 @@ const (
 	TLanceIndexMutationType_VERIFY   TLanceIndexMutationType = 20005
 	TLanceIndexMutationType_REPAIR   TLanceIndexMutationType = 20006
 	TLanceIndexMutationType_UNDO     TLanceIndexMutationType = 20007
+	TLanceIndexMutationType_ERASE    TLanceIndexMutationType = 20008
 	TLanceIndexMutationType_PIN      TLanceIndexMutationType = 20009
 	TLanceIndexMutationType_UNPIN    TLanceIndexMutationType = 20010
+	TLanceIndexMutationType_FIND     TLanceIndexMutationType = 20011
 )
 
 func (p TLanceIndexMutationType) String() string {
@@ -196,10 +198,14 @@ func (p TLanceIndexMutationType) String() string {
 		return "REPAIR"
 	case TLanceIndexMutationType_UNDO:
 		return "UNDO"
+	case TLanceIndexMutationType_ERASE:
+		return "ERASE"
 	case TLanceIndexMutationType_PIN:
 		return "PIN"
 	case TLanceIndexMutationType_UNPIN:
 		return "UNPIN"
+	case TLanceIndexMutationType_FIND:
+		return "FIND"
 	}
 	return "<UNSET>"
 }
@@ -226,10 +232,14 @@ func TLanceIndexMutationTypeFromString(s string) (TLanceIndexMutationType, error
 		return TLanceIndexMutationType_REPAIR, nil
 	case "UNDO":
 		return TLanceIndexMutationType_UNDO, nil
+	case "ERASE":
+		return TLanceIndexMutationType_ERASE, nil
 	case "PIN":
 		return TLanceIndexMutationType_PIN, nil
 	case "UNPIN":
 		return TLanceIndexMutationType_UNPIN, nil
+	case "FIND":
+		return TLanceIndexMutationType_FIND, nil
 	}
 	return TLanceIndexMutationType(0), fmt.Errorf("not a valid TLanceIndexMutationType string")
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/joblist"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/redaction"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -67,6 +68,10 @@ type erasure struct {
 
 func (e *erasure) follow(r *job.Record) {
 	switch {
+	case r.Spec.Mutation == mutation.Erase:
+		isDone := r.Result != nil && r.Result.Figures.Get(redaction.FigureFinished) > 0
+		*e = erasure{last: r, finished: isDone && holderIn(r).Code == ""}
+	case e.last != nil && e.last.Spec.Mutation == mutation.Erase && !e.finished: // only another with its filter finishes it
 	case r.Spec.OfRule():
 		e.finished = e.finished || e.last != nil && hasErased(r, e.last.CreatedAt)
 	case !r.Spec.Erase:
@@ -129,6 +134,10 @@ func whyNotErased(last *job.Record) reason.Reason {
 	if holder := holderIn(last); holder.Code != "" {
 		holder.Detail = unfinished + ": " + holder.Text()
 		return holder
+	}
+	if last.Spec.Mutation == mutation.Erase {
+		return reason.NotErased.With("an erasure of rows is not finished, so some versions or files may still have them").
+			Then(remedy.Do("unless the command still runs, repeat it with the same filter"))
 	}
 	again := remedy.Lancemaster("reclaim", remedy.Table, "--erase")
 	return reason.NotErased.With(unfinished).Then(remedy.Run("unless the command still runs, repeat it with", again))

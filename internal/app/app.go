@@ -34,6 +34,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
+	"github.com/lancemaster/lancemaster/internal/leader/filters"
 	"github.com/lancemaster/lancemaster/internal/leader/holds"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
@@ -260,12 +261,14 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		Sending: sends.Active, Now: time.Now, WallOffset: a.wallOffset, ClockAgrees: a.members.AgreesWithMajority, Logger: a.log.With("part", "release"),
 	})
 	a.holds = holds.New(holds.Config{Read: a.machine.Read, Propose: a.journal.Propose, Now: a.now, Logger: a.log.With("part", "holds")})
+	vault := filters.New(a.machine.Read)
 	a.dispatcher, err = dispatch.New(dispatch.Config{
 		Proposer: a.journal, Reader: a.machine, Sender: sender{client}, Liveness: a.monitor, Term: a.node, Barrier: barrier{a},
 		Membership: a.members, ClockAgreement: a.members, Resolver: references, Unauthorized: a.unauthorized,
 		Refreshers: registry, Sends: sends, Logger: a.log.With("part", "dispatch"), Registerer: a.registry,
 		Clock: a.bootClock(), WallOffset: a.wallOffset, Spare: a.spare, Referenced: guard.Referenced, ForWorker: a.tables.ForWorker,
-		Access: a.tables.Access, Unmarked: a.standsIn, LastHeld: a.holds.LastHeld, HoldFiles: a.tables.HoldFiles, Recalls: a.recalls,
+		Access: a.tables.Access, Unmarked: a.standsIn, LastHeld: a.holds.LastHeld, HoldFiles: a.tables.HoldFilesAgainst, Recalls: a.recalls,
+		Filters: vault,
 	})
 	if err != nil {
 		return err
@@ -278,6 +281,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		return err
 	}
 	a.admission = admission.New(a.machine, requestJournal{servingJournal{leading{a}, a.journal}}, a.tables, guard, a.now, a.members.Members, a.readBarrier)
+	a.admission.Filters = vault
 	a.admission.StoredWidth = a.tables.StoredWidth
 	a.admission.JobMemory = func(id job.BackendID) int64 {
 		if heard, _ := a.monitor.Status(id); heard.Alive && heard.Worker != nil {

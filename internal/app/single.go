@@ -174,14 +174,16 @@ const cancelRounds = 10
 // needs one of them orders it again.
 func (s *Single) CancelLeftovers(ctx context.Context) error {
 	return s.cancelAll(ctx, func(r *job.Record) bool {
-		return r.Creator == job.ActorSystem || r.Spec.Mutation.Def().ReadOnly || r.Spec.Reclaim
+		return r.Creator == job.ActorSystem || r.Spec.Mutation.Def().ReadOnly || isOfReclaim(r)
 	})
 }
 
 // CancelReclaims cancels the open jobs of a reclaim that was killed. No other command may finish its deletions.
 func (s *Single) CancelReclaims(ctx context.Context) error {
-	return s.cancelAll(ctx, func(r *job.Record) bool { return r.Spec.Reclaim })
+	return s.cancelAll(ctx, isOfReclaim)
 }
+
+func isOfReclaim(r *job.Record) bool { return r.Spec.Reclaim || r.Spec.Mutation.ChoosesRows() }
 
 // cancelAll returns the refusal of a job that it could not cancel in any round.
 func (s *Single) cancelAll(ctx context.Context, which func(*job.Record) bool) (refused error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/inventory"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/redaction"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -128,6 +129,8 @@ type Complete struct {
 
 	Parts   *reason.Parts  `cbor:"23,keyasint,omitzero" level:"5"` // of Message; nil: it has only text
 	Remarks reason.Remarks `cbor:"24,keyasint,omitzero" level:"5"`
+
+	Losses []redaction.RowLoss `cbor:"25,keyasint,omitzero" level:"9"`
 }
 
 // RecordTermination keeps a proof that the worker is gone and releases the slot.

@@ -49,7 +49,7 @@ func MayBePaused(actor string, kind mutation.Kind, erase bool) bool {
 // Destructive reports whether a job can take versions, rows or an index from its table.
 func (s *Spec) Destructive() bool {
 	switch s.Mutation {
-	case mutation.Cleanup, mutation.Repair, mutation.Undo, mutation.Drop:
+	case mutation.Cleanup, mutation.Repair, mutation.Undo, mutation.Drop, mutation.Erase:
 		return true
 	default:
 		autoCleanup := s.KeepSince != 0 || s.Mandate != nil && s.Mandate.AutoCleanup // any commit may set that off

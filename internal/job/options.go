@@ -17,7 +17,7 @@ type Options struct {
 	FreshHandles bool                 `cbor:"19,keyasint,omitzero" json:"fresh_handles,omitzero" level:"3" doc:"CLEANUP: no application has an old version open, so the last one that it wrote may go, too; default: what the table's rule says"`
 	OldestReader readers.LanceVersion `cbor:"13,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest library that uses the table, as lancedb-0.30.0, node-0.26.2 or lance-3.0; default: its oldest recent writer, or what its rule says; missing in a job: a current one"`
 
-	Reclaim   bool           `cbor:"22,keyasint,omitzero" json:"reclaim,omitzero" level:"4" doc:"free space at once. CLEANUP: older_than defaults to 0, and a dry run says what holds the table's space; COMPACT: it may use the disk's reserve"`
+	Reclaim   bool           `cbor:"22,keyasint,omitzero" json:"reclaim,omitzero" level:"4" doc:"free space at once. CLEANUP: older_than defaults to 0, and a dry run says what holds the table's space; COMPACT: it may use the disk's reserve; FIND and ERASE: such a cleanup follows, so leave out the versions that it removes"`
 	OrphanAge times.Duration `cbor:"23,keyasint,omitzero" json:"orphan_age,omitzero" level:"4" doc:"CLEANUP: remove the files that no version names, once none of them was written for so long; default: each after 7 days"`
 	Erase     bool           `cbor:"26,keyasint,omitzero" json:"erase,omitzero" level:"5" doc:"COMPACT: rewrite just the fragments and indexes that may have deleted or overwritten values; CLEANUP: remove predicates and our own copies of such values, and name what still has some"`
 

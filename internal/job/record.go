@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/redaction"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -233,6 +234,8 @@ type Result struct {
 	Parts *reason.Parts `cbor:"14,keyasint,omitzero" json:"-" level:"5"` // of Message; nil: it has only text
 	// Remarks are read with Notices.
 	Remarks reason.Remarks `cbor:"15,keyasint,omitzero" json:"notices,omitzero" level:"5" doc:"what the message says besides the work: why some or all was left undone, and skipped indexes"`
+
+	Losses []redaction.RowLoss `cbor:"16,keyasint,omitzero" json:"losses,omitzero" level:"9" doc:"FIND: the matching rows of each branch, tag and pin; ERASE: those that have lost some"`
 }
 
 // Report returns what a VERIFY or a REPAIR has found, or nil.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job/hint"
+	"github.com/lancemaster/lancemaster/internal/job/redaction"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
@@ -35,6 +36,8 @@ func (r *Record) CheckRetry() *refuse.Refusal {
 		return no("its backend reported later that it had succeeded", hint.SeeIndexes(r.Target.DisplayName()))
 	case r.State == StateUnknown && r.HoldsFence():
 		return no("its outcome is unknown, and it may still change the table", remedy.Run("see", r.ID.Command("explain")))
+	case r.Spec.Mutation.ChoosesRows():
+		return no("its filter is kept nowhere", redaction.Repeat)
 	case r.Snapshot.Source == SnapshotCaller:
 		return no("its caller described the table, so the master cannot tell what has changed since",
 			remedy.Do("submit a new job with the table's current --dataset-version"))

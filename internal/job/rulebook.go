@@ -160,6 +160,8 @@ func (m *Mandate) againstKind(s *Spec, now *rule.Rule) string {
 		return ""
 	case s.Mutation == mutation.Drop:
 		kinds = append(kinds, mutation.Replace)
+	case s.Mutation == mutation.Erase:
+		kinds = []mutation.Kind{mutation.Compact, mutation.Cleanup, mutation.Optimize, mutation.Replace}
 	case s.Mutation == mutation.Compact && s.Erase:
 		kinds = append(kinds, mutation.Optimize, mutation.Replace)
 	}

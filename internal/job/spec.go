@@ -92,10 +92,13 @@ func (s *Spec) UnreadableTypes(snapshot Snapshot) map[string]string {
 	return s.Judged(snapshot).UnreadableTypes(s.OldestReader, s.Mutation)
 }
 
+// Erases reports whether the job is a part of an erasure of either kind: of removed values, or of chosen rows.
+func (s *Spec) Erases() bool { return s.Erase || s.Mutation.ChoosesRows() }
+
 // ByName reports whether a person has asked for a build, an optimize or a compaction, and no rule. A deadline for
 // erasure counts as that: the application would have to do the same work itself.
 func (s *Spec) ByName() bool {
-	return s.Erase || s.Origin.Rule == "" && (s.Mutation.Builds() || s.Mutation == mutation.Optimize || s.Mutation == mutation.Compact)
+	return s.Erases() || s.Origin.Rule == "" && (s.Mutation.Builds() || s.Mutation == mutation.Optimize || s.Mutation == mutation.Compact)
 }
 
 // Judged returns the features by which the job is refused for an old reader.

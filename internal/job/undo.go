@@ -14,6 +14,7 @@ var finalKinds = map[mutation.Kind]string{
 	mutation.Optimize: "it only indexed new rows, in several commits",
 	mutation.Compact:  "a compaction changes no row, and later writes refer to its new fragments",
 	mutation.Cleanup:  "a cleanup deletes files for good",
+	mutation.Erase:    "an erasure deletes values for good",
 	mutation.Pin:      "a pin commits no version, and can be released",
 	mutation.Unpin:    "a pin commits no version, and can be taken again",
 	mutation.Undo:     "it is an undo itself",

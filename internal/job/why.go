@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/redaction"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
@@ -37,6 +38,9 @@ func (r *Record) Why() reason.Reason {
 	case r.Waiting() && len(r.Attempts) > 0:
 		a := r.Attempts[len(r.Attempts)-1]
 		why = partsOf(a.Message, a.Parts).Reason(reasonOf(a.Why, a.Outcome, a.Code))
+	}
+	if why.Code == reason.NotAccepted && r.Spec.Mutation.ChoosesRows() {
+		return why.Then(redaction.Repeat)
 	}
 	return unprepared(why).For(r.Target.DisplayName())
 }

@@ -62,6 +62,7 @@ type event struct {
 	Figures map[string]int64 // of "figures" and "result"
 
 	Measurements []job.Measurement // of "result"
+	Losses       json.RawMessage   // of "result"
 	Integrity    json.RawMessage   // of "result"; read later, so that a bad one does not cost the result
 
 	Outcome     job.WorkerOutcome // of "result"

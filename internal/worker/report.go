@@ -47,6 +47,9 @@ func (t *task) report(end event, proof shared.TLanceIndexTerminationProof) *repo
 		r.SkippedJSON = new(skippedJSON(end.Skipped, secrets))
 	}
 	r.IntegrityJSON = integrityJSON(end.Integrity, secrets)
+	if len(end.Losses) > 0 {
+		r.LossesJSON = new(string(end.Losses))
+	}
 	if end.Version > 0 {
 		r.CommittedVersion, r.CommittedTransaction = &end.Version, &end.Transaction
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 //go:embed engine/*.py engine/damage/*.py engine/erasure/*.py engine/indexes/*.py engine/integrity/*.py engine/keys/*.py
-//go:embed engine/calls/*.py engine/lancelib/*.py engine/maintenance/*.py engine/quality/*.py engine/readback/*.py engine/safety/*.py
+//go:embed engine/calls/*.py engine/lancelib/*.py engine/maintenance/*.py engine/quality/*.py engine/redaction/*.py engine/readback/*.py engine/safety/*.py
 var engine embed.FS
 
 // unpack writes the engine into a child's folder.

@@ -77,12 +77,13 @@ func (a access) lacksKey() error {
 	return a.ring.Lack()
 }
 
-// secrets returns the options whose secret values must not be reported, with those of all renewed keys.
+// secrets returns the options whose secret values must not be reported, with those of all renewed keys, and the job's filter.
 func (t *task) secrets() map[string]string {
+	all := map[string]string{"secret_filter": t.dispatch.GetWhere()}
+	maps.Copy(all, t.dispatch.StorageOptions)
 	if t.access.ring == nil {
-		return t.dispatch.StorageOptions
+		return all
 	}
-	all := maps.Clone(t.dispatch.StorageOptions)
 	for i, secret := range t.access.ring.Secrets() {
 		all["secret_"+strconv.Itoa(i)] = secret
 	}

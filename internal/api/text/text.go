@@ -26,7 +26,9 @@ func Change(j api.Job) string {
 	if name := j.Spec.Pin.Name; name != "" {
 		text += ": " + name
 	}
-	if j.Spec.OlderThan > 0 {
+	if j.Spec.Mutation.ChoosesRows() {
+		text += ": the rows that match a filter"
+	} else if j.Spec.OlderThan > 0 {
 		text += fmt.Sprintf(": versions older than %s", j.Spec.OlderThan)
 	} else if j.Spec.Reclaim {
 		text += ": to free space now"

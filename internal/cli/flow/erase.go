@@ -18,6 +18,7 @@ import (
 type Erasure struct {
 	Erased  bool            `json:"erased"`           // no file of the table has a value that was removed before the command
 	Holders []reason.Reason `json:"holders,omitzero"` // what may still have some, each with its cure
+	Rows    *ErasedRows     `json:"rows,omitzero"`    // with --where; Erased is then about the values of those rows
 
 	forbidden bool  // by the rule
 	first     bool  // it comes before all other work on the table
@@ -26,7 +27,7 @@ type Erasure struct {
 }
 
 // Rewrites reports whether the table may be rewritten for it.
-func (e *Erasure) Rewrites() bool { return e != nil && !e.forbidden }
+func (e *Erasure) Rewrites() bool { return e != nil && !e.forbidden && e.Rows == nil }
 
 // planErasure has the table's cleanups erase, and notes what stands against that.
 func (t *ReclaimedTable) planErasure(plan *intake.ReclaimPlan) {

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/redaction"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -36,7 +37,8 @@ const (
 type ReclaimOptions struct {
 	OlderThan, OrphanAge             times.Duration
 	KeepHandles, IgnoreRules, DryRun bool
-	Erase                            bool
+	Erase                            bool             // the values that were deleted or overwritten
+	Where                            redaction.Filter // erase the rows that match instead
 	// Confirm is called with the plan, before anything is deleted.
 	Confirm func(context.Context, *ReclaimResult) error
 }
@@ -51,7 +53,7 @@ type reclaimer struct {
 
 // Reclaim frees the space of old versions, orphaned files and deleted rows.
 func Reclaim(ctx context.Context, s *Session, tables string, o ReclaimOptions) (_ *ReclaimResult, err error) {
-	s.Rescues = true
+	s.Rescues = o.Where == "" // an erasure of rows needs room for its copies
 	s.Need = local.NewJournal
 	if o.DryRun {
 		s.Need = local.PreviewJournal
@@ -62,7 +64,11 @@ func Reclaim(ctx context.Context, s *Session, tables string, o ReclaimOptions) (
 	began := s.Now()
 	second := *s.Session
 	r := &reclaimer{selection: selection{s, tables}, ReclaimOptions: o}
-	err = r.Run(ctx, r.findMaster, r.free)
+	work := r.free
+	if o.Where != "" {
+		work = r.eraseRows
+	}
+	err = r.Run(ctx, r.findMaster, work)
 	if err == nil && r.Copied && r.result.Confirmed {
 		second.Limit = max(s.Limit-s.Now().Sub(began), time.Millisecond)
 		r.Session = &Session{&second, s.Waiter}
@@ -77,10 +83,10 @@ func Reclaim(ctx context.Context, s *Session, tables string, o ReclaimOptions) (
 	var failed failures
 	for _, t := range result.Tables {
 		result.Freed += t.Freed
-		if result.Confirmed && err == nil && (t.State == ReclaimDone || t.State == ReclaimPlanned) {
+		if result.Confirmed && err == nil && o.Where == "" && (t.State == ReclaimDone || t.State == ReclaimPlanned) {
 			t.compareWithPlan()
 		}
-		if result.Confirmed && err == nil || t.State == ReclaimSkipped && t.Protected {
+		if result.Confirmed && err == nil || t.State == ReclaimSkipped && (t.Protected || o.Where != "") || t.hasKnownHolders(o) {
 			t.failUnlessErased()
 		}
 		if t.State == ReclaimFailed {
@@ -227,10 +233,7 @@ func (r *reclaimer) cleanUp(ctx context.Context, tables []*ReclaimedTable) error
 	inParallel(len(tables), readsAtOnce, func(i int) {
 		t := tables[i]
 		t.State = ReclaimDone
-		if space, err := r.space(ctx, t.cleanup); err == nil {
-			t.After = &space
-			t.Freed = t.Before.Stored - space.Stored
-		} else {
+		if err := r.recount(ctx, t); err != nil {
 			t.fail(exit.With(exit.NotCommitted, "what is left is not known: %v", err))
 		}
 		if failure := r.failure(tasks[i]); failure != nil {
@@ -240,6 +243,15 @@ func (r *reclaimer) cleanUp(ctx context.Context, tables []*ReclaimedTable) error
 		}
 	})
 	return ctx.Err()
+}
+
+func (r *reclaimer) recount(ctx context.Context, t *ReclaimedTable) error {
+	space, err := r.space(ctx, t.cleanup)
+	if err == nil {
+		t.After = &space
+		t.Freed = t.Before.Stored - space.Stored
+	}
+	return err
 }
 
 // compactable returns the tables that a compaction would shrink, the smallest first: each makes room for the next.

@@ -140,7 +140,11 @@ func (r *Reclaim) Confirm(ctx context.Context, res *flow.ReclaimResult) error {
 	if err := r.Show(func(out *output.Page) { r.plan(out, res) }); err != nil {
 		return err
 	}
-	return r.Console.Confirm(ctx, r.Yes, "This deletes "+cost(res)+" for good")
+	deleted := cost
+	if r.Options.Where != "" {
+		deleted = rowsCost
+	}
+	return r.Console.Confirm(ctx, r.Yes, "This deletes "+deleted(res)+" for good")
 }
 
 // Result prints what was freed, or else the plan, unless the user has declined it.
@@ -239,6 +243,10 @@ func protectedTables(out *output.Page, res *flow.ReclaimResult) {
 }
 
 func (r *Reclaim) plan(out *output.Page, res *flow.ReclaimResult) {
+	if r.Options.Where != "" {
+		rowsPlan(out, res)
+		return
+	}
 	reclaimedTables(out, res, func(t *flow.ReclaimedTable) string {
 		if t.State == flow.ReclaimNothing {
 			return text.Bytes(t.Before.Stored) + ", nothing to free"
@@ -273,6 +281,10 @@ func (r *Reclaim) plan(out *output.Page, res *flow.ReclaimResult) {
 }
 
 func (r *Reclaim) freed(out *output.Page, res *flow.ReclaimResult) {
+	if r.Options.Where != "" {
+		rowsErased(out, res)
+		return
+	}
 	out.Blank()
 	reclaimedTables(out, res, func(t *flow.ReclaimedTable) string {
 		if t.State == flow.ReclaimPlanned {

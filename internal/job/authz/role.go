@@ -72,9 +72,10 @@ func (r Role) FeatureLevel() int32 {
 // ParseRole reads the name that String returns.
 func ParseRole(name string) (Role, bool) { return enum.Parse(roleNames, name) }
 
-// RoleFor returns the least role that may submit a kind of job. A repair can lose rows, and an undo can bring damage back.
+// RoleFor returns the least role that may submit a kind of job. A repair can lose rows, an undo can bring damage back,
+// and the count for a filter tells what rows hold.
 func RoleFor(m mutation.Kind) Role {
-	if m == mutation.Repair || m == mutation.Undo {
+	if m == mutation.Repair || m == mutation.Undo || m.ChoosesRows() {
 		return RoleSubmit
 	}
 	return RoleMaintain

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/expiry"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/redaction"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -29,6 +30,7 @@ type Invocation struct {
 	Recalls           *Recalls // nil: nothing is known, or the job changes no index
 	AsksForPermits    bool     // also if the job has no mandate
 	AcceptsClientBugs bool     // the table's rule does
+	Where             redaction.Filter
 }
 
 // String names the invocation without its secrets.

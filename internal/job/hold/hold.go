@@ -72,7 +72,7 @@ func SplitPattern(tables string) (folder, pattern string, _ *refuse.Refusal) {
 
 // Blocks reports whether a kind of job waits for holds: it moves or removes rows or files.
 func Blocks(kind mutation.Kind) bool {
-	return kind == mutation.Compact || kind == mutation.Cleanup || kind == mutation.Repair || kind == mutation.Undo
+	return kind == mutation.Compact || kind == mutation.Cleanup || kind == mutation.Repair || kind == mutation.Undo || kind == mutation.Erase
 }
 
 var validID = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)

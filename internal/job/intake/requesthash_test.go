@@ -47,9 +47,12 @@ func TestRequestHash(t *testing.T) {
 			changed.Properties = maps.Clone(base.Properties)
 			changed.Properties["a"] = "x"
 		case reflect.Struct:
-			if name == "Integrity" {
+			switch name {
+			case "Integrity":
 				changed.Integrity.Accept = "x"
-			} else {
+			case "Pin":
+				changed.Pin.Name = "x"
+			default:
 				changed.Origin.Reason, changed.Routine.MergeOnly = "x", true
 				changed.Access.Maintains, changed.Mandate.AnyHour = true, true
 			}
@@ -57,7 +60,7 @@ func TestRequestHash(t *testing.T) {
 			t.Fatalf("no way to change %s", name)
 		}
 		got := intake.RequestHash(changed)
-		if slices.Contains([]string{"Actor", "Access", "Origin", "Mandate", "Asked", "Routine", "MetricSource", "RequestID", "DryRun", "FitTable"}, name) {
+		if slices.Contains([]string{"Actor", "Access", "Origin", "Mandate", "Asked", "Routine", "MetricSource", "RequestID", "DryRun", "FitTable", "Where"}, name) {
 			if got != hash {
 				t.Errorf("%s counts", name)
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/redaction"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/value"
@@ -34,7 +35,7 @@ type Submission struct {
 	Table           string                 `json:"table" doc:"CATALOG/NAME, an address such as s3://bucket/items.lance, or an absolute path; for UNDO it may be empty"`
 	Column          string                 `json:"column,omitempty" doc:"the column to index; a nested one as in meta.source"`
 	IndexName       string                 `json:"index_name,omitempty" doc:"default: COLUMN_idx; DROP needs it; OPTIMIZE: default: each index of the table"`
-	Mutation        mutation.Kind          `json:"mutation,omitzero" doc:"CREATE (the default), REPLACE or DROP an index; OPTIMIZE: index new rows; COMPACT: rewrite small fragments; CLEANUP: remove old versions; CHECK: query indexes and compare with a scan; VERIFY: look for damaged files; REPAIR them; UNDO a job; PIN a version, or UNPIN it"`
+	Mutation        mutation.Kind          `json:"mutation,omitzero" doc:"CREATE (the default), REPLACE or DROP an index; OPTIMIZE: index new rows; COMPACT: rewrite small fragments; CLEANUP: remove old versions; CHECK: query indexes and compare with a scan; VERIFY: look for damaged files; REPAIR them; UNDO a job; PIN a version, or UNPIN it; FIND the rows that match a filter in all versions, or ERASE them"`
 	IfNotExists     bool                   `json:"if_not_exists,omitempty" doc:"CREATE: do nothing if the index is there"`
 	IfExists        bool                   `json:"if_exists,omitempty" doc:"DROP: do nothing if the index is not there"`
 	IndexType       string                 `json:"index_type,omitempty" doc:"default: follows from the column"`
@@ -52,6 +53,8 @@ type Submission struct {
 	job.Options
 
 	Undo job.ID `json:"undo,omitempty" doc:"UNDO: the build, drop or repair to take back"`
+
+	Where redaction.Filter `json:"where,omitempty" doc:"FIND and ERASE: a filter in Lance's SQL. It stays in the leader's memory, so the job fails if the leader changes before it is sent"`
 
 	// For tables that the master cannot read, or that no catalog's root is above.
 	Catalog         string `json:"catalog,omitempty" doc:"the catalog of an address, if no catalog's root is above it"`
@@ -131,6 +134,7 @@ func RequestHash(s Submission) job.Hash {
 	s.RequestID, s.DryRun = "", false
 	s.FitTable = false // the commands of earlier releases did that themselves
 	s.Routine = job.Routine{}
+	s.Where = ""                    // its hash would let anybody test a guess
 	if s.Step == job.StepVersions { // a command may be repeated with --wait
 		s.Step = ""
 	}

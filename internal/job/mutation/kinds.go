@@ -24,8 +24,10 @@ const (
 	Verify   Kind = 8
 	Repair   Kind = 9
 	Undo     Kind = 10
+	Erase    Kind = 11
 	Pin      Kind = 12
 	Unpin    Kind = 13
+	Find     Kind = 14
 )
 
 // Lock is what a job keeps other jobs away from.
@@ -68,8 +70,10 @@ var defs = []Def{
 	{Mutation: Verify, Name: "VERIFY", Wire: 20005, Level: 3, Lock: LockOwnKind, Idempotent: true, ReadOnly: true, LanceDB: "verify"},
 	{Mutation: Repair, Name: "REPAIR", Wire: 20006, Level: 3, Lock: LockTable, Idempotent: true, LanceDB: "repair"},
 	{Mutation: Undo, Name: "UNDO", Wire: 20007, Level: 3, Lock: LockTable, Idempotent: true, LanceDB: "undo"},
+	{Mutation: Erase, Name: "ERASE", Wire: 20008, Level: 9, Lock: LockTable, Idempotent: true, LanceDB: "erase"},
 	{Mutation: Pin, Name: "PIN", Wire: 20009, Level: 9, Lock: LockOwnKind, Idempotent: true, LanceDB: "pin"},
 	{Mutation: Unpin, Name: "UNPIN", Wire: 20010, Level: 9, Lock: LockOwnKind, Idempotent: true, LanceDB: "unpin"},
+	{Mutation: Find, Name: "FIND", Wire: 20011, Level: 9, Lock: LockOwnKind, Idempotent: true, ReadOnly: true, LanceDB: "find"},
 }
 
 var kindNames = func() map[Kind]string {
@@ -126,8 +130,11 @@ func (m Kind) Valid() bool { return m.Def().Name != "" }
 // Builds reports whether m builds an index. Only then a job has a column and a guard.
 func (m Kind) Builds() bool { return m.Def().Builds }
 
-// Short reports whether m takes a short slot and a warm process. A repair may build indexes.
-func (m Kind) Short() bool { return !m.Builds() && m != Repair }
+// Short reports whether m takes a short slot and a warm process. A repair and an erasure may build indexes.
+func (m Kind) Short() bool { return !m.Builds() && m != Repair && m != Erase }
+
+// ChoosesRows reports whether m has a filter. Only the leader that has admitted the job knows that.
+func (m Kind) ChoosesRows() bool { return m == Find || m == Erase }
 
 // OnDamage reports whether m works on a table that does not open.
 func (m Kind) OnDamage() bool { return m == Verify || m == Repair || m == Undo }

@@ -52,6 +52,7 @@ var (
 	}
 	measuredJobs = map[mutation.Kind]string{
 		mutation.Create: "build", mutation.Replace: "build", mutation.Optimize: "optimize", mutation.Compact: "compact", mutation.Cleanup: "cleanup",
+		mutation.Erase: "compact", mutation.Find: "compact",
 	}
 	// listedSince has the types that older LanceDB searches, but leaves out of list_indices(). An application that looks there
 	// takes its table for unindexed.

@@ -239,7 +239,7 @@ func CheckOlderThan(least times.Duration, spec job.Spec) *refuse.Refusal {
 		return refusal
 	}
 	if spec.Mutation != mutation.Cleanup {
-		if spec.OlderThan != 0 {
+		if spec.OlderThan != 0 && (!spec.Reclaim || !spec.Mutation.ChoosesRows()) {
 			return refuse.Invalid("older_than goes with CLEANUP only")
 		}
 		if spec.FreshHandles {
@@ -255,14 +255,14 @@ func CheckOlderThan(least times.Duration, spec job.Spec) *refuse.Refusal {
 
 func checkReclaim(spec job.Spec) *refuse.Refusal {
 	switch cleans := spec.Mutation == mutation.Cleanup; {
-	case spec.Reclaim && !cleans && spec.Mutation != mutation.Compact:
-		return refuse.Invalid("reclaim goes with CLEANUP and COMPACT only")
+	case spec.Reclaim && !cleans && spec.Mutation != mutation.Compact && !spec.Mutation.ChoosesRows():
+		return refuse.Invalid("reclaim goes with CLEANUP, COMPACT, FIND and ERASE only")
 	case spec.Erase && !cleans && spec.Mutation != mutation.Compact:
 		return refuse.Invalid("erase goes with CLEANUP and COMPACT only")
 	case !spec.Step.GoesWith(spec.Mutation):
 		return refuse.Invalid("step goes with CLEANUP only, and is versions or files")
-	case spec.OrphanAge != 0 && !cleans:
-		return refuse.Invalid("orphan_age goes with CLEANUP only")
+	case spec.OrphanAge != 0 && !cleans && spec.Mutation != mutation.Find:
+		return refuse.Invalid("orphan_age goes with CLEANUP and FIND only")
 	case spec.OrphanAge != 0 && time.Duration(spec.OrphanAge) < time.Second:
 		return refuse.Invalid("orphan_age must be at least 1s")
 	case spec.Reclaim && spec.OlderThan < 0:

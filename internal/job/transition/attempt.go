@@ -50,7 +50,7 @@ func finish(r *job.Record, c job.Complete, outcome job.Outcome) {
 		Code: c.Code, Reason: outcome.Reason, Message: safetext.Cut(joined(r.Settling, c.Message), safetext.MaxMessage),
 		MetadataAdvanced: c.MetadataAdvanced, At: c.At, Commit: c.Commit, Work: c.Work,
 		Outcome: c.Outcome, Figures: c.Figures, Measurements: c.Measurements, Integrity: c.Integrity, Why: c.Why, Skipped: c.Skipped,
-		Parts: c.Parts, Remarks: c.Remarks,
+		Parts: c.Parts, Remarks: c.Remarks, Losses: c.Losses,
 	}
 	r.Settling, r.InDoubt, r.Spec.Queries = "", false, ""
 }

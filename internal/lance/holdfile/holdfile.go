@@ -75,15 +75,20 @@ func List(ctx context.Context, table tablefs.Folder) (files []Entry, _ error) {
 
 // Standing returns the holds of a table, for a reader that cannot write and so does not know the store's time. A file counts
 // if its time is near the given one. With a wrong clock none does, which leaves the decision to a worker.
-func Standing(ctx context.Context, table tablefs.Folder, scope hold.Scope, now time.Time) (holds hold.List, _ error) {
+// For an erasure of rows, the commands of pins count as holds too.
+func Standing(ctx context.Context, table tablefs.Folder, scope hold.Scope, now time.Time, withPins bool) (holds hold.List, _ error) {
 	files, err := List(ctx, table)
 	for _, e := range files {
-		if !e.IsHold() || now.Sub(e.Modified).Abs() > hold.Term || len(holds) == hold.MaxScopes {
+		counts := e.IsHold() || withPins && e.IsPin()
+		if !counts || now.Sub(e.Modified).Abs() > hold.Term || len(holds) == hold.MaxScopes {
 			continue
 		}
 		c := read(ctx, table, e)
 		if hold.CheckHolder(c.Holder) != nil {
 			c.Holder = unknownHolder
+		}
+		if e.IsPin() {
+			c.Holder = "the pin " + safetext.Printable(c.Pin) + " of " + c.Holder
 		}
 		since := times.MillisOf(e.Modified)
 		if c.SinceMS > 0 && times.Millis(c.SinceMS) < times.MillisOf(now.Add(hold.Term)) {

@@ -140,7 +140,7 @@ func TestWhichFilesAReaderTakesForHolds(t *testing.T) {
 	put(t, filepath.Join(folder, "expired.hold"), "{}", time.Hour)
 	put(t, filepath.Join(folder, "future.hold"), "{}", -time.Hour)
 
-	holds, err := Standing(t.Context(), tablefs.Dir(dir), hold.Scope{}, now)
+	holds, err := Standing(t.Context(), tablefs.Dir(dir), hold.Scope{}, now, false)
 
 	check(t, err)
 	if len(holds) != 3 || holds[0].Holder != "spark" || holds[0].Since != 1000 || holds[1].Holder != "an unknown holder" || holds[2].ID != "c" {

@@ -31,6 +31,8 @@ func checkAccess(p *plan) error {
 		return refuse.With(refuse.CodePermission, "only a caller with the role submit for all tables may describe a table; nothing was changed",
 			"leave out the table's version and what belongs to it")
 	case !sub.Access.Maintains:
+	case sub.Mutation == mutation.Find:
+		return p.needsSubmit("FIND reads a table's rows")
 	case authz.RoleFor(sub.Mutation) != authz.RoleMaintain:
 		return p.needsSubmit("%s can change a table's rows", sub.Mutation)
 	case sub.Mutation == mutation.Unpin && sub.Pin.Name != "":

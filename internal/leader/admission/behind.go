@@ -63,5 +63,5 @@ func (p *plan) isAsked() bool {
 	case p.sub.Origin.Rule != "":
 		return p.sub.Asked
 	}
-	return !p.sub.HeedRules || p.sub.OlderThan > 0 || p.sub.Erase
+	return !p.sub.HeedRules || p.sub.OlderThan > 0 || p.spec.Erases()
 }

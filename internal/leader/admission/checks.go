@@ -54,7 +54,7 @@ func checkRequest(p *plan) error {
 		MaxNumPartitions: p.settings.MaxNumPartitions, MaxNumSubVectors: p.settings.MaxNumSubVectors,
 		ExecuteDeadline: deadline, Engine: sub.Engine,
 	}
-	if refusal := cmp.Or(p.takeOptions(), transition.CheckEngine(p.spec), sub.Pin.CheckJob(sub.Mutation)); refusal != nil {
+	if refusal := cmp.Or(p.takeOptions(), transition.CheckEngine(p.spec), sub.Pin.CheckJob(sub.Mutation), sub.Where.Check(sub.Mutation)); refusal != nil {
 		return refusal
 	}
 	if err := takeIntegrity(p); err != nil {

@@ -24,7 +24,7 @@ func (s *Service) fitTable(ctx context.Context, p *plan) (err error) {
 	switch {
 	case !p.sub.FitTable:
 		return nil
-	case !p.sub.Mutation.Upkeep() || p.sub.Mutation.OnDamage() || pin.Changes(p.sub.Mutation):
+	case !p.sub.Mutation.Upkeep() || p.sub.Mutation.OnDamage() || pin.Changes(p.sub.Mutation) || p.sub.Mutation.ChoosesRows():
 		return invalid("leave it out", "fit_table goes with OPTIMIZE, COMPACT, CLEANUP and CHECK only, not with %s", p.sub.Mutation)
 	case p.sub.Mutation != mutation.Check: // a check is how damage is found
 		if p.skip, err = s.damage(ctx, p); err != nil || p.skip.Code != "" {

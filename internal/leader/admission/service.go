@@ -21,6 +21,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/transition"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
+	"github.com/lancemaster/lancemaster/internal/leader/filters"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
 
@@ -61,6 +62,8 @@ type Service struct {
 	// StoredWidth and JobMemory, if set, make estimates more exact; see estimate.Setting.
 	StoredWidth func(ctx context.Context, table job.Target, column string) float64
 	JobMemory   func(job.BackendID) int64
+	// Filters keeps those of the admitted jobs for the dispatcher.
+	Filters *filters.Vault
 
 	state   State
 	journal Journal
@@ -224,6 +227,7 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (intake.
 	var random [16]byte
 	_, _ = rand.Read(random[:]) // never fails
 	p.spec.UUID = job.UUID(random)
+	s.Filters.Keep(p.spec.UUID, sub.Where)
 	admit := p.admit(hash, s.now())
 	answer, err := s.journal.Propose(ctx, admit)
 	if err != nil {

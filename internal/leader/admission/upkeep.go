@@ -37,6 +37,9 @@ func upkeepSnapshot(p *plan, d *lance.Dataset) (noop string, err error) {
 		p.spec.OlderThan = max(p.spec.OlderThan, d.Retention)
 	}
 	switch {
+	case p.sub.Mutation == mutation.Erase: // it may rewrite any version, so no cleanup must remove one meanwhile
+		p.snapshot = job.Snapshot{DatasetVersion: 1, Source: job.SnapshotManifest}
+		return "", nil
 	case !p.sub.Mutation.NamesIndex():
 		return "", nil
 	case p.sub.IndexName == "":

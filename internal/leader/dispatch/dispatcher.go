@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/source"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
+	"github.com/lancemaster/lancemaster/internal/leader/filters"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 )
 
@@ -100,14 +101,17 @@ type Config struct {
 	// ForWorker completes a catalog's storage options for a worker, and ends within seconds; nil: they are sent as they are.
 	ForWorker func(ctx context.Context, locator string, options map[string]string, sameMachine bool) map[string]string
 
-	// HoldFiles returns the holds that have a file in a table at a time; nil: only workers find those.
-	HoldFiles func(context.Context, job.Target, time.Time) (hold.List, error)
+	// HoldFiles returns the holds that have a file in a job's table at a time; nil: only workers find those.
+	HoldFiles func(context.Context, *job.Record, time.Time) (hold.List, error)
 
 	// LastHeld returns [backendapi.Others.Held] for a table with any of some locators; nil: none is known.
 	LastHeld func(locators ...string) [2]times.Millis
 
 	// Recalls returns what a job's table must keep of its recall, or nil; nil: nothing is known.
 	Recalls func(*job.Record) *backendapi.Recalls
+
+	// Filters has those of the jobs that choose rows; nil: no such job is sent.
+	Filters *filters.Vault
 
 	// Unmarked is for a temporary copy of a journal. The marks of its jobs would show the original to be behind.
 	Unmarked bool

@@ -54,7 +54,7 @@ func (r *run) readHoldFiles(rec *job.Record, files *holdFiles) {
 		ctx, cancel := context.WithTimeout(r.rounds, prepareTime)
 		defer cancel()
 		// If the files cannot be read, the job is sent, and its worker finds the hold or reports the error.
-		holds, _ := r.d.cfg.HoldFiles(ctx, rec.Target, r.d.wall(time.Now()))
+		holds, _ := r.d.cfg.HoldFiles(ctx, rec, r.d.wall(time.Now()))
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.leave(in)

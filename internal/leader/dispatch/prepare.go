@@ -34,6 +34,8 @@ const (
 	maxPreparing = 64
 )
 
+var errNoFilter = errors.New("the filter was only in the memory of the leader that has admitted the job")
+
 // lane groups preparations that hang together: a catalog's secrets may not resolve, and a search for clones reads its store.
 type lane struct {
 	catalog   string
@@ -60,7 +62,7 @@ func searchesClones(rec *job.Record) bool {
 
 // sparesVersions reports whether a job must be told which versions others need.
 func sparesVersions(rec *job.Record) bool {
-	return rec.Spec.Mutation == mutation.Cleanup || rec.Spec.Mutation == mutation.Unpin && !rec.Spec.Pin.Force
+	return rec.Spec.Mutation == mutation.Cleanup || rec.Spec.Mutation.ChoosesRows() || rec.Spec.Mutation == mutation.Unpin && !rec.Spec.Pin.Force
 }
 
 // heedsClones reports whether a job that deletes no version is told those that clones refer to. An erasure spares no file.
@@ -132,6 +134,9 @@ func (r *run) beginPreparing(rec *job.Record, st *jobState, catalog *catalog.Cat
 	r.running.Go(func() {
 		options, err := r.resolve(rec, catalog)
 		var spared job.Spared
+		if err == nil && rec.Spec.Mutation.ChoosesRows() && r.d.cfg.Filters.Of(rec) == "" {
+			err = r.end(rec, job.NothingSent+errNoFilter.Error(), errNoFilter)
+		}
 		if err == nil && sparesVersions(rec) {
 			spared, err = r.spare(rec, recheck)
 		}
@@ -200,7 +205,7 @@ func (a *attempt) build() (*backendapi.Invocation, error) {
 		Record: a.rec, DispatchRevision: a.rec.Revision + 1, InvocationID: job.UUID([16]byte(random[16:])), ProcessEpoch: a.epoch,
 		DeadlineAt:     times.Millis(nowMillis(a.run.d.wall(time.Now())) + a.time.Milliseconds()),
 		StorageOptions: options, Secret: hex.EncodeToString(random[:16]), Spared: a.spared, Mark: a.mark(),
-		AcceptsClientBugs: a.acceptsClientBugs(), Others: a.others(), Recalls: a.recalls(),
+		AcceptsClientBugs: a.acceptsClientBugs(), Others: a.others(), Recalls: a.recalls(), Where: a.run.d.cfg.Filters.Of(a.rec),
 	}, nil
 }
 

@@ -524,7 +524,7 @@ func (n *node) Size(i *backendapi.Invocation) (int, error) {
 	return size, nil
 }
 
-func (n *node) holdFiles(context.Context, job.Target, time.Time) (hold.List, error) {
+func (n *node) holdFiles(context.Context, *job.Record, time.Time) (hold.List, error) {
 	n.w.mu.Lock()
 	defer n.w.mu.Unlock()
 	n.w.leaseReads++

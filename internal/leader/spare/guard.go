@@ -65,7 +65,7 @@ func (g *Guard) Spare(ctx context.Context, rec *job.Record, recheck bool) (job.S
 	spared, err := g.spare(ctx, rec.Target, rec.ID, g.now(), fresh, freshHandles)
 	spared.Recheck = recheck
 	spared.From = min(spared.From, rec.Snapshot.DatasetVersion)
-	if err == nil && rec.Spec.Erase && len(spared.Versions) > 0 {
+	if err == nil && rec.Spec.Erases() && len(spared.Versions) > 0 {
 		clones, _ := g.clones(ctx, rec.Target, fresh) // it has just succeeded
 		spared.Clones, err = g.tables.Borrowers(ctx, rec.Target, clones)
 	}

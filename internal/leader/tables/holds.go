@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/hold"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
@@ -23,6 +24,15 @@ import (
 
 // HoldFiles returns the holds that have a file in a table; see [holdfile.Standing].
 func (r *Reader) HoldFiles(ctx context.Context, table job.Target, now time.Time) (hold.List, error) {
+	return r.leaseFiles(ctx, table, now, false)
+}
+
+// HoldFilesAgainst returns those for which a job waits.
+func (r *Reader) HoldFilesAgainst(ctx context.Context, rec *job.Record, now time.Time) (hold.List, error) {
+	return r.leaseFiles(ctx, rec.Target, now, rec.Spec.Mutation == mutation.Erase)
+}
+
+func (r *Reader) leaseFiles(ctx context.Context, table job.Target, now time.Time, withPins bool) (hold.List, error) {
 	scope := hold.Scope{Name: table.FullName(r.catalogs()), Locator: table.Locator}
 	return read(ctx, r, table, func(options storage.Options) (hold.List, error) {
 		return tablefs.InTime(ctx, tablefs.StoreTime, table.Locator, func(ctx context.Context) (hold.List, error) {
@@ -30,7 +40,7 @@ func (r *Reader) HoldFiles(ctx context.Context, table job.Target, now time.Time)
 			if err != nil {
 				return nil, err
 			}
-			return holdfile.Standing(ctx, in, scope, now)
+			return holdfile.Standing(ctx, in, scope, now, withPins)
 		})
 	})
 }

@@ -129,6 +129,19 @@ stage_ssh() {
   }
 }
 
+# stage_training writes ~/lake/train.lance, with 80 rows of each of 100 customers.
+stage_training() {
+  stage_home
+  "$stage_python" - <<'PYTHON'
+import lance, numpy as np, pyarrow as pa
+
+ids = np.arange(8000)
+vectors = pa.FixedSizeListArray.from_arrays(np.random.default_rng(1).random(8000 * 32, dtype=np.float32), 32)
+rows = pa.table({"id": ids, "customer": ids % 100, "label": ids % 10, "vector": vectors})
+lance.write_dataset(rows, "lake/train.lance", max_rows_per_file=4000)
+PYTHON
+}
+
 # stage_searcher writes ~/tables/items.lance, and an application ~/app.py that searches it.
 stage_searcher() {
   stage_tables

@@ -107,7 +107,7 @@ func noTLS(err error) error {
 // wraps backendapi.ErrUnknownMethod is a complete refusal. After any other error the outcome is unknown: the backend may have
 // accepted the job.
 func (c *BackendConn) Submit(ctx context.Context, inv *backendapi.Invocation) (backendapi.Reply, error) {
-	clean := withoutEchoes(append(slices.Collect(maps.Values(inv.StorageOptions)), inv.Secret)...)
+	clean := withoutEchoes(append(slices.Collect(maps.Values(inv.StorageOptions)), inv.Secret, string(inv.Where))...)
 	status, err := backend.NewBackendServiceClient(c.client).SubmitLanceIndexJob(ctx, dispatchOf(inv))
 	if err != nil {
 		return backendapi.Reply{}, callError("submit_lance_index_job", err, clean)
@@ -244,7 +244,7 @@ func addGuards(d *backend.TLanceIndexJobDispatch, inv *backendapi.Invocation) {
 // addCleanup tells a worker what a job that frees space may remove and use.
 func addCleanup(d *backend.TLanceIndexJobDispatch, inv *backendapi.Invocation) {
 	spec := &inv.Record.Spec
-	if spec.OlderThan > 0 || spec.Mutation == mutation.Cleanup {
+	if spec.OlderThan > 0 || spec.Mutation == mutation.Cleanup || spec.Reclaim && spec.Mutation.ChoosesRows() {
 		d.OlderThanMs = new(time.Duration(spec.OlderThan).Milliseconds())
 	}
 	if inv.Spared.Recheck {
@@ -256,7 +256,7 @@ func addCleanup(d *backend.TLanceIndexJobDispatch, inv *backendapi.Invocation) {
 	if spec.Reclaim {
 		d.Reclaim = new(true)
 	}
-	if spared := inv.Spared; spec.Erase {
+	if spared := inv.Spared; spec.Erases() {
 		d.ErasureJSON = encoded(job.Erasure{
 			Clones: spared.Clones, HandlesFrom: spared.HandlesFrom, Busy: spared.Busy,
 			WithinMs: time.Duration(spared.EraseWithin).Milliseconds(), SinceMs: int64(spared.ErasingSince),
@@ -376,6 +376,9 @@ func dispatchOf(inv *backendapi.Invocation) *backend.TLanceIndexJobDispatch {
 	}
 	if inv.Recalls != nil {
 		d.RecallsJSON = encoded(inv.Recalls)
+	}
+	if inv.Where != "" {
+		d.Where = new(string(inv.Where))
 	}
 	if inv.Mark != nil {
 		d.MarkJSON = encoded(inv.Mark)

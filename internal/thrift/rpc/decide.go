@@ -125,6 +125,7 @@ func (s *Reports) complete(ctx context.Context, e Report, rec *job.Record) (Verd
 		c.Skipped = e.Result.Skipped
 		c.Parts = e.Result.Parts
 		c.Remarks = e.Result.Remarks
+		c.Losses = e.Result.Losses
 	}
 	var holds hold.List
 	s.cfg.State.Read(func(l *job.Live) { holds = l.HoldsAgainst(rec) })

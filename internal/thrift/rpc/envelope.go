@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/redaction"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
@@ -54,6 +55,8 @@ type Result struct {
 
 	Parts   *reason.Parts  `json:"parts,omitzero"`
 	Remarks reason.Remarks `json:"notices,omitzero"`
+
+	Losses []redaction.RowLoss `json:"losses,omitzero"`
 }
 
 // Format keeps every verb from reaching the fields.
@@ -99,6 +102,7 @@ func resultReport(r *report.TLanceIndexJobReport) Report {
 			Why:          reasonOf(r),
 			Skipped:      skippedOf(r),
 			Remarks:      remarksOf(r.GetNoticesJSON()),
+			Losses:       redaction.ParseRowLosses([]byte(r.GetLossesJSON())),
 		},
 	}
 	e.Result.Parts = partsOf(r, e.Result.Message)

@@ -1,6 +1,7 @@
 """Runs the jobs of a lancemaster worker with pylance. Each line uses only those below it; see .importlinter.
 
 operations.py    the table of job kinds; a new kind is one module, one line there, and one type in request.py
+redaction/       erases chosen rows from every version
 maintenance/     the idempotent jobs: optimize, compact, clean up
 erasure/         where a table has values that were deleted or overwritten
 integrity/       verify, repair and undo

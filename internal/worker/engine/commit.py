@@ -403,12 +403,17 @@ def barrier(job: Job, needed: Conflicts) -> bool:
     """Commit a version that equals the newest one and has some conflicts. Say whether others have left a gap."""
     if job.table.through_dynamodb:
         return any(barrier_through_dynamodb(job, job.table.open(), needed) for _ in range(ROUNDS))
+    return bool(successor(job, lambda head: Successor(*conflicts.barrier(head, needed))))
+
+
+def successor(job: Job, make: Callable[[ManifestFile], Successor]) -> ManifestFile | None:
+    """Commit a changed copy of the newest version, which adds no feature. Return None if others have left no gap."""
     for _ in range(ROUNDS):
         race = Race(job, lambda newest: check_cleanup(job, newest))
         with contextlib.suppress(derived.ObstacleError):
-            return bool(race.run(lambda head: Successor(*conflicts.barrier(head, needed))))
+            return race.run(make)
         complete(job, job.table.open())
-    return False
+    return None
 
 
 def complete(job: Job, ds: LanceDataset) -> LanceDataset:
@@ -482,7 +487,7 @@ def prepare_deletes(job: Job, plan: Plan) -> Callable[[list[str]], set[str]]:
 
 @contextlib.contextmanager
 def replacing_files(job: Job) -> Iterator[None]:
-    """Guard the replacement of damaged files. The table may not open, and Lance makes no commit."""
+    """Guard the replacement of files under their own names. The table may not open, and Lance makes no commit."""
     store.check(job)
     with cleared(job, only_holds=True), job.table.synced():
         Permit(job).require()

@@ -35,6 +35,11 @@ class Operation:
     read_only: bool = False  # so it needs no precautions
     on_damage: bool = False  # it works on a table that does not open
     waits_for_holds: bool = False
+    plans_writes: bool = False  # so only the pylance that would make them can run it
+
+    @property
+    def takes_any_pylance(self) -> bool:
+        return self.read_only and not self.on_damage and not self.plans_writes
 
 
 # By the names in request.KINDS.
@@ -58,6 +63,8 @@ OPERATIONS = {
         "integrity.repair:repair", idempotent=True, reads_data=False, on_damage=True, waits_for_holds=True
     ),
     "UNDO": Operation("integrity.undo:undo", idempotent=True, reads_data=False, on_damage=True, waits_for_holds=True),
+    "FIND": Operation("redaction.jobs:find", idempotent=True, reads_data=False, read_only=True, plans_writes=True),
+    "ERASE": Operation("redaction.jobs:erase", idempotent=True, reads_data=False, waits_for_holds=True),
 }
 
 # They run in place of the job.
@@ -77,7 +84,7 @@ def offered() -> list[str]:
     """Return the kinds of jobs that this pylance may do. What any other than the measured one writes is not known."""
     if compatibility.may_write():
         return list(OPERATIONS)
-    return [name for name, operation in OPERATIONS.items() if operation.read_only and not operation.on_damage]
+    return [name for name, operation in OPERATIONS.items() if operation.takes_any_pylance]
 
 
 @relative.linked()
@@ -120,7 +127,7 @@ def until_hold_ends(job: Job, result: Result) -> Result:
 def perform(job: Job, operation: Operation) -> Result:
     """Run the job's operation, with the precautions that keep the application's own writes working."""
     work = load(ERRANDS.get(job.request.step, operation.function))  # before this process may become another user
-    if operation.read_only and not operation.on_damage and job.request.step != Step.SETTLE:
+    if operation.takes_any_pylance and job.request.step != Step.SETTLE:
         ds = job.table.open()
         formats.check_table(job, ds)
         formats.check_segments(job, ds)

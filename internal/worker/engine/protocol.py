@@ -97,6 +97,14 @@ class Skipped(TypedDict):
     detail: str
 
 
+class RowLoss(TypedDict):
+    """The rows that an erasure takes from a branch, a tag or a pin."""
+
+    kind: str
+    name: str
+    rows: int
+
+
 class Result(TypedDict, total=False):
     outcome: Outcome
     reason: Reason
@@ -111,6 +119,7 @@ class Result(TypedDict, total=False):
     figures: dict[str, int]
     measurements: list[Measurement]
     integrity: Report
+    losses: list[RowLoss]
     probed: bool  # the store has just passed the probe
     # Of the self-test.
     pylance: str

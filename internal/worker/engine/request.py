@@ -207,6 +207,7 @@ class Request:
     keep_versions: Sequence[int] = ()
     keep_since_ms: int | None = None
     orphan_age_ms: int | None = None
+    rechecks_clones: bool = False
     erasure: Erasure | None = None
     goal: Goal = Goal()
     others: Others = Others()
@@ -256,8 +257,13 @@ class CompactRequest(MergeRequest): ...
 class CleanupRequest(Request):
     older_than_ms: int
     keep_from_version: int
-    rechecks_clones: bool = False
     files_only: bool = False
+
+
+@dataclass(frozen=True, kw_only=True)
+class RowsRequest(Request):
+    where: str = field(repr=False)  # personal data
+    older_than_ms: int | None = None  # of the cleanup that follows, if one does
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -297,6 +303,8 @@ KINDS: dict[str, type[Request]] = {
     "VERIFY": VerifyRequest,
     "REPAIR": RepairRequest,
     "UNDO": UndoRequest,
+    "FIND": RowsRequest,
+    "ERASE": RowsRequest,
 }
 # The dispatch has each of these as a JSON text, in a field whose name ends with _json.
 EMBEDDED = ("properties", "calls", "erasure", "others", "recalls", "mark", "integrity", "undoes")

@@ -74,6 +74,25 @@ class Engine:
         results = [self.job(table, "COMPACT", **fields)] if rewrite else []
         return [*results, self.clean_up(table, orphan_age_ms=0, **fields)]
 
+    def erase_rows(self, table: Table, where: str) -> Result:
+        """Do what reclaim --erase --where does, up to the first job that fails."""
+        clones = [table.address(fork) for fork in table.model.forks_of(CLONE)]
+        fields = {"where": where, "by_name": True, "erasure_json": json.dumps({"clones": clones})}
+        fields |= {"keep_versions": cleanups.lent_versions(table), "admitted_dataset_version": 1}
+        jobs = (
+            lambda: self.job(table, "ERASE", older_than_ms=0, reclaim=True, keep_from_version=table.newest(), **fields),
+            lambda: self.clean_up(table, orphan_age_ms=0, reclaim=True),
+            lambda: self.job(table, "ERASE", **fields),
+        )
+        losses: dict[str, int] = {}
+        for job in jobs:
+            result = job()
+            losses |= {loss["name"]: loss["rows"] for loss in result.get("losses", [])}
+            if result["outcome"] not in ("done", "nothing_to_do"):
+                break
+        holders = [notice["detail"] for notice in result.get("notices", []) if notice["code"] == "NOT_ERASED"]
+        return result | {"finished": "finished" in result["figures"], "losses": losses, "holders": holders}
+
     def verify(self, table: Table, **options: object) -> Result:
         return self.job(table, "VERIFY", integrity_json=json.dumps(options), keep_versions=table.model.origins(CLONE))
 

@@ -123,6 +123,18 @@ class Program:
                 results.insert(-1, {"mutation": "COMPACT", "outcome": "refused", "message": holder["detail"]})
         return results
 
+    def erase_rows(self, table: Table, where: str) -> Result:
+        time.sleep(1)
+        answer = self.reclaim(table, "--erase", f"--where={where}", "--orphan-age=1s")[-1]["answer"]
+        kept = [self.folder / "up.log", *(file for file in (self.folder / "journal").rglob("*") if file.is_file())]
+        leaks = [file.name for file in kept if where.encode() in file.read_bytes()]
+        require(not leaks and where not in str(answer), "the filter is kept or shown", leaks)
+        verdict = answer["tables"][0]["erasure"] if "tables" in answer else {}
+        rows = verdict.get("rows", {})
+        losses = {loss["name"]: loss["rows"] for loss in rows.get("lost", [])}
+        holders = [holder["detail"] for holder in verdict.get("holders", [])]
+        return {"message": str(answer), "finished": rows.get("finished"), "losses": losses, "holders": holders}
+
     def verify(self, table: Table, **options: object) -> Result:
         words = ["repair", "--dry-run"] if "strategy" in options else ["verify"]
         is_whole = not table.model.incident and not table.model.undeleted

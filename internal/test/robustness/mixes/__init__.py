@@ -10,6 +10,7 @@ from robustness.checks.defaults import USED
 from robustness.mixes import drawn, engines, scenarios
 from robustness.steps.defaults import CONTROL
 from robustness.steps.pins import OUTLIVED
+from robustness.steps.redactions import ERASED, RESUMED
 
 
 class Mix(NamedTuple):
@@ -49,6 +50,7 @@ MIXES = {
     "pins": Mix(
         drawn.pins, done(compact=10, cleanup=100) | {"pinned": 100, "pin expired": 40, OUTLIVED: 10}, random=True
     ),
+    "redactions": Mix(drawn.redactions, done(erase=40) | {ERASED: 25, RESUMED: 6}, random=True),
     "twins": Mix(scenarios.twins, done(create=15, replace=8, optimize=20, compact=30, cleanup=30), at_once=8),
     "defaults": Mix(scenarios.defaults, done(create=100, optimize=100) | {USED: 100, CONTROL: 50}, at_once=3, idle=0),
     "repairs": Mix(scenarios.repairs, done(verify=100, repair=50), at_once=3),

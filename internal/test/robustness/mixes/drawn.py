@@ -70,6 +70,17 @@ def pins(args: Namespace) -> Iterator[tuple[str, str]]:
         yield name, expand("; ".join(steps), dice)
 
 
+def redactions(args: Namespace) -> Iterator[tuple[str, str]]:
+    current, *older = args.releases
+    for name, dice, driver in seeded(args):
+        release = dice.choice([current] * 2 * len(older) + older)
+        own = "ANY_" if release == current else ""
+        columns = [dice.choice(["doc", "meta", "place"]), "blob"] if own else []
+        create = f"{release} plain|plain|stable {driver}; create 300 key number remark labels {' '.join(columns)}"
+        steps = [f"${own}INDEX"] * dice.randint(0, 4) + [f"${own}WEEK"] * dice.randint(1, 4)
+        yield name, expand("; ".join([create, *steps, "$FORGETTING; $SEQUEL; [$FORGETTING]"]), dice)
+
+
 def compactions(args: Namespace) -> Iterator[tuple[str, str]]:
     current, *older = args.releases
     for name, dice, driver in seeded(args):

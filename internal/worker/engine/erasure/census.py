@@ -29,7 +29,7 @@ WITH_VALUES = ("data/", "_indices/")
 WITHOUT_VALUES = re.compile(
     r"""_deletions/([\d-]+\.(arrow|bin)(\#\d+)? | \.tmp[^/]+) | _refs/(tags|branches)/.+\.json
     | _versions/latest_version_hint\.json | \.lance-(reserved|deregistered) | (.*/)?\.DS_Store
-    | _lancemaster/((erasure|jobs|statements|uploads|last-hold)\.json | holds/[^/]+)
+    | _lancemaster/((erasure|jobs|statements|uploads|last-hold)\.json | (holds|erasures)/[^/]+)
     | _lancemaster/(drafts-\w+\.(json|claim) | \.tmp\w+)
     | _lancemaster/repairs/[^/]+/record\.json | _lancemaster_probe/.+""",
     re.VERBOSE,

@@ -26,6 +26,7 @@ from engine.lancelib.table import Table, new_session
 
 Change = Callable[[pa.Array], pa.Array]
 
+SEED = b"lance.seed."
 LARGEST_RANGE = 128 * budget.MB
 # Options of a scan that reads little ahead.
 STREAMED: dict[str, Any] = {
@@ -70,7 +71,8 @@ def copy(table: Table, file: DataFile, to: Table, path: str, change: Change | No
     source = table.files.reader(f"data/{file.path}")
     stored = source.metadata()
     batch = budget.current().rows((file.file_size_bytes or 0) / stored.num_rows)
-    with to.files.writer(path, stored.schema, f"{file.file_major_version}.{file.file_minor_version}") as writer:
+    schema = without_seeds(stored.schema)
+    with to.files.writer(path, schema, f"{file.file_major_version}.{file.file_minor_version}") as writer:
         for first in range(0, stored.num_rows, batch):
             rows = source.read_range(first, min(batch, stored.num_rows - first)).to_table()
             if change:
@@ -78,6 +80,13 @@ def copy(table: Table, file: DataFile, to: Table, path: str, change: Change | No
                 rows = pa.table(columns, schema=rows.schema)
             writer.write_batch(rows)
     return len(to.files.reader(path).metadata().columns) == len(stored.columns)
+
+
+def without_seeds(schema: pa.Schema) -> pa.Schema:
+    """Return the schema for a copy of a data file. It lacks the buffers with statistics to which these keys point."""
+    return schema.with_metadata(
+        {key: value for key, value in (schema.metadata or {}).items() if not key.startswith(SEED)}
+    )
 
 
 @contextlib.contextmanager

@@ -70,6 +70,7 @@ JOBS = {
     "OPTIMIZE": lambda uri: asked(uri, "OPTIMIZE"),
     "COMPACT": lambda uri: asked(uri, "COMPACT"),
     "CLEANUP": lambda uri: asked(uri, "CLEANUP"),
+    "ERASE": lambda uri: asked(uri, "ERASE", where="id = 1", erasure_json="{}"),
     "REPAIR": lambda uri: repair_of(uri, data_file(uri)),
     "REPAIR index": lambda uri: repair_of(uri, index_files(uri, "idx")[0]),
     "UNDO": lambda uri: undo_of(asked(uri, "DROP", "idx")),
