@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
@@ -173,6 +174,9 @@ func Span(d time.Duration) string {
 func Counted[N int | int32 | int64 | uint64](n N, one string) string {
 	if n == 1 {
 		return "1 " + one
+	}
+	if strings.HasSuffix(one, "x") {
+		one += "e"
 	}
 	return fmt.Sprintf("%d %ss", n, one)
 }

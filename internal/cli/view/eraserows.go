@@ -68,8 +68,11 @@ func rowsWork(t *flow.ReclaimedTable) (string, []redaction.RowLoss) {
 		work = append(work, "finish an earlier erasure")
 	}
 	if rows.Files+rows.Indexes > 0 {
-		work = append(work, fmt.Sprintf("rewrite %s and rebuild %s (about %s to write)",
-			text.Counted(rows.Files, "data file"), text.Counted(rows.Indexes, "index"), text.Bytes(rows.Bytes)))
+		rewrites := "rewrite " + text.Counted(rows.Files, "data file")
+		if rows.Indexes > 0 {
+			rewrites += " and rebuild " + text.Counted(rows.Indexes, "index")
+		}
+		work = append(work, fmt.Sprintf("%s (about %s to write)", rewrites, text.Bytes(rows.Bytes)))
 	}
 	if deletes := goes(t); deletes != "" {
 		work = append(work, deletes)

@@ -62,9 +62,13 @@ func TestEraseRows(t *testing.T) {
 		t.Fatalf("the erasure ends with %d: %s", erasure.ExitCode(), erasure.Out())
 	}
 	tb.script(runsWithoutAda)
-	shown := up.Out() + erasure.Out() + tb.answers(0, "job list -o json") + tb.answers(0, "status -o json")
-	if hasSecret(t, tb.folder) || strings.Contains(shown, "ada@") || strings.Contains(shown, "NOT_ERASED") {
+	status := tb.answers(0, "status -o json")
+	shown := up.Out() + erasure.Out() + tb.answers(0, "job list -o json") + status
+	if hasSecret(t, tb.folder) || strings.Contains(shown, "ada@") {
 		t.Errorf("the value is in the table or the journal, or is shown: %s", shown)
+	}
+	if strings.Contains(status, "NOT_ERASED") {
+		t.Errorf("a finished erasure needs attention: %s", status)
 	}
 }
 
