@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import Any
 
+import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
@@ -75,7 +76,7 @@ def scrubbed(values: pa.Array, dead: Collection[Any]) -> pa.Array:
     if pa.types.is_dictionary(kind):
         return trimmed(values, dead)
     # What a null index takes is blank, at each depth.
-    taken = values.take(pc.if_else(values.is_valid(), pa.array(range(len(values)), pa.int64()), None))
+    taken = values.take(pc.if_else(values.is_valid(), pa.array(np.arange(len(values))), None))
     if not pa.types.is_nested(kind):
         return taken
     parts = [taken.field(i) for i in range(kind.num_fields)] if pa.types.is_struct(kind) else [taken.values]

@@ -50,8 +50,10 @@ class StandIn:
         return all(self._fits_fragment(version, name, fragment) for fragment in self.fragments)
 
     def _fits_fragment(self, version: Version, name: str, fragment: int) -> bool:
-        if fragment not in version.fragments:  # Lance hides its rows, as it did those in the old segments
-            return any(fragment in old for old in self.originals.values())
+        if fragment not in version.fragments:
+            # Lance hides its rows, as it did those in the old segments. After a deferred remap it would follow them
+            # into their new fragment instead, whose values may have changed since.
+            return not defers_remap(version) and any(fragment in old for old in self.originals.values())
         files, deleted = self.fragments[fragment]
         return files == indexed_files(version, name, fragment) and version.deleted(fragment) >= deleted
 
@@ -180,11 +182,14 @@ def obstacle(job: Job, version: Version, name: str) -> str:
     return ""
 
 
+def defers_remap(version: Version) -> bool:
+    return any(segment.name == reuse.NAME for segment in version.stored.segments())
+
+
 def coverage(version: Version, name: str) -> Coverage:
     """After a compaction that has deferred its remap, the manifest still has the fragments from before it."""
-    segments = version.stored.segments()
-    if all(segment.name != reuse.NAME for segment in segments):
-        return {segment.id: segment.fragments for segment in segments if segment.name == name}
+    if not defers_remap(version):
+        return {segment.id: segment.fragments for segment in version.stored.segments() if segment.name == name}
     with cloned(version, version.stored) as clone:
         return {segment.uuid: frozenset(segment.fragment_ids) for segment in described(clone, name).segments}
 

@@ -63,7 +63,9 @@ def of_filter(survey: Survey) -> Iterator[Message]:
     for version, why in survey.unfit.items():
         by_reason[why].append(version)
     for why, versions in by_reason.items():
-        cure = "filter by a column that every version has, such as the key, or delete that tag or branch"
+        is_named = any(version.names for version in versions)
+        other = "delete that tag or branch" if is_named else "add --ignore-rules, so that no retention keeps it"
+        cure = f"filter by a column that every version has, such as the key, or {other}"
         yield lasting(f"no row can be chosen in {named(versions)}, which {why}", cure)
 
 

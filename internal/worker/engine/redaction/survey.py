@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import operator
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -15,7 +16,7 @@ from engine.lancelib import manifest, private, staging
 from engine.lancelib.manifest import StoredSegment
 from engine.redaction import blobs, manifests
 from engine.redaction.datafiles import DataFile
-from engine.redaction.matches import Matches, UnfitError
+from engine.redaction.matches import Found, Matches, UnfitError
 from engine.redaction.record import State
 from engine.redaction.versions import Offsets, Tree, Version, prefix_of
 
@@ -25,8 +26,8 @@ class Change:
     """What becomes of one version."""
 
     version: Version
-    matches: dict[int, Offsets] = field(default_factory=dict)  # by fragment, deleted or not
-    lost: dict[int, Offsets] = field(default_factory=dict)  # those of them that it still shows
+    matches: dict[int, Found] = field(default_factory=dict)  # by fragment
+    lost: dict[int, Offsets] = field(default_factory=dict)  # the matching rows that it still shows
     copied: set[int] = field(default_factory=set)  # the fragments with files that are replaced
     indexes: list[str] = field(default_factory=list)  # that are replaced
     dropped: dict[str, str] = field(default_factory=dict)  # those of them that cannot be rebuilt, each with the reason
@@ -70,14 +71,12 @@ class Survey:
         self._state = state
         self._fresh = fresh
         self._users: dict[File, list[tuple[Change, int]]] = defaultdict(list)
-        self._wanted: dict[File, Offsets] = {}  # the rows of each file that was searched
 
     def run(self, going: Iterator[Version]) -> None:
         """`going` are the versions that a cleanup is about to remove. Shared files may outlast their rows."""
         self._find_rows()
-        for file, rows in self._wanted.items():
-            self._choose(file, rows)
-        rows_of = [(file, rows) for file, rows in self.blanks.items() if rows]
+        erased = {file: self._choose(file) for file in self._users}
+        rows_of = [(file, rows) for file, rows in erased.items() if rows and file in self.blanks]
         is_managed = any(c.version.stored.flags.reader & manifest.MANAGED_BLOBS for c in self.changes)
         with_dictionaries = [c for c in self.changes if has_dictionaries(c.version)]
         if is_managed or with_dictionaries:
@@ -103,37 +102,53 @@ class Survey:
             for fragment in version.fragments:
                 for file in version.data_files(fragment):
                     self._users[file].append((change, fragment))
-                    if fragment in change.matches:
-                        self._wanted[file] = change.matches[fragment] | self._wanted.get(file, frozenset())
+        inferred = [(c, self._inferred(c.version)) for c in self.changes if c.version in self.unfit]
+        for change, matches in inferred:
+            if matches is not None and not change.version.names:
+                change.matches = matches
+                del self.unfit[change.version]
         for change in self.changes:
-            if change.version in self.unfit and not change.version.names:
-                self._infer_rows(change)
-            found = {n: rows - change.version.deleted(n) for n, rows in change.matches.items() if rows}
-            change.lost = {fragment: rows for fragment, rows in found.items() if rows}
+            shown = {n: found.rows - change.version.deleted(n) for n, found in change.matches.items() if found.rows}
+            change.lost = {fragment: rows for fragment, rows in shown.items() if rows}
 
-    def _infer_rows(self, change: Change) -> None:
-        """A version without a name may predate the filter's column. Others tell its rows, if they have its files."""
-        version = change.version
-        known = {n: [self._wanted[f] for f in version.data_files(n) if f in self._wanted] for n in version.fragments}
-        if all(known.values()):
-            change.matches = {fragment: rows[0] for fragment, rows in known.items()}
-            del self.unfit[version]
+    def _inferred(self, version: Version) -> dict[int, Found] | None:
+        """A version without a name may predate the filter's column. Another tells its rows, if it has them all."""
+        matches = {}
+        for fragment in version.fragments:
+            deleted = version.deleted(fragment)
+            told = (found for file in version.data_files(fragment) for found in self._found_in(file))
+            found = next((found for found in told if found.undecided <= deleted), None)
+            if not found:
+                return None
+            matches[fragment] = found
+        return matches
 
-    def _choose(self, file: File, rows: Offsets) -> None:
-        """A row stays in a file for as long as one version shows it. Another column may make it match in some only."""
+    def _found_in(self, file: File) -> list[Found]:
+        return [change.matches[fragment] for change, fragment in self._users[file] if fragment in change.matches]
+
+    def _choose(self, file: File) -> Offsets:
+        """Return the rows of a file that may be erased ones, and have it copied if they still have values.
+
+        A row stays for as long as one version shows it. Another column may make it match in some only. The copy lacks
+        all other rows that no version shows too, since an erased row may be their filler.
+        """
         users = self._users[file]
-        for change, fragment in users if rows else ():
-            if shown := rows - change.deleted(fragment):
-                rows -= shown
-                self.shown_elsewhere.add(change.version)
-        if self.tree.is_own(file) and file.path in self._state.doomed:
-            self.blanks[file] = rows
-        elif rows and is_legacy(users[0][0].version, users[0][1]):
+        matching = undecided = private.bitmap_of([])
+        for found in self._found_in(file):
+            matching = matching | found.rows
+            undecided = undecided | found.undecided
+        is_doomed = self.tree.is_own(file) and file.path in self._state.doomed
+        if not (matching or undecided or is_doomed):
+            return matching
+        self.shown_elsewhere.update(change.version for change, n in users if not matching <= change.deleted(n))
+        unseen = functools.reduce(operator.and_, (change.deleted(fragment) for change, fragment in users))
+        rows = (matching | undecided) & unseen
+        is_own_copy = file.path in self._fresh and not any(fragment in change.lost for change, fragment in users)
+        if rows and is_legacy(users[0][0].version, users[0][1]):
             self.legacy += [change.version for change, _ in users]
-        elif file.path in self._fresh and not any(fragment in change.lost for change, fragment in users):
-            return  # the filter matches the blanks of our own copy
-        elif rows and self.open(file).has_values(rows):
-            self.blanks[file] = rows
+        elif is_doomed or (rows and not is_own_copy and self.open(file).has_values(rows)):
+            self.blanks[file] = unseen
+        return rows
 
     def _rows_in(self, going: Iterator[Version]) -> Iterator[tuple[File, Offsets]]:
         seen = set(self._users)
@@ -142,7 +157,8 @@ class Survey:
                 matches = self._matches.of(version)
             except UnfitError:
                 continue
-            for fragment, rows in matches.items():
+            for fragment, found in matches.items():
+                rows = found.rows | found.undecided
                 files = set(version.data_files(fragment)) - seen if rows and not is_legacy(version, fragment) else set()
                 yield from ((file, rows) for file in files)
                 seen |= files

@@ -353,6 +353,67 @@ def test_an_unnamed_version_from_before_the_column_loses_the_same_rows(tmp_path)
     assert lance.dataset(uri, 1).count_rows() == lance.dataset(uri).count_rows()
 
 
+def test_an_unnamed_version_with_a_row_of_which_nobody_knows_the_column_is_named(tmp_path):
+    uri = str(tmp_path / "train")
+    ds = lance.write_dataset(pa.table({"id": range(10), "uid": [42] + [1] * 9}), uri)
+    ds.delete("id = 7")
+    ds.add_columns({"owner": "uid"})  # the deleted row gets a copy of the first one's
+    assert "version 1" in refused(uri, "owner = 42")
+
+
+BACKFILLS = {
+    "upsert": lambda ds: ds.merge_insert("id").when_matched_update_all().execute(pa.table({"id": [1], "customer": ["c"]})),
+    "cast": lambda ds: ds.alter_columns({"path": "customer", "data_type": pa.large_string()}),
+    "copy": lambda ds: (
+        ds.add_columns({"owner": "customer"}),
+        ds.drop_columns(["customer"]),
+        ds.alter_columns({"path": "owner", "name": "customer"}),
+    ),
+}
+
+
+@pytest.mark.parametrize("backfill", BACKFILLS)
+def test_a_deleted_row_goes_although_a_backfill_has_overwritten_its_customer(tmp_path, backfill):
+    uri = str(tmp_path / "train")
+    ds = lance.write_dataset(customers(200), uri)
+    ds.create_scalar_index("id", "BTREE")
+    ds.delete(WHERE)
+    BACKFILLS[backfill](ds)
+    lance.dataset(uri).cleanup_old_versions(datetime.timedelta(0))
+    assert len(lance.dataset(uri).get_fragments()[0].data_files()) == 2
+    erased(uri)
+
+
+def test_a_backfill_of_other_columns_costs_no_copy_of_a_file_without_the_rows(runs):
+    lance.dataset(runs).add_columns({"twice": "id * 2"})
+    first = lance.dataset(runs).get_fragment(0)
+    erased(runs)
+    assert first.num_deletions
+    assert lance.dataset(runs).get_fragment(0).metadata == first.metadata
+
+
+def test_the_copies_of_a_row_that_fill_the_places_of_deleted_rows_go(tmp_path):
+    uri = str(tmp_path / "train")
+    ds = lance.write_dataset(customers(20, secret=range(1)), uri)
+    ds.delete("id in (7, 9)")
+    ds.add_columns({"score": "987654321 + id"})
+    assert len(decoded(uri, "987654321")) == 1
+    erased(uri)
+    assert decoded(uri, "987654321") == []
+
+
+def test_an_index_of_a_tag_does_not_stand_in_across_a_deferred_remap(tmp_path):
+    uri = str(tmp_path / "train")
+    ds = lance.write_dataset(customers(20, secret=range(3, 4)), uri, max_rows_per_file=10)
+    ds.create_scalar_index("id", "BTREE")
+    ds.create_scalar_index("label", "BITMAP")
+    tag(uri, "run-1")
+    ds.optimize.compact_files(defer_index_remap=True)
+    relabel(uri, range(15, 16), 9)
+    erased(uri)
+    assert [lance.dataset(uri).count_rows(f"label = {label}") for label in (0, 9)] == [5, 1]
+
+
 def test_a_clone_is_named_until_the_rows_are_erased_from_it(runs, tmp_path):
     clone = str(tmp_path / "clone")
     lance.dataset(runs).shallow_clone(clone, "run-1")
