@@ -6,6 +6,7 @@ import uuid
 from collections.abc import Iterable
 
 from engine.damage.structure import File
+from engine.erasure.commits import parents_of, with_parents
 from engine.job import Job
 from engine.lancelib import deletions, disk, errors, manifest, protobuf
 from engine.lancelib.manifest import Flags, ManifestFile, StoredSegment
@@ -35,7 +36,7 @@ class Rewrite:
         self._state = state
         self._copies: dict[tuple[File, str], tuple[str, int]] = {}  # the name and the size, by the file and the branch
         self._masks: dict[tuple[str, int, bytes], bytes] = {}  # by the branch, the fragment and its deleted rows
-        self._read: set[object] = set()  # the fragments that Lance has read as a part of a table
+        self._read: set[tuple[File, int]] = set()  # the fields of copies that Lance has read as a part of a table
 
     def run(self, survey: Survey) -> dict[Change, ManifestFile]:
         """Return the new manifest of each version that changes."""
@@ -137,8 +138,11 @@ class Rewrite:
 
     def _read_back(self, change: Change, new: Version, number: int) -> None:
         """Each copy was compared in full. This shows that Lance also finds its columns and blobs through the table."""
-        key = (tuple(new.stored.columns()), files_of(new, number))
-        if key in self._read:
+        copied = [(file, fields) for file, fields in files_of(new, number) if file.path in self.fresh]
+        unread = {(file, field) for file, fields in copied for field in fields} - self._read
+        touched = with_parents({field for _, field in unread if field >= 0}, parents_of(new.stored))
+        columns = [column for column in new.described.ds.lance_schema.fields() if column.id() in touched]
+        if not columns:
             return
         old = change.version
         size = sum(file.size or 0 for file in old.data_files(number))
@@ -148,14 +152,14 @@ class Rewrite:
         after = new.open({number: new.fragments[number]})
         sources, copies = rows.Rows.of(before, [number], width), rows.Rows.of(after, [number], width)
         try:
-            difference = rows.difference(sources, copies, after.lance_schema.fields(), sampled=True)
+            difference = rows.difference(sources, copies, columns, sampled=True)
         except (OSError, ValueError) as error:
             if errors.about_storage(error):
                 raise
             difference = f"it cannot be read: {errors.brief(error)}"
         if difference:
             raise failed_test(f"fragment {number} of {old}", difference)
-        self._read.add(key)
+        self._read |= unread
 
     def _with_indexes(self, change: Change, version: Version) -> ManifestFile:
         found: dict[str, StandIn | None] = dict.fromkeys(change.dropped)

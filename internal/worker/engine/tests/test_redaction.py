@@ -362,7 +362,9 @@ def test_an_unnamed_version_with_a_row_of_which_nobody_knows_the_column_is_named
 
 
 BACKFILLS = {
-    "upsert": lambda ds: ds.merge_insert("id").when_matched_update_all().execute(pa.table({"id": [1], "customer": ["c"]})),
+    "upsert": lambda ds: (
+        ds.merge_insert("id").when_matched_update_all().execute(pa.table({"id": [1], "customer": ["c"]}))
+    ),
     "cast": lambda ds: ds.alter_columns({"path": "customer", "data_type": pa.large_string()}),
     "copy": lambda ds: (
         ds.add_columns({"owner": "customer"}),
