@@ -6,6 +6,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/redaction"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -215,19 +216,28 @@ func (c *Change) Forget(v View, r *Record) {
 // Added returns the bytes of the data and index files that a job has left in its table, committed or not.
 func (r *Result) Added() int64 { return max(r.Figures.Get(FigureBytesWritten), 0) + r.Work.Wasted }
 
+// Erased returns the bytes of the files that an erasure of rows has deleted by itself, without a cleanup.
+func (r *Record) Erased() int64 {
+	if r.Spec.Mutation != mutation.Erase {
+		return 0
+	}
+	return max(r.Result.Figures.Get(redaction.FigureBytesFreed), 0)
+}
+
 // Requests returns those that a job's worker has made to object stores.
 func (r *Result) Requests() int64 { return max(r.Figures.Get(FigureRequests), 0) }
 
 // CountCost adds what a job of any kind has cost to the record of its table, if a command has ended it.
 func (c *Change) CountCost(v View) {
 	old, r := c.Jobs[0].Old, c.Jobs[0].New
-	if v.Cluster().Level < AccountLevel || old.State.Terminal() || !r.State.Terminal() || r.Result == nil || r.Result.Added()+r.Result.Requests() == 0 {
+	if v.Cluster().Level < AccountLevel || old.State.Terminal() || !r.State.Terminal() || r.Result == nil || r.Result.Added()+r.Erased()+r.Result.Requests() == 0 {
 		return
 	}
 	c.EditTable(v, r.Target.TableKey(), func(stored *TableRecord) {
 		stored.Days = slices.Clone(stored.Days)
 		d := stored.day(r.Result.At)
 		d.Added += r.Result.Added()
+		d.Freed += r.Erased()
 		d.Requests += r.Result.Requests()
 	})
 }

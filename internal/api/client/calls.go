@@ -420,13 +420,9 @@ func (c *Client) TableHealth(ctx context.Context, table string) (report.TableHea
 	return get[report.TableHealth](ctx, c, "looking at the table", url.Values{"table": {table}}, "/tables/health")
 }
 
-// TableHealthWithSpace also says where the table's size goes. A master of an earlier release refuses that, and is asked without.
+// TableHealthWithSpace also says where the table's size goes.
 func (c *Client) TableHealthWithSpace(ctx context.Context, table string) (report.TableHealth, error) {
-	t, err := get[report.TableHealth](ctx, c, "looking at the table", url.Values{"table": {table}, "space": {"true"}}, "/tables/health")
-	if p, refused := errors.AsType[*api.Problem](err); refused && p.Code == refuse.CodeInvalid {
-		return c.TableHealth(ctx, table)
-	}
-	return t, err
+	return get[report.TableHealth](ctx, c, "looking at the table", url.Values{"table": {table}, "space": {"true"}}, "/tables/health")
 }
 
 // AllTables returns the names of all tables in a catalog, page by page.

@@ -28,7 +28,7 @@ type ErasedRows struct {
 
 	Finished bool                `json:"finished"`               // no version has the rows, and no replaced file is left
 	Lost     []redaction.RowLoss `json:"lost,omitzero"`          // those that have lost rows, also to that earlier erasure
-	Written  int64               `json:"bytes_written,omitzero"` // of data files and blobs
+	Written  int64               `json:"bytes_written,omitzero"` // of data files, blobs and indexes
 }
 
 // eraseRows plans the erasure of the rows that match a filter, and carries it out once the user has accepted it.

@@ -108,7 +108,7 @@ func rowsErased(out *output.Page, res *flow.ReclaimResult) {
 		case !rows.Finished:
 			return "not finished; run the same command again", nil
 		}
-		return fmt.Sprintf("%s, now %s; wrote %s of data", text.Bytes(t.Before.Stored), text.Bytes(t.Space().Stored), text.Bytes(rows.Written)), rows.Lost
+		return fmt.Sprintf("%s, now %s; wrote %s", text.Bytes(t.Before.Stored), text.Bytes(t.Space().Stored), text.Bytes(rows.Written)), rows.Lost
 	})
 	erased := slices.DeleteFunc(slices.Clone(res.Tables), func(t *flow.ReclaimedTable) bool { return t.Erasure == nil || !t.Erasure.Erased })
 	out.Printf("Erased %d of %s in %s", len(erased), text.Counted(len(res.Tables), "table"), seconds(res.Seconds))

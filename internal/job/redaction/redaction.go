@@ -56,10 +56,11 @@ const (
 	FigureFilesToRewrite   = "files_to_rewrite"
 	FigureIndexesToRebuild = "indexes_to_rebuild"
 	FigureBytesToWrite     = "bytes_to_write" // an estimate
-	FigureObstacles        = "obstacles"      // how many of a FIND's notices rule the erasure out
-	FigureUnfinished       = "unfinished"     // 1: an earlier erasure was cut short
-	FigureFinished         = "finished"       // 1: no version has the rows, and no replaced file is left
-	FigureNames            = "names"          // the branches, tags and pins, of which Result.Losses may have only a part
+	FigureBytesFreed       = "bytes_freed"
+	FigureObstacles        = "obstacles"  // how many of a FIND's notices rule the erasure out
+	FigureUnfinished       = "unfinished" // 1: an earlier erasure was cut short
+	FigureFinished         = "finished"   // 1: no version has the rows, and no replaced file is left
+	FigureNames            = "names"      // the branches, tags and pins, of which Result.Losses may have only a part
 )
 
 // RowLoss is how many rows an erasure takes from a branch, a tag or a pin.

@@ -95,6 +95,7 @@ func (t *Tally) Add(r *job.Record) {
 		return
 	}
 	t.sums.Added += r.Result.Added()
+	t.sums.Freed += r.Erased()
 	t.sums.Requests += r.Result.Requests()
 	amount := r.Result.Work.Amount
 	switch m := r.Spec.Mutation; {

@@ -67,6 +67,7 @@ func TestEraseRows(t *testing.T) {
 	if hasSecret(t, tb.folder) || strings.Contains(shown, "ada@") {
 		t.Errorf("the value is in the table or the journal, or is shown: %s", shown)
 	}
+	tb.answers(0, "status", "added", "freed")
 	if strings.Contains(status, "NOT_ERASED") {
 		t.Errorf("a finished erasure needs attention: %s", status)
 	}

@@ -131,6 +131,7 @@ class StandIns:
             (folder / segment).mkdir(exist_ok=True)  # one without rows may have no file
             files.adopt(path, folder / segment)
             self.files.update(files.under(path))
+            self._job.count(bytes_written=files.folder_size(path))
             self.built[segment] = sorted(read.union(base.fragments if base else ()))
 
     @contextlib.contextmanager

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import math
 import re
 from collections import Counter
 from collections.abc import Iterator
@@ -15,7 +16,7 @@ from engine.damage import versions
 from engine.damage.structure import File
 from engine.damage.versions import History, Roots
 from engine.erasure.commits import parents_of, with_parents
-from engine.lancelib import access, disk, forks, manifest, private, protobuf, sources
+from engine.lancelib import access, disk, forks, manifest, private, protobuf, relative, sources
 from engine.lancelib.deletions import Deletions
 from engine.lancelib.files import Entry
 from engine.lancelib.manifest import ManifestFile
@@ -26,7 +27,6 @@ from engine.safety import formats, units
 
 # A prefix is the folder of a branch, and empty for the main one. No branch has a folder of Lance in its name.
 MANIFEST = re.compile(r"(?P<prefix>tree/(?:(?!_indices/)[^/]+/)+)?_versions/(?P<detached>d?)(?P<number>\d+)\.manifest")
-PIN = "lancemaster.pin.expires"  # in the metadata of a tag
 MAIN = "main"
 BATCH = 64  # manifests that are read at once
 
@@ -58,6 +58,8 @@ class Version:
         self.is_head = tree.heads.get(self.prefix) == path
         self.history = tree.history(self.prefix)
         self.fragments = sources.fragments_in(stored.message)
+        if any(map(relative.is_relative, forks.bases(stored).values())):
+            relative.follow(self.history.table.uri, self._handle(stored))
         self.described = versions.Version(self.history, self.open(), stored)
         self.indexed_fields = functools.cache(self._indexed_fields)
 
@@ -79,7 +81,10 @@ class Version:
     def open(self, fragments: dict[int, bytes] | None = None) -> LanceDataset:
         """Return a handle without indexes, which may have other fragments. It must not commit."""
         stored = self.stored if fragments is None else self.stored.with_fragments(fragments)
-        message = self.located(stored).with_fields({manifest.INDEX_SECTION: None}).message
+        return self._handle(self.located(stored))
+
+    def _handle(self, stored: ManifestFile) -> LanceDataset:
+        message = stored.with_fields({manifest.INDEX_SECTION: None}).message
         table = self.history.table
         options = access.arguments(table.options)
         return LanceDataset(table.uri, **options, serialized_manifest=message, session=new_session())
@@ -196,5 +201,4 @@ def number_of(found: re.Match[str]) -> int:
 
 
 def name_of(tag: Ref) -> Name:
-    metadata = tag.content.get("metadata")
-    return Name("pin" if isinstance(metadata, dict) and PIN in metadata else "tag", tag.name)
+    return Name("pin" if tag.expires < math.inf else "tag", tag.name)

@@ -428,6 +428,20 @@ def test_a_clone_is_named_until_the_rows_are_erased_from_it(runs, tmp_path):
     assert (contents(clone), decoded(clone)) == (expected, [])
 
 
+def test_a_branch_and_a_clone_that_were_made_by_a_relative_path(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    training("lake/train")
+    lance.dataset("lake/train").shallow_clone("lake/clone", "run-1")
+    for table in ("lake/clone", "lake/train"):
+        expected = contents(table, WHERE)
+        monkeypatch.chdir(tmp_path.parent)
+        ended = job(str(tmp_path / table), "ERASE")
+        monkeypatch.chdir(tmp_path)
+        assert ended["outcome"] == Outcome.DONE, ended
+        assert (holders(ended), contents(table), decoded(table)) == ([], expected, [])
+    assert len(lance.dataset("lake/clone").to_table()) == 286
+
+
 def test_a_file_of_no_version_is_named(runs):
     shutil.copy(next(Path(runs, "data").iterdir()), Path(runs, "export.parquet"))
     for kind in ("FIND", "ERASE"):
