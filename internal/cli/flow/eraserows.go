@@ -67,6 +67,11 @@ func (r *reclaimer) eraseRows(ctx context.Context) error {
 		return err
 	}
 	inParallel(len(tables), readsAtOnce, func(i int) { _ = r.recount(ctx, tables[i]) }) // else the cleanup's count stands
+	for _, t := range r.result.InState(ReclaimDone) {
+		if t.Space().ExpiredVersions > 0 && t.lastCleanup != nil {
+			t.Erasure.Rows.Remarks = append(t.Erasure.Rows.Remarks, "old versions stay, without the rows: "+t.lastCleanup.Result.Message)
+		}
+	}
 	return nil
 }
 

@@ -53,7 +53,7 @@ func erasedTables(out *output.Page, res *flow.ReclaimResult, describe func(*flow
 		for _, remark := range t.Erasure.Rows.Remarks {
 			out.Item("%s", remark)
 		}
-		for _, holder := range holders(t) {
+		for _, holder := range t.Erasure.Holders {
 			out.Item("%s", holder.Text())
 			out.Step(holder.Step)
 		}

@@ -229,7 +229,7 @@ func (c *Claim) write(ctx context.Context, turn holdfile.Turn, margin time.Durat
 		return create(ctx, turn, r.Name, version, requested, expires)
 	}
 	if t.branch != "" || t.version != version {
-		why := fmt.Sprintf("the pin %s keeps another version than %d, and is %s", r.Name, version, shown.State)
+		why := fmt.Sprintf("the pin %s keeps version %d, not %d, and is %s", r.Name, t.version, version, shown.State)
 		return written{}, refuse.New(refuse.CodeAlreadyExists, why,
 			remedy.Run("choose another name, or release it with", remedy.Lancemaster("pin", "release", remedy.Table, r.Name)))
 	}

@@ -81,7 +81,8 @@ def find(job: Job[RowsRequest]) -> Result:
     job.count(files_to_rewrite=len(files), indexes_to_rebuild=len(indexes), bytes_to_write=size)
     job.count(versions_to_rewrite=sum(map(Change.is_needed, survey.changes)), obstacles=len(search.obstacles))
     job.count(unfinished=int(bool(search.state.began)))
-    losses = [RowLoss(kind=name.kind, name=name.name, rows=c.rows) for c in survey.changes for name in c.version.names]
+    counted_in = [change for change in survey.changes if change.version not in survey.unfit]
+    losses = [RowLoss(kind=name.kind, name=name.name, rows=c.rows) for c in counted_in for name in c.version.names]
     notices = [*search.obstacles, *sweep.strays(job, search.plan, search.state, is_done=False), *remarks(survey)]
     with_rows = counted(sum(bool(loss["rows"]) for loss in losses), "named version")
     return reported(job, [f"found matching rows in {with_rows}"], notices, losses)

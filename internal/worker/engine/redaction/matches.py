@@ -24,6 +24,7 @@ from engine.outcome import Refusal
 from engine.redaction.versions import Offsets, Version
 
 NO_COLUMN = r"No field named|Column .* does not exist"
+LACKS_COLUMN = "lacks a column of the filter"
 OF_A_FILE = rf"(?s)^(?!.*(Invalid user input|Cast error|Parser error|Query Execution error)).*({errors.PASSING})"
 
 
@@ -81,7 +82,7 @@ class Matches:
             raise
         except BaseException as error:  # a panic in Lance is no Exception
             lacks = re.search(NO_COLUMN, str(error))
-            return "lacks a column of the filter" if lacks else "has columns of types that do not fit the filter"
+            return LACKS_COLUMN if lacks else "has columns of types that do not fit the filter"
         return ""
 
     def _scan(self, version: Version, fragments: list[int]) -> dict[int, list[int]]:

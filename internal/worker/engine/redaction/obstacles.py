@@ -17,6 +17,7 @@ from engine.maintenance.obstacles import NEWER_LANCE
 from engine.message import TABLE, Message, Reason, lancemaster
 from engine.outcome import Failure, Refusal
 from engine.redaction import indexes
+from engine.redaction.matches import LACKS_COLUMN
 from engine.redaction.survey import Survey, segments_of
 from engine.redaction.versions import MANIFEST, Version
 from engine.report import some
@@ -56,9 +57,12 @@ def of_table(job: Job, survey: Survey, plan: Plan) -> Iterator[Message]:
 
 
 def of_filter(survey: Survey) -> Iterator[Message]:
-    if len(survey.unfit) == len(survey.changes) and len(survey.changes) and any(v.is_head for v in survey.unfit):
-        why = f"the filter is not valid, or each version {next(reversed(survey.unfit.values()))}"
-        raise Refusal(Reason.INVALID, why, "write it as Lance's SQL, with texts in single quotes")
+    if survey.unfit and len(survey.unfit) == len(survey.changes):
+        head = next((version for version in survey.unfit if version.is_head), survey.changes[-1].version)
+        why = "the filter is not valid, or compares a column with a value of another type"
+        if survey.unfit[head] == LACKS_COLUMN:
+            why = f"the filter names a column that the table lacks; it has {some(head.described.ds.schema.names, 20)}"
+        raise Refusal(Reason.INVALID, why, "correct it; in Lance's SQL, texts stand in single quotes")
     by_reason = defaultdict(list)
     for version, why in survey.unfit.items():
         by_reason[why].append(version)
@@ -117,7 +121,7 @@ def of_clones(job: Job, survey: Survey) -> Iterator[Message]:
         if changed.intersection(job.request.keep_versions) if used is None else going & used:
             found.append(str(disk.local(uri) or uri))
     if found:
-        cure = "erase them from a clone first, with the same filter, or delete it"
+        cure = "run this again once the same filter has erased them from the clone, or once that is deleted"
         yield lasting(f"the clone or permutation {some(found)} uses files with these rows", cure)
 
 

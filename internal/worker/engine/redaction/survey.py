@@ -140,7 +140,8 @@ class Survey:
         is_doomed = self.tree.is_own(file) and file.path in self._state.doomed
         if not (matching or undecided or is_doomed):
             return matching
-        self.shown_elsewhere.update(change.version for change, n in users if not matching <= change.deleted(n))
+        showing = (change.version for change, fragment in users if not matching <= change.deleted(fragment))
+        self.shown_elsewhere.update(version for version in showing if version not in self.unfit)
         unseen = functools.reduce(operator.and_, (change.deleted(fragment) for change, fragment in users))
         rows = (matching | undecided) & unseen
         is_own_copy = file.path in self._fresh and not any(fragment in change.lost for change, fragment in users)

@@ -344,6 +344,9 @@ def refused(uri: str, where: str = WHERE) -> str:
 def test_a_tag_without_the_column_of_the_filter_is_named(runs):
     lance.dataset(runs).add_columns({"owner": "customer"})
     assert "the tag run-1" in refused(runs, "owner = 'secret-customer'")
+    plan = job(runs, "FIND", "owner = 'secret-customer'")
+    assert (losses(plan), len(plan["notices"])) == ({"main": 13}, 1)
+    assert "it has id, customer, text" in job(runs, "FIND", "ownr = 'secret-customer'")["message"]
 
 
 def test_an_unnamed_version_from_before_the_column_loses_the_same_rows(tmp_path):
