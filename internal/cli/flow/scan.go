@@ -183,6 +183,9 @@ func (s *scanner) examine(ctx context.Context, address string, found discover.Fo
 // kept reads what tags, branches and clones keep, if the table has anything to compact or to free. In an object store, a search
 // for clones would double the requests of the scan, so it is left to the tables with much dead space.
 func (s *scanner) kept(ctx context.Context, found discover.Found) liveness.Kept {
+	if found.Loss.String() != "" { // a damaged table is advised nothing but a repair
+		return liveness.Kept{}
+	}
 	h := health.Of(found.Dataset)
 	if dead, _ := guessDead(found); dead < leastDeadEach && h.WornFragments == 0 && h.SmallFragments < health.SmallFragments {
 		return liveness.Kept{}

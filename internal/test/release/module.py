@@ -53,6 +53,7 @@ def class_facts(name: str, cls: type) -> Iterator[str]:
 
 def main() -> None:
     sys.path.insert(0, sys.argv[1])
+    sys.modules["lance"] = mock.Mock(LanceDataset=object)  # pylance cannot be loaded while TYPE_CHECKING is set
     # The module is not installed, and declares its keyword arguments only for type checkers.
     with mock.patch("importlib.metadata.version"), mock.patch("typing.TYPE_CHECKING", True):
         module = importlib.import_module("lancemaster")

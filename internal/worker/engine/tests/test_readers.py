@@ -327,7 +327,7 @@ def test_another_pylance_only_checks(uri, monkeypatch, distance):
     monkeypatch.setattr(lance, "__version__", f"{pin.major(pin.PYLANCE) + distance}.0.0")
     assert (selftest.run(SelfTest())["does"], selftest.run(SelfTest())["types"]) == (["CHECK"], [])
     for mutation in operations.OPERATIONS.keys() - {"CHECK"}:
-        ended = job(uri, mutation, None, undoes_json='{"mutation": "DROP"}')
+        ended = job(uri, mutation, None, undoes_json='{"mutation": "DROP"}', where="true")
         assert f"changes tables only with {pin.PYLANCE}" in ended["message"]
     assert f"changes tables only with {pin.PYLANCE}" in job(uri, "CREATE", None, settle=True)["message"]
     assert (done(uri, "CHECK", None)["outcome"], len(lance.dataset(uri).versions())) == (Outcome.DONE, 2)
