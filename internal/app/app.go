@@ -280,6 +280,11 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 	if err != nil {
 		return err
 	}
+	return a.newPlanning(guard, vault, references)
+}
+
+// newPlanning makes the services that order jobs, and the one that tells of their results.
+func (a *App) newPlanning(guard *spare.Guard, vault *filters.Vault, references *dispatch.References) (err error) {
 	a.admission = admission.New(a.machine, requestJournal{servingJournal{leading{a}, a.journal}}, a.tables, guard, a.now, a.members.Members, a.readBarrier)
 	a.admission.Filters = vault
 	a.admission.StoredWidth = a.tables.StoredWidth

@@ -64,13 +64,9 @@ not be cleaned up or erased, or work was left so that it has shrunk clearly less
 		if o.Erase && (o.KeepHandles || o.OlderThan > 0) {
 			return exit.Usagef("--keep-handles and --older-than keep the versions that --erase has to delete; leave them out")
 		}
-		if where+whereFile != "" && !o.Erase {
-			return exit.Usagef("a filter goes with --erase, which deletes its rows from every version; add that flag")
-		}
-		if o.Where, err = a.readFilter(where, whereFile); err != nil {
+		if err := a.takeFilter(o, where, whereFile); err != nil {
 			return err
 		}
-		o.Erase = o.Erase && o.Where == ""
 		result, err := flow.Reclaim(ctx, s, args[0], *o)
 		return cmp.Or(r.Result(result), err)
 	})

@@ -80,20 +80,25 @@ func Reclaim(ctx context.Context, s *Session, tables string, o ReclaimOptions) (
 	}
 	result.DryRun = o.DryRun
 	result.Seconds = s.secondsSince(began)
+	return result, cmp.Or(err, r.judge(result.Confirmed && err == nil))
+}
+
+// judge returns the failures of the tables. isDone says that the work was confirmed, and has run to its end.
+func (r *reclaimer) judge(isDone bool) error {
 	var failed failures
-	for _, t := range result.Tables {
-		result.Freed += t.Freed
-		if result.Confirmed && err == nil && o.Where == "" && (t.State == ReclaimDone || t.State == ReclaimPlanned) {
+	for _, t := range r.result.Tables {
+		r.result.Freed += t.Freed
+		if isDone && r.Where == "" && (t.State == ReclaimDone || t.State == ReclaimPlanned) {
 			t.compareWithPlan()
 		}
-		if result.Confirmed && err == nil || t.State == ReclaimSkipped && (t.Protected || o.Where != "") || t.hasKnownHolders(o) {
+		if isDone || t.State == ReclaimSkipped && (t.Protected || r.Where != "") || t.hasKnownHolders(r.ReclaimOptions) {
 			t.failUnlessErased()
 		}
 		if t.State == ReclaimFailed {
 			failed.add(t.Table, t.Remark)
 		}
 	}
-	return result, cmp.Or(err, failed.err())
+	return failed.err()
 }
 
 // free makes the plan, and carries it out once the user has accepted it.
