@@ -116,13 +116,14 @@ func TestAPinWithAVendedKey(t *testing.T) {
 	t.Parallel()
 	s3 := programs.LaunchS3(t)
 	const serve = `
-import os, sys, time, lance, pyarrow as pa
+import os, signal, sys, time, lance, pyarrow as pa
 from lance.namespace import DirectoryNamespace, RestAdapter
 properties = {"storage." + name.lower(): value for name, value in os.environ.items() if name.startswith("AWS_") and "FILE" not in name}
 properties |= {"root": sys.argv[1], "vend_input_storage_options": "true"}
 lance.write_dataset(pa.table({"id": [1]}), namespace_client=DirectoryNamespace(**properties), table_id=["items"])
 adapter = RestAdapter("dir", properties, host="127.0.0.1", port=0)
 adapter.start()
+signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
 print("port", adapter.port, flush=True)
 while True:
     time.sleep(0.1)`
