@@ -176,7 +176,7 @@ func TestWhatIsNotPinned(t *testing.T) {
 		{pin.Request{Name: "v1"}, refuse.CodeAlreadyExists, "that is no pin"},
 		{pin.Request{Name: "v1", Extend: true}, refuse.CodeAlreadyExists, "that is no pin"},
 		{pin.Request{Name: "torn"}, refuse.CodeAlreadyExists, "that is no pin"},
-		{pin.Request{Name: "old"}, refuse.CodeAlreadyExists, "another version than 3, and is lapsed"},
+		{pin.Request{Name: "old"}, refuse.CodeAlreadyExists, "keeps version 2, not 3, and is lapsed"},
 		{pin.Request{Name: "dangling", Extend: true}, refuse.CodeNotFound, "no version 7"},
 		{pin.Request{Name: "new", Extend: true}, refuse.CodeNotFound, "no pin new"},
 		{pin.Request{Name: "new", Version: 4}, refuse.CodeNotFound, "no version 4"},

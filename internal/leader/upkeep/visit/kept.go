@@ -19,6 +19,9 @@ import (
 const (
 	// weighEvery is how often it is read what the holders of a busy table keep.
 	weighEvery = 10 * time.Minute
+	// unheldFor is how long it is taken for granted that a table has none, unless it is to be compacted. Merges are frequent,
+	// and their worker reads the holders for itself.
+	unheldFor = 6 * time.Hour
 	// searchedFleet is up to how many tables a visit waits for a search for clones. A larger fleet has that of its cleanups.
 	searchedFleet = 1000
 )
@@ -28,10 +31,13 @@ const (
 func (v *Visit) keptDue(plan planner.Plan) bool {
 	afterJob := v.events.Ended >= ReshapingJob
 	outdated := v.Version != v.weighedVersion && v.Began.Sub(v.weighed) >= weighEvery
+	due := planner.Candidates(plan.Tasks, v.ReadAt)
+	compacts := slices.ContainsFunc(due, func(c planner.Task) bool { return rewritesByChoice(c) && !c.Options.Routine.MergeOnly })
 	switch {
 	case v.weighed.Equal(v.Began):
 		return false
-	case slices.ContainsFunc(planner.Candidates(plan.Tasks, v.ReadAt), rewritesByChoice):
+	case !compacts && !v.Kept.Any() && v.Began.Sub(v.weighed) < unheldFor:
+	case slices.ContainsFunc(due, rewritesByChoice):
 		return true
 	case v.Kept.Any() || slices.ContainsFunc(plan.Tasks, rewritesByChoice):
 		if afterJob || outdated {
