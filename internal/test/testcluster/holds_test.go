@@ -115,6 +115,7 @@ func TestAHoldAwaitsACommitSurvivesItsLeaderAndEndsWithItsHolder(t *testing.T) {
 		await.Pass(4 * time.Second)
 		holds, err := masters.Holds(ctx)
 		check(t, err)
+		await.Pass(time.Second) // the search for clones repeats its first request, which the store refuses for its virtual date
 		if len(holds.Holds) > 0 || started.Load() != 2 {
 			t.Errorf("after the holder's death, the holds are %v, and %d jobs have started", holds, started.Load())
 		}
