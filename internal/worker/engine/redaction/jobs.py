@@ -144,9 +144,8 @@ class Erasure:
                 return self.finish(survey)
             if kept == kept_before:
                 why = f"{listed('the replaced file', sorted(kept))} is still named by a manifest of no branch"
-                raise Refusal(
-                    Reason.NOT_ERASED, why, "delete that copy of a manifest; see", lancemaster("verify", TABLE)
-                )
+                cure = "delete that copy of a manifest, which you find with"
+                raise Refusal(Reason.NOT_ERASED, why, cure, lancemaster("verify", TABLE))
         why = f"others have changed the matching rows or their indexes in each of {ROUNDS} rounds"
         raise Failure(Outcome.CONFLICT, why).then("run it again while those writes pause")
 
