@@ -45,16 +45,9 @@ func (r *reclaimer) eraseRows(ctx context.Context) error {
 		return err
 	}
 	tables := r.result.InState(ReclaimPlanned)
-	if r.DryRun || len(tables) == 0 {
-		return nil
-	}
-	if err := r.checkDeletionPause(ctx); err != nil {
+	if err := r.confirm(ctx); err != nil || !r.result.Confirmed {
 		return err
 	}
-	if err := r.Confirm(ctx, &r.result); err != nil {
-		return err
-	}
-	r.result.Confirmed = true
 	if err := r.runErasures(ctx, tables, true); err != nil {
 		return err
 	}

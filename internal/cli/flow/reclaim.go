@@ -112,7 +112,22 @@ func (r *reclaimer) free(ctx context.Context) (err error) {
 		return err
 	}
 	planned := r.result.InState(ReclaimPlanned)
-	if r.DryRun || len(planned) == 0 {
+	if err := r.confirm(ctx); err != nil || !r.result.Confirmed {
+		return err
+	}
+	if err := r.freeFirst(ctx, planned); err != nil {
+		return err
+	}
+	if r.Copied {
+		r.writers, err = r.Own.Tables()
+		return err
+	}
+	return r.compact(ctx)
+}
+
+// confirm has the user accept the plan, unless this is a dry run or there is nothing to do.
+func (r *reclaimer) confirm(ctx context.Context) error {
+	if r.DryRun || len(r.result.InState(ReclaimPlanned)) == 0 {
 		return nil
 	}
 	if err := r.checkDeletionPause(ctx); err != nil {
@@ -122,14 +137,7 @@ func (r *reclaimer) free(ctx context.Context) (err error) {
 		return err
 	}
 	r.result.Confirmed = true
-	if err := r.freeFirst(ctx, planned); err != nil {
-		return err
-	}
-	if r.Copied {
-		r.writers, err = r.Own.Tables()
-		return err
-	}
-	return r.compact(ctx)
+	return nil
 }
 
 // freeFirst cleans up all tables. Where the disk has room, it compacts the small ones before that, which saves each a cleanup.
