@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/test/long"
+	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
 // awaitingMaster starts a master of one that awaits an init, and returns it with its flag --config.
@@ -21,21 +21,11 @@ func awaitingMaster(t *testing.T) (*served, string) {
 	dir, err := os.MkdirTemp("", "init") //nolint:usetesting // the path of a socket must be short
 	ok(t, err)
 	t.Cleanup(func() { ok(t, os.RemoveAll(dir)) })
-	var free []any
-	var listeners []net.Listener
-	for range 2 {
-		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-		ok(t, err)
-		listeners = append(listeners, l)
-		free = append(free, l.Addr().String())
-	}
-	for _, l := range listeners {
-		ok(t, l.Close())
-	}
+	free := programs.FreeAddresses(t, 2)
 	ok(t, os.WriteFile(dir+"/m1.yaml", fmt.Appendf(nil, `{node_id: m1, data_dir: %[3]s/data, control_socket: %[3]s/socket, http: {listen: %[1]q},
-report: {listen: "127.0.0.1:0"}, raft: {listen: %[2]q}, cluster: {await_init: true, members: {m1: %[2]q}}}`, append(free, dir)...), 0o600))
+report: {listen: "127.0.0.1:0"}, raft: {listen: %[2]q}, cluster: {await_init: true, members: {m1: %[2]q}}}`, free[0], free[1], dir), 0o600))
 	config := "--config=" + dir + "/m1.yaml"
-	s := &served{session: &session{dir: dir, addr: fmt.Sprint(free[0])}, ended: make(chan int, 1), log: newLines()}
+	s := &served{session: &session{dir: dir, addr: free[0]}, ended: make(chan int, 1), log: newLines()}
 	ctx, cancel := context.WithCancel(t.Context())
 	s.cancel = cancel
 	go func() {

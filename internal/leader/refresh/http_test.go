@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
 func TestMain(m *testing.M) {
@@ -339,15 +341,8 @@ func TestHTTPBrokenAnswers(t *testing.T) {
 }
 
 func TestHTTPRefused(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := listener.Addr().String()
-	if err := listener.Close(); err != nil {
-		t.Fatal(err)
-	}
-	_, err = post(t.Context(), t, Spec{Kind: KindHTTP, URL: "http://" + address + "/x?y=hidden"})
+	address := programs.FreeAddresses(t, 1)[0]
+	_, err := post(t.Context(), t, Spec{Kind: KindHTTP, URL: "http://" + address + "/x?y=hidden"})
 	wantError(t, err, "no answer from "+address, "connection refused")
 	if strings.Contains(err.Error(), "hidden") {
 		t.Errorf("the error %q shows the URL", err)

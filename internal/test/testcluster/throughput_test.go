@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/url"
 	"os"
 	"strconv"
@@ -27,6 +26,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/test/programs"
 	"github.com/lancemaster/lancemaster/internal/test/simworker"
 )
 
@@ -70,12 +70,10 @@ type fleet struct {
 }
 
 func newFleet(b *testing.B) *fleet {
-	var peers, members, addresses []string
-	for n := range masters {
-		l, err := new(net.ListenConfig).Listen(b.Context(), "tcp", "127.0.0.1:0")
-		check(b, err)
-		peers, members = append(peers, l.Addr().String()), append(members, masterName(n)+"="+l.Addr().String())
-		check(b, l.Close())
+	var members, addresses []string
+	peers := programs.FreeAddresses(b, masters)
+	for n, peer := range peers {
+		members = append(members, masterName(n)+"="+peer)
 	}
 	for n := range masters {
 		cfg, err := config.Load("", nil, map[string]string{

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"runtime"
 	"strconv"
 	"strings"
@@ -27,6 +28,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/test/programs"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
 
@@ -232,12 +234,7 @@ func TestSubmitAgainstASilentBackend(t *testing.T) {
 		}
 	})
 	t.Run("refuses the connection", func(t *testing.T) {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		at := addressOf(t, l.Addr())
-		_ = l.Close()
+		at := addressOf(t, net.TCPAddrFromAddrPort(netip.MustParseAddrPort(programs.FreeAddresses(t, 1)[0])))
 		if _, err := NewBackendClient(BackendClientConfig{}).Dial(t.Context(), at); err == nil {
 			t.Error("a closed port can be dialled")
 		}

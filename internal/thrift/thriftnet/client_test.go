@@ -14,6 +14,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
+	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
 // mute listens and hands every connection to a function.
@@ -137,15 +138,11 @@ func TestAnExceptionInAFrameWithMoreIsNoAnswer(t *testing.T) {
 }
 
 func TestDialRefuses(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = l.Close()
-	if _, err := Dial(t.Context(), l.Addr().String(), ClientConfig{}); err == nil {
+	closed := programs.FreeAddresses(t, 1)[0]
+	if _, err := Dial(t.Context(), closed, ClientConfig{}); err == nil {
 		t.Error("a closed port can be dialled")
 	}
-	if _, err := Dial(t.Context(), l.Addr().String(), ClientConfig{Protocol: "json"}); err == nil || !strings.Contains(err.Error(), "binary and compact") {
+	if _, err := Dial(t.Context(), closed, ClientConfig{Protocol: "json"}); err == nil || !strings.Contains(err.Error(), "binary and compact") {
 		t.Errorf("an unknown protocol: %v", err)
 	}
 	address := mute(t, func(c net.Conn) { _ = c.Close() })
