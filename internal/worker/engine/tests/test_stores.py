@@ -8,14 +8,18 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
+import lance
 import pytest
 
+from engine.lancelib import manifest, protobuf
 from engine.lancelib.files import open_store
 from engine.lancelib.table import Table
 from engine.maintenance.cleanup import denies_deletes
 from engine.outcome import Outcome
 from engine.protocol import Upload
+from engine.safety import uncommitted, writers
 from engine.tests import bucket
+from engine.tests.conftest import rows
 from engine.tests.test_archive import Lake
 from engine.tests.test_engine import request, run
 from engine.tests.test_maintenance import keep
@@ -156,3 +160,30 @@ def test_a_job_counts_the_requests_of_its_process(tmp_path, monkeypatch):
     assert ended["outcome"] == Outcome.DONE
     assert ended["figures"]["requests"] == pytest.approx(len(own), rel=0.1)
     assert "requests" not in keep(str(lake.folder), "CLEANUP")["figures"]
+
+
+@pytest.mark.long
+def test_a_compaction_on_s3_keeps_the_segment_of_an_old_writer_beside_a_new_one(tmp_path, monkeypatch):
+    """A clone in another store opens the index, but without the segment that has no details."""
+    monkeypatch.setattr(writers, "PATIENCE", 0)
+    monkeypatch.setattr(uncommitted, "SILENCE", 0)
+    with bucket.serving(tmp_path) as served:
+        lake = Lake(served)
+        ds = lance.write_dataset(rows(400), lake.folder, max_rows_per_file=100)
+        ds.create_index("vector", "IVF_FLAT", num_partitions=1)
+        ds.insert(rows(100, 400))
+        ds.optimize.optimize_indices(num_indices_to_merge=0)
+        path, stored = manifest.stored(Table(ds.uri, None), ds.version)
+        old, new = stored.index_entries()
+        undescribed = protobuf.replaced(old, {manifest.SEGMENT_DETAILS: None})
+        (lake.folder / path).write_bytes(stored.with_index_entries([undescribed, new]).content)
+
+        ended = lake.job("COMPACT")
+
+    assert ended["outcome"] == Outcome.DONE, ended
+    after = lake.open()
+    [index] = after.describe_indices()
+    assert (len(after.get_fragments()), index.num_rows_indexed) == (2, 500)
+    nearest = {"column": "vector", "q": [0.5] * 8, "k": 500}
+    found = [after.to_table([], with_row_id=True, nearest=nearest | {"use_index": use}) for use in (True, False)]
+    assert set(found[0]["_rowid"].to_pylist()) == set(found[1]["_rowid"].to_pylist())
