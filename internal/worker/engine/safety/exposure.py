@@ -1,4 +1,4 @@
-"""Keeps new rows out of a search index where they would expose an older application to a bug of its Lance.
+"""Keeps new rows out of an index where they would expose an older application to a bug of its Lance.
 
 Each bug takes a certain call of the application, and nothing foretells the first one. So the rows are indexed only
 for a writer that is known not to make it, or if the rule accepts the bug, and never once the table shows such a call.
@@ -39,6 +39,11 @@ class Bug(NamedTuple):
 DOUBLE_HITS = "the application's merge_insert of only some columns can make searches return rows twice"
 STALE_TEXT = Bug(DOUBLE_HITS, partial_upserts.evidence, partial_upserts.FIXED_FOR_TEXT_IN)
 STALE_VECTORS = Bug(DOUBLE_HITS, partial_upserts.evidence, partial_upserts.FIXED_IN)
+FAILED_UPSERTS = Bug(
+    "the application's merge_insert of only some columns can make its later ones fail",
+    partial_upserts.evidence,
+    partial_upserts.FIXED_FOR_KEYS_IN,
+)
 FAILED_SEARCHES = Bug(
     "the application's optimize() can make searches fail", own_optimize.evidence, fixed_in=(4, 0), since=(3, 0)
 )
@@ -47,8 +52,11 @@ HIDDEN_ROWS = Bug(
 )
 
 
-def bugs_of(reader: Version, ds: LanceDataset, index_type: str) -> list[Bug]:
+def bugs_of(job: Job, ds: LanceDataset, name: str, index_type: str) -> list[Bug]:
     """Return the bugs to which more fragments in an index would expose the application."""
+    reader = compatibility.reader(job.request)
+    if index_type in ("BTREE", "BITMAP") and reader < FAILED_UPSERTS.fixed_in:
+        return [FAILED_UPSERTS] if partial_upserts.is_safe_key_index(job, ds, name) else []
     if index_type == "INVERTED":
         bugs = [STALE_TEXT, FAILED_SEARCHES]
     elif descriptions.is_vector(index_type):
@@ -87,7 +95,7 @@ def prefers_rebuild(job: Job, ds: LanceDataset, index: IndexDescription) -> bool
 def of_optimize(job: Job, ds: LanceDataset, index: IndexDescription) -> Message | None:
     """Return a warning if the index must not be optimized, or a note if it is despite a bug."""
     index_type = descriptions.type_of(index)
-    bugs = bugs_of(compatibility.reader(job.request), ds, index_type)
+    bugs = bugs_of(job, ds, index.name, index_type)
     unindexed = {f.fragment_id for f in ds.get_fragments()}.difference(*(s.fragment_ids for s in index.segments))
     if not bugs or (not unindexed and len(index.segments) <= 1):
         return None
@@ -109,7 +117,7 @@ def of_optimize(job: Job, ds: LanceDataset, index: IndexDescription) -> Message 
 def within_reach(job: Job, ds: LanceDataset, bugs: list[Bug]) -> list[Bug]:
     """Leave out the bugs whose call the table's writer is known not to make."""
     if applications.of(ds).get("whole_rows"):
-        bugs = [bug for bug in bugs if bug.harm != DOUBLE_HITS]
+        bugs = [bug for bug in bugs if bug.evidence is not partial_upserts.evidence]
     return [] if not bugs or is_written_by_engine(job, ds) else bugs
 
 
@@ -163,7 +171,7 @@ def kept_coverage(job: Job, ds: LanceDataset, name: str, index_type: str) -> set
     """Return the fragments of an index if an erasure or a repair must add no others, which nobody has asked it to."""
     if job.coverage:
         return job.coverage.intersection(f.fragment_id for f in ds.get_fragments())
-    if not bugs_of(compatibility.reader(job.request), ds, index_type):
+    if not bugs_of(job, ds, name, index_type):
         return None
     segments = manifest.stored(job.table, ds.version)[1].segments()
     covered = {number for segment in segments if segment.name == name for number in segment.fragments}
@@ -198,5 +206,5 @@ def bugs_of_first_build(job: Job[BuildRequest], ds: LanceDataset, index_type: st
     request = job.request
     if not isinstance(request, CreateRequest) or request.by_name or request.accepts_client_bugs or job.damaged:
         return []
-    bugs = bugs_of(compatibility.reader(request), ds, index_type)
+    bugs = bugs_of(job, ds, job.index, index_type)
     return [bug for bug in bugs if bug.evidence(job, ds)] or within_reach(job, ds, bugs)

@@ -1,4 +1,4 @@
-"""Finds the partial upserts with which an older Lance can find rows twice, for exposure.py.
+"""Finds the partial upserts with which an older Lance can find or match rows twice, for exposure.py.
 
 Such an upsert takes its fragments out of the index on a column that it writes. An older Lance then scans them, and also
 returns what the index still has of them. That does no harm to a segment of a single fragment, as after a table was
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription, IndexSegmentDescription
 
 FIXED_IN, FIXED_FOR_TEXT_IN = (7, 0), (6, 0)
+FIXED_FOR_KEYS_IN = (6, 0)
 REPLACED = -2  # in the fields of a data file, one that a later file has taken over
 MARKER = "_lancemaster/partial-upserts"  # an empty file
 
@@ -48,6 +49,27 @@ def is_harmless(ds: LanceDataset, index: IndexDescription) -> bool:
     """Say whether each segment of an index covers one fragment at most."""
     existing = {f.fragment_id for f in ds.get_fragments()}
     return all(len(existing & segment.fragment_ids) <= 1 for segment in index.segments)
+
+
+def is_safe_key_index(job: Job, ds: LanceDataset, name: str) -> bool:
+    """Say whether upserts may find their rows through a scalar index, and no partial one can make them match twice.
+
+    Otherwise new rows add no bug that the application does not have, and an optimize cures a stale index.
+    """
+    index = next((index for index in ds.describe_indices() if index.name == name), None)
+    if not index or not is_harmless(ds, index):
+        return False
+    features = Features.of(ds, index)
+    if not features.may_be_key():
+        return False
+    covered = {number for segment in index.segments for number in segment.fragment_ids}
+    taken_out = [f for f in ds.get_fragments() if f.fragment_id in features.rewritten_fragments - covered]
+    if not covered or not taken_out:
+        return True
+    try:
+        return not entries.fragments_in(job.table, ds, index, taken_out)
+    except entries.UnknownFormatError:
+        return False
 
 
 def is_stale(ds: LanceDataset, index: IndexDescription) -> bool:

@@ -82,6 +82,48 @@ def test_an_optimize_cures_double_hits(tmp_path):
     assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD)["outcome"] == Outcome.DONE
 
 
+@pytest.mark.parametrize("kind", ["BTREE", "BITMAP"])
+@pytest.mark.parametrize(
+    ("column", "first", "patched", "reader", "outcome"),
+    [
+        ("id", 1, False, OLD, Outcome.REFUSED),
+        ("id", 1, True, OLD, Outcome.REFUSED),  # without fragments it is not used
+        ("id", 1, False, "6.0.0", Outcome.DONE),
+        ("id", 2, False, OLD, Outcome.DONE),  # the application's own index has the bug
+        ("half", 1, False, OLD, Outcome.DONE),  # it is no key
+    ],
+)
+def test_the_index_of_a_key_keeps_its_one_fragment(tmp_path, kind, column, first, patched, reader, outcome):
+    ds = keyed_table(tmp_path, kind, column, first)
+    if patched:
+        patch_key(ds)
+    ended = keep(ds.uri, "OPTIMIZE", oldest_reader=reader)
+    assert ended["outcome"] == outcome, ended
+    assert outcome == Outcome.DONE or "can make its later ones fail" in ended["message"]
+
+
+def test_an_optimize_cures_upserts_that_match_twice(tmp_path):
+    ds = keyed_table(tmp_path, "BTREE", "id", first=2)
+    patch_key(ds)
+    assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD)["outcome"] == Outcome.DONE
+
+
+def keyed_table(folder: Path, kind: str, column: str, first: int) -> lance.LanceDataset:
+    keyed = pa.table({"id": range(110), "half": [key % 2 for key in range(110)]})
+    ds = lance.write_dataset(keyed[:100], folder, max_rows_per_file=100 // first, data_storage_version="2.0")
+    ds.create_scalar_index(column, kind)
+    ds.insert(keyed[100:])
+    return ds
+
+
+def patch_key(ds: lance.LanceDataset) -> None:
+    """The partial upsert of such a Lance writes its key again, too."""
+    fragment = ds.get_fragments()[0]
+    updated, fields = fragment.update_columns(pa.table({"_rowid": pa.array([0], pa.uint64()), "id": [0]}))
+    operation = lance.LanceOperation.Update(updated_fragments=[updated], fields_modified=fields)
+    lance.LanceDataset.commit(ds.uri, operation, ds.version)
+
+
 def test_a_column_that_was_added_is_no_partial_upsert(tmp_path):
     ds = lance.write_dataset(pa.table({"id": range(10)}), tmp_path)
     ds.add_columns({"text": "'owl'"})
