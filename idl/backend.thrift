@@ -182,6 +182,8 @@ struct TLanceIndexJobDispatch {
   20052: optional string where
   /** PIN and UNPIN: a JSON object, as intent.pin in the API. */
   20060: optional string pin_json
+  /** CLEANUP: the oldest version that open handles need. It only explains keep_from_version, which is no later. */
+  20061: optional i64 handles_from_version
 }
 
 /**

@@ -127,6 +127,7 @@ var _ = shared.GoUnusedProtection__
 //   - KnowsReaders: With choose: a person has named the oldest reader, so no older one has to be served. That allows an HNSW graph.
 //   - Where: FIND and ERASE: the filter. It is personal data, and belongs in no log, file or report.
 //   - PinJSON: PIN and UNPIN: a JSON object, as intent.pin in the API.
+//   - HandlesFromVersion: CLEANUP: the oldest version that open handles need. It only explains keep_from_version, which is no later.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -199,7 +200,8 @@ type TLanceIndexJobDispatch struct {
 	KnowsReaders  *bool    `thrift:"knows_readers,20051" db:"knows_readers" json:"knows_readers,omitempty"`
 	Where         *string  `thrift:"where,20052" db:"where" json:"where,omitempty"`
 	// unused fields # 20053 to 20059
-	PinJSON *string `thrift:"pin_json,20060" db:"pin_json" json:"pin_json,omitempty"`
+	PinJSON            *string `thrift:"pin_json,20060" db:"pin_json" json:"pin_json,omitempty"`
+	HandlesFromVersion *int64  `thrift:"handles_from_version,20061" db:"handles_from_version" json:"handles_from_version,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -739,6 +741,15 @@ func (p *TLanceIndexJobDispatch) GetPinJSON() string {
 	}
 	return *p.PinJSON
 }
+
+var TLanceIndexJobDispatch_HandlesFromVersion_DEFAULT int64
+
+func (p *TLanceIndexJobDispatch) GetHandlesFromVersion() int64 {
+	if !p.IsSetHandlesFromVersion() {
+		return TLanceIndexJobDispatch_HandlesFromVersion_DEFAULT
+	}
+	return *p.HandlesFromVersion
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -961,6 +972,10 @@ func (p *TLanceIndexJobDispatch) IsSetWhere() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetPinJSON() bool {
 	return p.PinJSON != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetHandlesFromVersion() bool {
+	return p.HandlesFromVersion != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1675,6 +1690,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20060:
 			if fieldTypeId == thrift.STRING {
 				if err := p.ReadField20060(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20061:
+			if fieldTypeId == thrift.I64 {
+				if err := p.ReadField20061(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -2436,6 +2461,15 @@ func (p *TLanceIndexJobDispatch) ReadField20060(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20061(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI64(ctx); err != nil {
+		return thrift.PrependError("error reading field 20061: ", err)
+	} else {
+		p.HandlesFromVersion = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -2643,6 +2677,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20060(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20061(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -3705,6 +3742,21 @@ func (p *TLanceIndexJobDispatch) writeField20060(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20061(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetHandlesFromVersion() {
+		if err := oprot.WriteFieldBegin(ctx, "handles_from_version", thrift.I64, 20061); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20061:handles_from_version: ", p), err)
+		}
+		if err := oprot.WriteI64(ctx, int64(*p.HandlesFromVersion)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.handles_from_version (20061) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20061:handles_from_version: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -4198,6 +4250,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.PinJSON) != (*other.PinJSON) {
+			return false
+		}
+	}
+	if p.HandlesFromVersion != other.HandlesFromVersion {
+		if p.HandlesFromVersion == nil || other.HandlesFromVersion == nil {
+			return false
+		}
+		if (*p.HandlesFromVersion) != (*other.HandlesFromVersion) {
 			return false
 		}
 	}

@@ -15,9 +15,9 @@ type Spared struct {
 	Busy     bool    // another job may have files that no version names yet
 	Recheck  bool    // the worker asks for Versions again, once it has retired the others
 
-	// An erasure names these.
-	Clones      []string
-	HandlesFrom int64
+	HandlesFrom int64    // the part of From that is for open handles; messages name it
+	Clones      []string // an erasure names them
+
 	// That of a rule leaves out the pins that expire in time.
 	EraseWithin  times.Duration
 	ErasingSince times.Millis

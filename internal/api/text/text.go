@@ -187,8 +187,8 @@ func Bytes(n int64) string { return value.ShortSize(n) }
 // Expiry says what a cleanup would remove.
 func Expiry(e liveness.Expiry) string {
 	text := Counted(e.Versions, "version") + " and " + Bytes(e.Bytes)
-	if e.Spared > 0 {
-		text += ", sparing " + Counted(e.Spared, "version") + " for open handles, tags, branches, clones or jobs"
+	if e.Spared.Count > 0 {
+		text += ", sparing " + Counted(e.Spared.Count, "version") + " for " + e.Spared.For
 	}
 	return text
 }

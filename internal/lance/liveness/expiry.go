@@ -12,18 +12,17 @@ import (
 type Expiry struct {
 	Versions int64 `json:"versions"`
 	Bytes    int64 `json:"bytes" doc:"an estimate for a long history"`
-	Spared   int64 `json:"spared_versions,omitzero" doc:"old enough, but needed by a tag, a branch, a clone, a job or an open handle"`
+	Spared
 }
 
 // Expiring says what a cleanup at some time would remove, if it keeps versions for so long.
 func Expiring(ctx context.Context, files *tablefs.FS, locator string, options map[string]string, at time.Time, keep time.Duration, spared job.Spared) (Expiry, error) {
 	return tablefs.InDataset(ctx, files, locator, options, func(ctx context.Context, in tablefs.Folder) (Expiry, error) {
-		terms := Terms{At: at, Retention: keep, JobsFrom: max(spared.From, 1), Lent: spared.Versions, sample: previewSample}
+		terms := Terms{At: at, Retention: keep, JobsFrom: max(spared.From, 1), HandlesFrom: spared.HandlesFrom, Lent: spared.Versions, sample: previewSample}
 		p, space, err := preview(ctx, in, terms)
 		if err != nil {
 			return Expiry{}, err
 		}
-		spared := p.numbers(func(v *Version) bool { return v.keeper != 0 && v.Number < p.retained && !v.Retired })
-		return Expiry{Versions: space.ExpiredVersions, Bytes: space.Removable(), Spared: int64(len(spared))}, nil
+		return Expiry{Versions: space.ExpiredVersions, Bytes: space.Removable(), Spared: p.Spared()}, nil
 	})
 }

@@ -53,7 +53,7 @@ func TestTheForecastIsWhatACleanupRemoves(t *testing.T) {
 			if err1 != nil || err2 != nil {
 				t.Fatal(table, err1, err2)
 			}
-			forecast.Spared = 0
+			forecast.Spared = Spared{}
 			forecasts[table], listings[table] = forecast, files
 		}
 		pylance.Run(t, "testdata/cleanups.py", "clean", folder)

@@ -22,7 +22,7 @@ type Terms struct {
 	Retention    time.Duration        `json:"retention_ns"`
 	OrphanAge    *time.Duration       `json:"orphan_age_ns"` // orphans go once none was written for so long; nil: each after [OrphanAge]
 	JobsFrom     int64                `json:"jobs_from"`     // jobs need this version and all later ones; 0: none
-	HandlesFrom  int64                `json:"-"`             // likewise open handles
+	HandlesFrom  int64                `json:"handles_from"`  // likewise open handles
 	Lent         []int64              `json:"lent"`          // versions that clones need
 	OldestReader readers.LanceVersion `json:"oldest_reader"` // 0: the oldest that the table shows
 	Opened       int64                `json:"opened"`        // a version that the caller has open, so later ones may be arriving

@@ -223,6 +223,9 @@ func addGuards(d *backend.TLanceIndexJobDispatch, inv *backendapi.Invocation) {
 		d.KeepFromVersion = &spared.From
 		d.AdmittedDatasetVersion = slices.Min(append([]int64{spared.From}, spared.Versions...))
 	}
+	if from := inv.Spared.HandlesFrom; from > 0 {
+		d.HandlesFromVersion = &from
+	}
 	spec := &inv.Record.Spec
 	if spec.OldestReader != 0 {
 		d.OldestReader, d.UnreadableIndexTypes = new(spec.OldestReader.Number()+".0"), spec.UnreadableTypes(inv.Record.Snapshot)

@@ -257,6 +257,7 @@ class CompactRequest(MergeRequest): ...
 class CleanupRequest(Request):
     older_than_ms: int
     keep_from_version: int
+    handles_from_version: int = 0
     files_only: bool = False
 
 

@@ -51,6 +51,7 @@ type Answer struct {
 	Recoveries []liveness.Recovery `json:"recoveries,omitzero"`
 	Evidence   *liveness.Evidence  `json:"evidence,omitzero"`
 	Witnesses  *liveness.Witnesses `json:"witnesses,omitzero"`
+	Spared     *liveness.Spared    `json:"spared,omitzero"`
 
 	// Of "dead".
 	Released    []string `json:"released,omitzero"`
@@ -193,6 +194,8 @@ func (s *step) answer(ctx context.Context, in tablefs.Folder) (a Answer, err err
 		dead := s.plan.Dead()
 		unnamed, checkpoints := s.plan.SplitCheckpoints(dead.Unnamed)
 		return Answer{Released: pathsOf(dead.Released), Unnamed: pathsOf(unnamed), Checkpoints: pathsOf(checkpoints)}, nil
+	case "spared":
+		return Answer{Spared: new(s.plan.Spared())}, nil
 	case "named":
 		return s.named(), nil
 	case "orphans":

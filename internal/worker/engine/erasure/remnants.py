@@ -69,6 +69,7 @@ class Kept:
     postponed: Message | None = None  # why others stay
     for_recovery: dict[int, Message] = field(default_factory=dict)  # see recoverable.py and evidence.py
     undeleted: list[tuple[float, Message]] = field(default_factory=list)  # open late deletes, with their times
+    returned: list[str] = field(default_factory=list)  # files of dropped rows; they would outlast a tag that has them
 
 
 def version_has_values(plan: Plan, version: int, newest: set[str]) -> bool:
@@ -284,7 +285,7 @@ class Remnants:
         if roots := {root for path in left[Kind.UNLISTED] for root in self.census.unlisted_with(path)}:
             what = f"{listed('the detached or staged version', list(roots))} may keep removed values"
             yield lasting(what, "delete that manifest once no program needs it, and erase again with --orphan-age 1s")
-        if paths := left[Kind.RECOVERABLE]:
+        if paths := sorted({*left[Kind.RECOVERABLE], *filter(removal.may_be_in, self.why.returned)}):
             what = f"{listed('the file', paths)} has rows that a repair has dropped"
             yield lasting(what, "read those that you need, and then delete it")
         if paths := left[Kind.UNREAD]:

@@ -233,6 +233,7 @@ class Run:
         unlisted = {self.plan.manifests[version] for version in self.plan.retired}
         explained = self.recoverable.versions | self.evidence.versions()
         why = Kept(self.plan.retained, self.witnesses.for_columns, self.postponed, explained, self.evidence.undeleted)
+        why = replace(why, returned=self.recoverable.files)
         return erased.settle(self.job, self.plan, ledger, self.removed | checkpoints | unlisted, why)
 
     def remove(self, files: list[Entry]) -> int:
@@ -271,13 +272,13 @@ class Run:
 
     def notices(self) -> list[Message]:
         """Say why versions stay."""
-        left = len(self.expired - self.plan.retired)
         if self.evidence.notices:
             return []
-        if not left or self.job.request.files_only:
+        spared = {} if self.job.request.files_only else self.plan.ask("spared")["spared"]
+        if not spared:
             return [] if self.summary() else [note(Reason.NOT_WORTHWHILE, "nothing is old enough")]
-        spared = f"spared {counted(left, 'old version')} for open handles, tags, branches, clones or jobs"
-        notices = [note(Reason.NOT_WORTHWHILE, spared)]
+        versions = counted(spared["spared_versions"], "old version")
+        notices = [note(Reason.NOT_WORTHWHILE, f"spared {versions} for {spared['spared_for']}")]
         if self.postponed:
             later = self.postponed.after("some of them go with a later cleanup, since ")
             notices.append(replace(later, severity=Severity.NOTE))
@@ -293,6 +294,7 @@ def plan_of(job: Job[CleanupRequest], ds: LanceDataset, only: list[int] | None) 
         only=[] if job.request.files_only else only,
         retention_ns=job.request.older_than_ms * 10**6,
         jobs_from=max(min(job.request.keep_from_version, ds.version), 1),
+        handles_from=job.request.handles_from_version,
         oldest_reader=f"lance-{major}.{minor}",
         erases=job.erasure is not None,
         through_dynamodb=job.table.through_dynamodb,

@@ -18,6 +18,7 @@ from engine.safety.plan import Plan
 class Recoverable:
     notices: list[Message] = field(default_factory=list)
     versions: dict[int, Message] = field(default_factory=dict)  # that stay, each with its notice
+    files: list[str] = field(default_factory=list)
 
 
 def keep(plan: Plan) -> Recoverable:
@@ -30,6 +31,7 @@ def keep(plan: Plan) -> Recoverable:
     for one in plan.ask("returned", paths=whole).get("recoveries", ()):
         why = notice(one["files"], one["job"], one["before"], one["undoable"])
         found.notices.append(why)
+        found.files += one["files"]
         found.versions |= dict.fromkeys(one["versions"], why)
     return found
 

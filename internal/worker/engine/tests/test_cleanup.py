@@ -27,8 +27,16 @@ def test_the_versions_that_the_master_names_stay(uri):
     for _ in range(4):
         lance.write_dataset(rows(10), uri, mode="overwrite")
     ended = keep(uri, "CLEANUP", admitted_dataset_version=1, keep_from_version=4, keep_versions=[1])
-    assert (versions(uri), "spared 2 old versions" in ended["message"]) == ([1, 4, 5], True)
+    assert versions(uri) == [1, 4, 5]
+    assert ended["message"].endswith("spared 2 old versions for clones (1) and unfinished jobs (1)")
     assert lance.dataset(f"{uri}-clone").to_table().num_rows == ROWS
+
+
+def test_a_cleanup_says_that_it_spares_versions_for_open_handles(uri):
+    for _ in range(4):
+        lance.write_dataset(rows(10), uri, mode="overwrite")
+    ended = keep(uri, "CLEANUP", keep_from_version=3, handles_from_version=3)
+    assert ended["message"].endswith("spared 2 old versions for open handles")
 
 
 def test_no_folder_of_an_index_outlives_it(uri):
