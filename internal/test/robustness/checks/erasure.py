@@ -16,7 +16,7 @@ HASHED = ("BLOOMFILTER", "MINHASHLSH", "FM")
 SHARED_BLOBS = "has managed blobs of removed rows"
 OLDER_CLIENT = "clients before Lance 15 after a change of columns"
 NOTHING_REMOVED = "the newest version has no removed values"
-RETURNED = "has dropped, which are back in"
+RETURNED = "has dropped, which are back in|has rows that a repair has dropped"
 LOST_TAG = "a tag that a repair has set aside"
 PQ_ROWS = 256  # that its training needs
 OPENS_EMPTY_VECTOR_INDEXES = (7,)
@@ -61,12 +61,14 @@ def checked(table: Table, erase: Callable[[], list[Result]]) -> str:
     return " ".join(named)
 
 
-def may_refuse(table: Table, said: str) -> bool:
+def may_refuse(table: Table, said: str, rows_left: int | None = None) -> bool:
+    """`rows_left` is what an erasure of rows would leave in the smallest vector index of any version."""
+    rows = len(table.model.rows) if rows_left is None else rows_left
     kind = table.model.indexed.get("vector", "")
     postponed = compactions.may_have_leftovers(table) and compactions.POSTPONED in said
     unlucky = kind.endswith("Q") and "it has a recall of" in said  # training is random
     fewest = PQ_ROWS if kind.endswith("PQ") else 1
-    untrainable = len(table.model.rows) < fewest and f"at least {fewest} row" in said
+    untrainable = rows < fewest and f"at least {fewest} row" in said
     needs_training = release_of(table.lance) < OPENS_EMPTY_VECTOR_INDEXES
     unwritable = omissions.has_fragile_rows(table) and "cannot be rewritten" in said
     unindexable = omissions.has_fragile_index(table) and "caption_idx may have removed values" in said

@@ -124,7 +124,7 @@ def erase(table: Table, release: str = "") -> None:
     for file in [file for file in model.strays if file in named]:
         (table.path / file).unlink()
         model.strays.remove(file)
-    for file in erasure.returned(table) if erasure.RETURNED in named else []:  # the message lists only a few
+    for file in erasure.returned(table) if re.search(erasure.RETURNED, named) else []:  # it lists only a few
         (table.path / file).unlink()
     for folder in erasure.set_aside(table) if ".aside" in named else []:
         shutil.rmtree(folder)

@@ -38,7 +38,7 @@ def erase_rows(table: Table, place: int, count: int, stride: int = 1) -> None:
         table.outcomes.append(RESUMED)
         result = table.driver.erase_rows(table, where)
     if not result["finished"]:
-        is_refused(table, result, contents)
+        is_refused(table, result, contents, where)
         return
     forget(table, keys)
     roots.every_root(table)
@@ -95,11 +95,20 @@ def each_is_whole(table: Table, before: Scans, keys: Container[int]) -> None:
         require(rows in (before[name], planned[name]), "a killed erasure leaves a version half done", name)
 
 
-def is_refused(table: Table, result: Result, contents: dict[str, bytes]) -> None:
+def indexed_vectors_left(table: Table, where: str) -> Iterator[int]:
+    """Count what the vector index of each named version could be trained on again."""
+    for ds in named(table).values():
+        for index in (index for index in ds.describe_indices() if index.field_names == ["vector"]):
+            covered = {number for segment in index.segments for number in segment.fragment_ids}
+            yield sum(f.count_rows() - f.count_rows(where) for f in ds.get_fragments() if f.fragment_id in covered)
+
+
+def is_refused(table: Table, result: Result, contents: dict[str, bytes], where: str) -> None:
     said = result["message"]
+    rows_left = min(indexed_vectors_left(table, where), default=None)
     by_clone = USED_BY_CLONE in said and table.model.forks_of(CLONE)
-    after_kill = compactions.POSTPONED in said and "held write failed" not in table.outcomes
-    explained = by_clone or (erasure.may_refuse(table, said) and not after_kill)  # it knows its own leftovers
+    after_kill = compactions.POSTPONED in said and "held write failed" not in table.outcomes  # it knows its own
+    explained = by_clone or (erasure.may_refuse(table, said, rows_left) and not after_kill)
     require(explained, "nothing explains a refused erasure of rows", said)
     require(table.raced or table.contents() == contents, "a refused erasure of rows has changed the table")
     table.outcomes.append("erasure of rows refused")
