@@ -57,6 +57,15 @@ func MetricCommand(tables string, has []rule.Index, column, metric string) remed
 	return remedy.Lancemaster("keep", tables).With(IndexFlags(has)...).With("--metric", metric)
 }
 
+// WithoutColumnCommand is the command that takes the indexes on a column out of a rule. The others keep their settings.
+func WithoutColumnCommand(r *rule.Rule, column string) remedy.Command {
+	others := slices.DeleteFunc(slices.Clone(r.Indexes), func(x rule.Index) bool { return x.Column == column })
+	if len(others) == 0 {
+		return remedy.Lancemaster("keep", r.Tables, "--index", "")
+	}
+	return remedy.Lancemaster("keep", r.Tables).With(IndexFlags(others)...)
+}
+
 // IndexFlags are those that ask for some indexes.
 func IndexFlags(indexes []rule.Index) (flags remedy.Command) {
 	for _, x := range indexes {

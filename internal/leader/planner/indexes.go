@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -133,7 +134,7 @@ const enoughRows = 1 << 20
 func (t *table) define(m *missing, earlier []rule.Index) {
 	was, remembered := t.remembered(m.index, earlier)
 	m.index.Name = m.index.IndexName()
-	m.stop(Suspended, t.notYet(m.index))
+	m.stop(Suspended, t.notYet(m))
 	if m.state.Stopped() {
 		return
 	}
@@ -148,7 +149,7 @@ func (t *table) define(m *missing, earlier []rule.Index) {
 		contract, err = lance.SchemaContract(column)
 	}
 	if err != nil {
-		m.stop(t.unusableColumn(err))
+		m.stop(t.unusableColumn(m.index.Column, err))
 		return
 	}
 	choose := func(x rule.Index, rows int64) (indextype.Type, *refuse.Refusal) {
@@ -172,17 +173,24 @@ func (t *table) define(m *missing, earlier []rule.Index) {
 	}
 }
 
+// TakeColumnOut leads up to [hint.WithoutColumnCommand].
+const TakeColumnOut = "if the column is gone for good, take it out of the rule with"
+
 // unusableColumn says why a column gets no index. A rule for many tables may name a column that some of them lack.
-func (t *table) unusableColumn(err error) (State, reason.Reason) {
+func (t *table) unusableColumn(column string, err error) (State, reason.Reason) {
 	problem, ok := errors.AsType[*lance.Error](err)
 	if !ok {
 		return Escalated, reason.Column.With(err.Error())
 	}
 	forOthersToo := t.Rule.Pattern() || len(t.Rule.Learned) > 0 // a learned rule has the indexes of a wider one
-	if forOthersToo && problem.Code == lance.ColumnMissing {
-		return Suspended, reason.Column.With(problem.Reason)
+	why := reason.Column.With(problem.Reason)
+	switch {
+	case problem.Code != lance.ColumnMissing:
+		return Escalated, why
+	case forOthersToo:
+		return Suspended, why
 	}
-	return Escalated, reason.Column.With(problem.Reason)
+	return Escalated, why.Then(remedy.Run(TakeColumnOut, hint.WithoutColumnCommand(t.Rule, column)))
 }
 
 // kindOf returns the type that an index would get. Where the worker chooses, any that it can build for the readers will do.

@@ -162,10 +162,12 @@ func paysFrom(rows int64) reason.Reason {
 	return reason.TooFewRows.Withf("an index is not worth maintaining until the table has %s", counted(rows, "row")).Then(remedy.Step{})
 }
 
-// notYet says why a learned index has to wait, or nothing.
-func (t *table) notYet(x rule.Index) reason.Reason {
+// notYet says why a learned index, or a vector index without a type, has to wait; or nothing.
+func (t *table) notYet(m *missing) reason.Reason {
+	x := m.index
 	if !t.optional(x) {
-		if t.onlyLearned(x.Column) && t.report.Rows != indextype.RowsUnknown && t.report.Rows < rule.VectorRows {
+		isOpen := m.instead == "" && x.Type == "" && hasVectors(t.Manifest, x.Column)
+		if (isOpen || t.onlyLearned(x.Column)) && t.report.Rows != indextype.RowsUnknown && t.report.Rows < rule.VectorRows {
 			return paysFrom(rule.VectorRows)
 		}
 		return reason.Reason{}
@@ -211,7 +213,17 @@ func (p *planner) ownUses() []rule.Use {
 	return p.Rule.Learned
 }
 
-// UnknownColumns warns of learned columns that a table lacks, as after a drop or a misspelling.
+// droppedColumns notes the learned columns that the table lacks. Their queries are gone with them, so nobody has to act.
+func (p *planner) droppedColumns() reason.Notices {
+	list := UnknownColumns(p.Manifest, p.ownUses())
+	for i, unknown := range list {
+		unknown.Detail += ", so that entry is ignored"
+		list[i] = unknown.Then(remedy.Step{}).As(reason.Note)
+	}
+	return list
+}
+
+// UnknownColumns warns of learned columns that a table lacks. In a rule that is about to be saved, they may be misspelt.
 func UnknownColumns(d *lance.Dataset, uses []rule.Use) (list reason.Notices) {
 	var unknown []string
 	for _, use := range uses {

@@ -265,7 +265,7 @@ func (p *planner) problems(tasks []Task) []health.Problem {
 
 func (p *planner) warnings() reason.Notices {
 	_, unsafe := p.unsafeIndexes()
-	list := slices.Concat(p.metricWarnings(), p.scaleWarnings(), UnknownColumns(p.Manifest, p.ownUses()), p.guessedMetrics(),
+	list := slices.Concat(p.metricWarnings(), p.scaleWarnings(), p.droppedColumns(), p.guessedMetrics(),
 		p.erasureWarnings(), unsafe, p.retentionWarnings(), p.spaceWarnings())
 	for i := range list {
 		p.reword(&list[i].Reason)

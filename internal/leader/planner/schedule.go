@@ -82,7 +82,7 @@ func (c *Task) noteFailures(b job.Backoff, now time.Time) {
 		}
 	case needsPerson(b):
 		state = Failing
-	case !keepsFailing(b):
+	case !keepsFailing(b) && !hasMetError(b):
 		return
 	}
 	if c.State != Failing {
@@ -120,6 +120,11 @@ func needsPerson(b job.Backoff) bool {
 }
 
 func keepsFailing(b job.Backoff) bool { return b.Cause == job.CauseFailed && b.Failures >= attention }
+
+// hasMetError reports whether the last job has spent its attempts on an error, rather than lost to a writer or an outage.
+func hasMetError(b job.Backoff) bool {
+	return b.Cause == job.CauseFailed && b.Outcome == job.OutcomeFailed
+}
 
 // appliesTo reports whether a backoff is about a task. That of a job on all indexes is about each, until it was tried alone.
 func (p *planner) appliesTo(b job.Backoff, c Task) bool {

@@ -13,7 +13,7 @@ type State uint8
 const (
 	// Scheduled is the state of a task that waits for nothing but its time.
 	Scheduled State = iota
-	// Retrying is that of a task whose jobs keep failing or are refused. It is reported, but fails no run.
+	// Retrying is that of a task whose jobs fail or are refused. It is reported, but fails no run.
 	Retrying
 	// Failing is that of a task whose retries are unlikely to succeed before a person has acted.
 	Failing

@@ -6,12 +6,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 // namedTables is how many tables are named for an unindexed column.
@@ -53,6 +55,16 @@ func (u UnknownColumn) Why() reason.Reason {
 		listed += " and more"
 	}
 	return why.Then(remedy.Do(fmt.Sprintf("the nearest name is %q, and the columns are %s", safetext.Nearest(u.Column, u.Columns), listed)))
+}
+
+// InRule is Why for a stored rule, with the command that ends the warning.
+func (u UnknownColumn) InRule(r *rule.Rule) reason.Reason {
+	why := u.Why()
+	step := remedy.Run(planner.TakeColumnOut, hint.WithoutColumnCommand(r, u.Column))
+	if len(u.Columns) > 0 {
+		step = step.Preceded(why.Next + "; ")
+	}
+	return why.Then(step)
 }
 
 // AddUnindexed notes the unindexed vector columns of a table, unless its rule asks for their indexes.

@@ -574,7 +574,7 @@ func TestAnEmptyTableLacksOneRow(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "needs at least one") {
 			t.Errorf("got %v", err)
 		}
-		if w.keep(aiming(0, "vec")); !strings.Contains(w.show("t").Next[0].Waits, "too few to gain from an index") {
+		if w.keep(aiming(0, "vec")); !strings.Contains(w.show("t").Next[0].Waits, "until the table has 1000 rows") {
 			t.Errorf("next is %+v", w.show("t").Next)
 		}
 	})

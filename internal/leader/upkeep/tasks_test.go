@@ -113,6 +113,20 @@ func TestWhatKeepsFailingNeedsAPerson(t *testing.T) {
 	})
 }
 
+func TestABuildThatEndsWithAnErrorIsReportedAtOnce(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.said = job.OutcomeFailed
+		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.OutcomeFailed.Code(), job.Work{} }
+		w.keep(indexing("lake/t", "id"))
+		w.expect(20*time.Second, "create t", 1)
+
+		if shown := w.show("t"); shown.Condition != report.Degraded || !strings.Contains(shown.Trouble(), "create index id_idx") {
+			t.Errorf("the table is %s: %s", shown.Condition, shown.Trouble())
+		}
+	})
+}
+
 // A plan shows the builds that wait for the hours of their rule, and the mistakes in it.
 func TestAPlanOutsideTheHours(t *testing.T) {
 	play(t, func(w *world) {

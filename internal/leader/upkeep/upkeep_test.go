@@ -82,20 +82,21 @@ func TestNothingForNothing(t *testing.T) {
 // Tables with few rows get their index when they have enough. What else is missing is said.
 func TestIndexesComeWhenTheyCan(t *testing.T) {
 	play(t, func(w *world) {
-		w.write("t", 100)
+		w.write("t", 320)
 		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec"}, {Column: "other"}}, Never: []string{"CLEANUP"}})
 		w.wait(time.Minute)
 		var told []string
 		for _, c := range w.service.Overview().List(report.Query{Limit: 1}).Tables[0].Next {
 			told = append(told, c.Index+": "+c.Waits)
 		}
-		if len(told) != 2 || told[1] != "vec_idx: the table has 100 rows, too few to gain from an index" || !strings.Contains(told[0], `no column "other"`) {
+		if len(told) != 2 || told[1] != "vec_idx: an index is not worth maintaining until the table has 1000 rows" ||
+			!strings.Contains(told[0], `no column "other"`) || !strings.HasSuffix(told[0], "lancemaster keep lake/t --index vec") {
 			t.Errorf("said: %q", told)
 		}
 		if seen := w.service.Overview().List(report.Query{Limit: 1}); !strings.Contains(undone(seen.Tables[0]), "other_idx") || seen.Summary.Wrong != 1 {
 			t.Errorf("a person is told to mend %q, in %d tables", undone(seen.Tables[0]), seen.Summary.Wrong)
 		}
-		w.write("t", 200)
+		w.write("t", 680)
 		w.wait(2 * time.Minute)
 		if got, want := w.jobs(), map[string]int{"create t": 1}; !reflect.DeepEqual(got, want) {
 			t.Errorf("the jobs were %v, want %v", got, want)

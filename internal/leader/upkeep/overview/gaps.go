@@ -43,7 +43,7 @@ func (o *Overview) gaps(snap *tracker.Snapshot) (warnings []gap, skipped []repor
 			warnings = append(warnings, gap{rule.Tables, folder.Locator, why.Then(see), nil})
 		}
 		for _, u := range columns[rule].Unknown(rule) {
-			warnings = append(warnings, gap{rule.Tables, folder.Locator, u.Why(), &u})
+			warnings = append(warnings, gap{rule.Tables, folder.Locator, u.InRule(rule), &u})
 		}
 	}
 	slices.SortFunc(skipped, func(a, b report.Skipped) int { return strings.Compare(a.Locator, b.Locator) })
