@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -43,6 +44,10 @@ func (s *Server) checkCatalog(ctx context.Context, in *catalogName) (CatalogChec
 			warn(alert.Minor, remedy.Run("", remove.With("--option", o.Nearest+"=VALUE")), ": Lance ignores the unknown storage option %q; the nearest name is %s", o.Key, o.Nearest)
 		}
 	}
+	if s.refusesLocal(catalog.Root) {
+		allow := remedy.Run("where master and worker share one disk, allow it with", remedy.Lancemaster("settings", "set", "local_datasets.allowed=true"))
+		warn(alert.Minor, allow, " is a local folder, so its jobs are refused while the setting local_datasets.allowed is false")
+	}
 	if s.cfg.TryCatalog == nil {
 		return out, nil
 	}
@@ -60,6 +65,11 @@ func (s *Server) checkCatalog(ctx context.Context, in *catalogName) (CatalogChec
 	}
 	out.Listed = err == nil && catalog.Root != ""
 	return out, nil
+}
+
+func (s *Server) refusesLocal(root string) (refuses bool) {
+	s.cfg.State.Read(func(l *job.Live) { refuses = uri.Scheme(root) == "file" && !l.Settings().LocalDatasetsAllowed })
+	return refuses
 }
 
 // conditionOf judges a catalog whose root cannot be listed, before the next listing of its rules' folders fails, too. If only

@@ -158,6 +158,39 @@ func lossyRepairs(ended []*job.Record) (repairs []*job.Record) {
 	return repairs
 }
 
+// newestAfter returns the newest later job on the same table that meets a condition, or 0. If the jobs cannot be read, there is none.
+func (s *Server) newestAfter(r *job.Record, meets func(later *job.Record) bool) job.ID {
+	q := joblist.Query{Locator: r.Target.Locator, Since: r.CreatedAt, Limit: 1}
+	q.Also = func(later *job.Record) bool { return later.ID > r.ID && meets(later) }
+	if page, _ := s.cfg.State.List(q); len(page.Jobs) > 0 {
+		return page.Jobs[0].ID
+	}
+	return 0
+}
+
+// repeatedBy returns the newest job that has taken up the task of a failed one.
+func (s *Server) repeatedBy(failed *job.Record) job.ID {
+	return s.newestAfter(failed, func(later *job.Record) bool {
+		return taskOf(later) == taskOf(failed) && later.Spec.Undoes.Job == failed.Spec.Undoes.Job
+	})
+}
+
+// undoneBy returns a job that has undone another, or has rebuilt or dropped its index since. One that is still open counts, too.
+func (s *Server) undoneBy(r *job.Record) job.ID {
+	undone := map[job.ID]bool{}
+	return s.newestAfter(r, func(later *job.Record) bool {
+		if undone[later.ID] || later.State.Terminal() && later.State != job.StateCommitted {
+			return false
+		}
+		if later.Spec.Mutation == mutation.Undo {
+			undone[later.Spec.Undoes.Job] = true
+			return undone[r.ID]
+		}
+		replaces := later.Spec.Mutation.Builds() || later.Spec.Mutation == mutation.Drop
+		return replaces && later.Target.IndexKey == r.Target.IndexKey
+	})
+}
+
 // plannerStatus is empty for a table without one. If it cannot be read, the jobs alone decide.
 func (s *Server) plannerStatus(table job.TableKey) *job.PlannerStatus {
 	record, _ := s.cfg.State.TableRecord(table)

@@ -100,6 +100,9 @@ func (s *Server) view(rec *job.Record) Job {
 	if rec.Result != nil && (!rec.WentWell() || rec.Report() != nil) {
 		s.addTableState(&j)
 	}
+	if rec.State.Terminal() && !rec.WentWell() {
+		j.SupersededBy = s.repeatedBy(rec)
+	}
 	return j
 }
 
@@ -128,7 +131,13 @@ func (s *Server) addTableState(j *Job) {
 
 // MayRetry reports whether a retry can succeed, as far as the journal tells.
 func (j Job) MayRetry() bool {
-	return j.CheckRetry() == nil && (j.TableNow != TableDamaged || j.Spec.Mutation.OnDamage())
+	return j.CheckRetry() == nil && j.SupersededBy == 0 && (j.TableNow != TableDamaged || j.Spec.Mutation.OnDamage())
+}
+
+// MayUndo reports whether an undo can succeed, as far as the journal tells.
+func (e Explanation) MayUndo() bool {
+	_, refusal := e.Job.Undoable()
+	return refusal == nil && e.Job.SupersededBy == 0
 }
 
 func (s *Server) targets(rec *job.Record) map[string]float64 {
@@ -188,7 +197,7 @@ func (s *Server) submitted(ctx context.Context, outcome intake.SubmissionOutcome
 		j := s.view(outcome.Job)
 		out.Job = &j
 		if j.Spec.Mutation == mutation.Drop {
-			s.cfg.State.Read(func(l *job.Live) { out.Detail = comesBack(l, j.Target) })
+			out.Detail = s.comesBack(j.Target)
 		}
 		if j.Spec.Mutation == mutation.Cleanup && outcome.Kind == intake.SubmissionDryRun {
 			if err := s.forecast(ctx, outcome.Job, &out); err != nil {
@@ -224,21 +233,35 @@ func (s *Server) forecast(ctx context.Context, cleanup *job.Record, out *Submitt
 	return err
 }
 
-// comesBack says that a rule asks for the index that is dropped.
-func comesBack(l *job.Live, t job.Target) string {
-	r := l.RuleInForce(t)
+// comesBack says that a rule will build the index again that is dropped. An entry without a name is met by any index on its column.
+func (s *Server) comesBack(t job.Target) string {
+	var r *rule.Rule
+	s.cfg.State.Read(func(l *job.Live) { r = l.RuleInForce(t) })
 	if r == nil {
 		return ""
 	}
-	isDropped := func(x rule.Index) bool { return indextype.NormalizeName(x.IndexName()) == t.IndexKey }
+	column := s.columnOf(t)
+	isDropped := func(x rule.Index) bool {
+		return indextype.NormalizeName(x.IndexName()) == t.IndexKey || x.Name == "" && column.IsOf(x.Column)
+	}
 	switch {
 	case slices.ContainsFunc(r.Indexes, isDropped):
-		return fmt.Sprintf("the rule for %s asks for this index, so it will be built again; change the rule with: lancemaster keep", r.Tables)
+		return fmt.Sprintf("the rule for %s asks for this index, so it will be built again; to prevent that, first take it out of the rule", r.Tables)
 	case slices.ContainsFunc(r.Learned, func(u rule.Use) bool { return isDropped(rule.Index{Column: u.Column}) }):
-		return "the application was seen to use this column, so its index may be built again, unless a trial shows that it harms a call;" +
-			" to rule that out, stop learn, take the column out of learned, and apply the table's rule"
+		return "the application was seen to use this column, so the rule will build its index again, unless a trial shows that it harms a call;" +
+			" to prevent that, stop learn, take the column out of learned, and apply the table's rule"
 	}
 	return ""
+}
+
+// columnOf returns the column of a job's index, as far as maintenance has seen that index.
+func (s *Server) columnOf(t job.Target) rule.Use {
+	for _, x := range s.plannerStatus(t.TableKey()).Indexes {
+		if indextype.NormalizeName(x.Name) == t.IndexKey {
+			return rule.Use{Column: x.Column}
+		}
+	}
+	return rule.Use{}
 }
 
 // filter selects jobs. Pointers tell what was not asked for from false.
@@ -402,7 +425,11 @@ func (s *Server) explain(ctx context.Context, in *jobID) (Explanation, error) {
 	if err != nil {
 		return Explanation{}, err
 	}
-	return Explanation{Job: s.view(rec), Reasons: s.cfg.Explain(rec)}, nil
+	j := s.view(rec)
+	if _, refusal := rec.Undoable(); refusal == nil {
+		j.SupersededBy = cmp.Or(s.undoneBy(rec), j.SupersededBy)
+	}
+	return Explanation{Job: j, Reasons: s.cfg.Explain(rec)}, nil
 }
 
 type verb struct {

@@ -58,10 +58,10 @@ type FailedJob struct {
 	Times int `json:"times" doc:"how many have failed in a row"`
 }
 
-// Fine reports whether it is known that nothing needs a person.
+// Fine reports whether all tables are known, and the status has nothing worse than a note.
 func (s Status) Fine() bool {
-	return !s.Summary.Incomplete && len(s.Warnings)+len(s.Attention)+len(s.Degraded)+len(s.Gaps)+len(s.Failed) == 0 &&
-		!slices.ContainsFunc(s.Findings, func(f report.TableFinding) bool { return f.Job != 0 })
+	ofTables := len(s.Attention) + len(s.Degraded) + len(s.Findings) + len(s.Losses)
+	return !s.Summary.Incomplete && ofTables+len(s.Warnings)+len(s.Gaps)+len(s.Failed) == 0
 }
 
 // OtherFailures are the failed jobs of which no finding of the listed tables tells.

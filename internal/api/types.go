@@ -33,6 +33,8 @@ type Job struct {
 
 	Holds []string `json:"holds,omitzero" doc:"the ids of the holds that it waits for"`
 
+	SupersededBy job.ID `json:"superseded_by,omitzero" doc:"a later job that has repeated this failed one; in an explanation, also one that has undone or replaced its work"`
+
 	TableNow TableState `json:"table_now,omitzero" enum:"damaged,whole" doc:"of a job that failed or has a report on damage; missing: neither is known"`
 }
 

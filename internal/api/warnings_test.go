@@ -72,6 +72,8 @@ func TestTheVerdictOfAStatus(t *testing.T) {
 	}{
 		"healthy":          {api.Status{}, true, false},
 		"degraded":         {api.Status{Degraded: []report.TableHealth{{}}}, false, false},
+		"warned":           {api.Status{Findings: []report.TableFinding{{}}}, false, false},
+		"lost rows":        {api.Status{Losses: []api.Job{{}}}, false, false},
 		"not read":         {api.Status{Summary: report.Summary{Incomplete: true}}, false, false},
 		"misruled":         {troubled("lake/t", reason.Column), false, false},
 		"damaged":          {troubled("lake/t", reason.TableDamaged), false, true},

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cli/repeats"
 	"github.com/lancemaster/lancemaster/internal/config"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // Run runs one command line and returns the exit status. The arguments are without
@@ -219,7 +220,7 @@ func (a *cli) checkGlobals(cmd *cobra.Command, _ []string) error {
 	if err := a.expandPathFlags(cmd); err != nil {
 		return err
 	}
-	if local.CallsMaster(strings.Fields(cmd.CommandPath())) {
+	if remedy.Command(strings.Fields(cmd.CommandPath())).CallsMaster() {
 		a.Complete = a.forSameMaster
 	}
 	return nil

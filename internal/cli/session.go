@@ -114,7 +114,7 @@ func (a *cli) masterFlags() []string {
 
 // forSameMaster adds the master flags that a suggested command lacks. Without them, it could act on another master's job.
 func (a *cli) forSameMaster(c remedy.Command) remedy.Command {
-	if !local.CallsMaster(c) {
+	if !c.CallsMaster() {
 		return c
 	}
 	for flag := range slices.Chunk(a.masterFlags(), 2) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -90,7 +91,11 @@ func (w *Worker) run(ctx context.Context, d *backend.TLanceIndexJobDispatch, to 
 	if t.access.ring != nil {
 		t.access.ring.Close()
 	}
-	w.log.Info("a job ended", "job", d.JobID, "outcome", result.GetOutcome(), "code", result.ResultCode.String(), "message", result.GetSanitizedMessage(),
+	level := slog.LevelInfo
+	if result.GetOutcome() == string(job.OutcomeFailed) {
+		level = slog.LevelWarn
+	}
+	w.log.Log(ctx, level, "a job ended", "job", d.JobID, "outcome", result.GetOutcome(), "code", result.ResultCode.String(), "message", result.GetSanitizedMessage(),
 		"took", time.Since(began).Round(time.Millisecond).String())
 	t.show(0, event{Stage: "reporting"})
 	if t.short() && t.kind().Idempotent { // a lost report of another kind would leave more in doubt

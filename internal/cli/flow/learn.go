@@ -65,6 +65,13 @@ type LearnResult struct {
 	HowToLog  remedy.Step `json:"-"`
 }
 
+// BuildsNothing reports whether it is known that no index follows from the rules, as while the tables are small.
+func (r *LearnResult) BuildsNothing() bool {
+	p := &r.Plan
+	isKnown := p.Tables > 0 && p.More == 0 && p.Sample == nil && len(p.Failed) == 0
+	return isKnown && !slices.ContainsFunc(p.Work, func(w report.PlannedJob) bool { return w.Mutation.Builds() && !w.State.Stopped() })
+}
+
 // Learner follows a log, and the history of a folder's tables. It keeps no master: each of its rounds has a session of its own.
 type Learner struct {
 	*Session // of the present round

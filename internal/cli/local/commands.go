@@ -3,7 +3,6 @@ package local
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -71,18 +70,6 @@ func NeedsMaster(c remedy.Command) bool {
 }
 
 func confirmsRules(c remedy.Command) bool { return len(c) > 2 && c[1] == "rule" && c[2] == "confirm" }
-
-// CallsMaster reports whether a command is a client of the master that --addr names.
-func CallsMaster(c remedy.Command) bool {
-	others := []string{"scan", "up", "serve", "config", "tls", "version"}
-	const name, subcommand = 1, 2
-	if len(c) <= name || c[0] != "lancemaster" || slices.Contains(others, c[name]) {
-		return false
-	}
-	startsWorker := c[name] == "worker" && (len(c) == subcommand || strings.HasPrefix(c[subcommand], "-"))
-	local := [][]string{{"cluster", "init"}, {"cluster", "prepare-stop"}, {"cluster", "recover"}, {"snapshot", "inspect"}, {"snapshot", "restore"}}
-	return !startsWorker && !slices.ContainsFunc(local, func(words []string) bool { return slices.Equal(words, c[name:min(len(c), subcommand+1)]) })
-}
 
 // UpCommand starts a master that stays, on the journal of the session's own.
 func (s *Session) UpCommand() remedy.Command {

@@ -34,7 +34,7 @@ func withEvidence(out *output.Page, f report.Finding) reason.Reason {
 	switch {
 	case f.Job != 0:
 		why.Detail = fmt.Sprintf("job %d, %s ago: %s", f.Job, out.Age(f.SeenAt), why.Detail)
-	case f.SeenAt != 0 && out.Now.Sub(f.SeenAt.Time()) >= report.Fresh && f.Code != reason.SearchesScan: // that one has its time
+	case f.IsDated(out.Now):
 		why.Detail += fmt.Sprintf(" (seen %s ago)", out.Age(f.SeenAt))
 	}
 	return why

@@ -285,6 +285,8 @@ func AfterFailure(j api.Job) remedy.Step {
 	case !j.Failed(), j.Report() != nil: // its report has the next step
 	case j.State == job.StateUnknown:
 		return remedy.Run("see what is known", j.ID.Command("explain"))
+	case j.SupersededBy != 0:
+		return remedy.Run("a later job has repeated it, see", j.SupersededBy.Command("show"))
 	case j.CheckRetry() == nil && j.Result.Outcome == job.OutcomeDamaged:
 		return remedy.Run("once the table is whole", j.ID.Command("retry"))
 	case j.CheckRetry() == nil && j.Result.Outcome != job.OutcomeRejected: // the same request would miss its bounds again

@@ -100,6 +100,10 @@ func Learned(out *output.Page, res *flow.LearnResult, s *local.Session) {
 	switch {
 	case len(res.Unruled) > 0:
 		out.Printf("Saved, but no rule matches %s, so nothing is built there. Make one with:\n  %v\n", report.FirstNames(res.Unruled), keepCommand(s, res.Unruled[0]))
+	case res.Saved && res.BuildsNothing() && s.Address != "":
+		out.Printf("Saved. There is no index to build now. The master at %s maintains the tables.\n", s.Address)
+	case res.Saved && res.BuildsNothing():
+		out.Printf("Saved. There is no index to build now. To maintain the tables as they grow, run:\n  %v\n", s.Command("run"))
 	case res.Saved && s.Address != "":
 		out.Printf("Saved. The master at %s builds the indexes.\n", s.Address)
 		halted(out, res.Plan.HaltedWhy)

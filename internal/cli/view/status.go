@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
@@ -164,21 +163,13 @@ func conditionText(out *output.Page, s *local.Session, status api.Status, c repo
 	for _, t := range tables {
 		shown := output.First(out, output.Few, t.Findings.AtLeast(report.SeverityDegraded))
 		for _, f := range shown {
-			out.Notice(findingNotice(out, s, report.TableFinding{Table: t.Name, Locator: t.Locator, Finding: withLag(f, t)}))
+			out.Notice(findingNotice(out, s, report.TableFinding{Table: t.Name, Locator: t.Locator, Finding: text.WithLag(f, t)}))
 		}
 	}
 	if all := status.Summary.Conditions[c]; all > len(tables) {
 		out.Printf("%s: %s in all\n", severityLabels[report.Severity(c)], text.Counted(all, "table"))
 		out.Step(remedy.Run("", remedy.Lancemaster("table", "list", "--state", string(c))))
 	}
-}
-
-// withLag gives a lag without a known cause its length.
-func withLag(f report.Finding, t report.TableHealth) report.Finding {
-	if f.Code == reason.IndexLag && f.Detail == "" && t.Lag > 0 {
-		f.Detail = "its indexes lag by " + text.Span(time.Duration(t.Lag))
-	}
-	return f
 }
 
 func warningsText(out *output.Page, s *local.Session, status api.Status) {

@@ -116,7 +116,7 @@ var (
 		"see its indexes with", "index", "list", remedy.Table)
 	Cancelled = define("CANCELLED", "somebody cancelled the job", "")
 	Failed    = define("FAILED", "the job failed",
-		"see the worker's log, and retry the job")
+		"remove the cause that the error names, and retry the job")
 	LastingError = define("LASTING_ERROR", "the same error came twice on the same version, so a retry will not help",
 		"remove the cause that the error names, or look for a damaged file with", "verify", remedy.Table, "--read-data")
 )

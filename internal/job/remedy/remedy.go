@@ -29,6 +29,18 @@ func (c Command) With(args ...string) Command {
 	return slices.Concat(c, args)
 }
 
+// CallsMaster reports whether the command is a client of the master that --addr names.
+func (c Command) CallsMaster() bool {
+	others := []string{"scan", "up", "serve", "config", "tls", "version"}
+	const name, subcommand = 1, 2
+	if len(c) <= name || c[0] != "lancemaster" || slices.Contains(others, c[name]) {
+		return false
+	}
+	startsWorker := c[name] == "worker" && (len(c) == subcommand || strings.HasPrefix(c[subcommand], "-"))
+	local := [][]string{{"cluster", "init"}, {"cluster", "prepare-stop"}, {"cluster", "recover"}, {"snapshot", "inspect"}, {"snapshot", "restore"}}
+	return !startsWorker && !slices.ContainsFunc(local, func(words []string) bool { return slices.Equal(words, c[name:min(len(c), subcommand+1)]) })
+}
+
 // String quotes the arguments for a shell.
 func (c Command) String() string {
 	words := make([]string, len(c))

@@ -26,6 +26,7 @@ type Field struct {
 	Help      string   // of the flag and the input
 	Default   string   // in words
 	Choices   []string // of a List; for a Switch, what a form calls it when it is on
+	Otherwise string   // of a Switch: what Help says, but of the default
 	Example   string   // a value, in YAML
 	OwnColumn bool     // the page of rules has a column for it
 

@@ -37,8 +37,8 @@ func (s Severity) rank() int {
 // AtLeast reports whether it is as bad as another one, or worse.
 func (s Severity) AtLeast(other Severity) bool { return s.rank() <= other.rank() }
 
-// Fresh is for how long evidence counts as that of the present, so that text need not give its age.
-const Fresh = time.Minute
+// fresh is for how long evidence counts as that of the present.
+const fresh = time.Minute
 
 // Finding is one thing that is wrong with a table, or worth knowing about it. Its reason has the evidence and the next step.
 // None is stored: each follows from what is known now, and so ends when its evidence does.
@@ -71,6 +71,12 @@ const (
 	fromWarning                   // a warning of the planner
 	fromNote                      // what others have done, and what an undo keeps from being done again
 )
+
+// IsDated reports whether a view gives the age of the evidence. What a recent poll has seen needs none, and a finding about
+// searches has it in its text.
+func (f Finding) IsDated(now time.Time) bool {
+	return f.Job != 0 || f.SeenAt != 0 && now.Sub(f.SeenAt.Time()) >= fresh && f.Code != reason.SearchesScan
+}
 
 func (f Finding) isFrom(origins ...origin) bool { return slices.Contains(origins, f.origin) }
 

@@ -23,7 +23,7 @@ func (t *Table) findings(d Details, now time.Time) Findings {
 	o := &t.Outlook
 	c := collector{table: t}
 	c.add(Finding{Severity: SeverityAttention, Reason: t.Failed, SeenAt: t.FailedAt, origin: fromPoll})
-	c.add(Finding{Severity: SeverityAttention, Reason: o.Blocked, origin: fromBlocker})
+	c.add(Finding{Severity: SeverityAttention, Reason: o.Blocked, SeenAt: d.damageFoundAt(o.Blocked), origin: fromBlocker})
 	c.addLoss(d.Loss)
 	c.add(Finding{Severity: SeverityAttention, Reason: o.Erasure.Missed(now), origin: fromErasure, degree: now.Sub(o.Erasure.At).Seconds()})
 	c.addProblems(health.Problem.NeedsPerson, now)
@@ -37,6 +37,15 @@ func (t *Table) findings(d Details, now time.Time) Findings {
 	c.addNotes(d, now)
 	c.list.sort()
 	return c.list
+}
+
+// damageFoundAt is the time of the verification that has found the damage, or 0 if each poll sees what blocks the table.
+func (d Details) damageFoundAt(blocked reason.Reason) times.Millis {
+	status := d.Record.PlannerStatus()
+	if blocked.Code != reason.TableDamaged || status == nil || status.Integrity.Last.Damage == nil {
+		return 0
+	}
+	return status.Integrity.Last.At
 }
 
 // collector gathers the findings of a table.
