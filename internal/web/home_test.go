@@ -23,7 +23,7 @@ func TestEachCountOfTablesLinksToAsMany(t *testing.T) {
 	}
 	write(t, root+"/broken.lance/_versions/18446744073709551614.manifest", []byte("this is no manifest of Lance"))
 	b := openAt(t, authz.RoleAdmin, root)
-	b.see("/", 200, "Nothing is maintained yet", "lancemaster keep &#39;lake/**&#39;</code>")
+	b.see("/", 200, "Nothing is maintained yet", "lancemaster keep &#39;lake/**&#39; --addr 127.0.0.1:")
 	b.put(rule.Rule{Tables: "lake/**"})
 	b.awaitRead("broken")
 	b.master.Pass(2 * time.Hour)

@@ -104,5 +104,5 @@ func TestRetryIsOfferedOnlyOnceTheTableIsWhole(t *testing.T) {
 	for _, page := range pages {
 		b.see(page, 200, "/do/retry")
 	}
-	b.see("/jobs/1", 200, "whole again", "<code>lancemaster job retry 1</code>")
+	b.see("/jobs/1", 200, "whole again", "<code>lancemaster job retry 1 --addr ")
 }

@@ -47,12 +47,6 @@ func (d oneJob) Loss() string {
 // IsRepair reports whether to undo the job brings damage back.
 func (d oneJob) IsRepair() bool { return d.Job.Spec.Mutation == mutation.Repair }
 
-// Undoable reports whether the job can be taken back, as far as its record tells.
-func (d oneJob) Undoable() bool {
-	_, refusal := d.Job.Undoable()
-	return refusal == nil
-}
-
 // Proof says how it is known how the job ended.
 func (d oneJob) Proof() string {
 	r := d.Job.Result

@@ -30,6 +30,7 @@ type field[T any] struct {
 type input struct {
 	Name, Label, Default, Hint string
 	Options                    []string // of a list to choose from
+	DefaultHint                string   // of a switch, whose Hint is shown only while it is on
 	Lines                      bool     // it may have several
 	Value, Error               string
 }
@@ -39,7 +40,7 @@ var ruleFields = singleFields()
 
 func singleFields() (list []field[rule.Rule]) {
 	for _, f := range rule.Fields() {
-		in := input{Name: f.Name, Label: f.Label, Default: f.Default, Hint: f.Help, Options: f.Choices}
+		in := input{Name: f.Name, Label: f.Label, Default: f.Default, Hint: f.Help, DefaultHint: f.Otherwise, Options: f.Choices}
 		switch f.Kind {
 		case rule.Text:
 			list = append(list, field[rule.Rule]{in, f.Format, f.Parse})
@@ -95,7 +96,7 @@ func checklistsOf(r *rule.Rule) (lists []checklist) {
 // adds an empty value to each list.
 func (v *visit) readChecklists(r *rule.Rule) (failed error) {
 	for _, list := range checklistsOf(r) {
-		sent, has := v.r.PostForm[list.Name]
+		sent, has := v.sent()[list.Name]
 		checked := value.List(strings.ToLower(strings.Join(sent, ",")))
 		if has && !slices.Equal(slices.Sorted(slices.Values(checked)), slices.Sorted(slices.Values(list.Checked))) {
 			failed = cmp.Or(failed, list.Parse(r, strings.Join(checked, ",")))
@@ -214,8 +215,8 @@ func readFields[T any](v *visit, fields []field[T], into *T, prefix string) (lis
 	list = inputsOf(fields, into, prefix)
 	for i, f := range fields {
 		in := &list[i]
-		typed := strings.ReplaceAll(v.r.PostFormValue(in.Name), "\r\n", "\n")
-		if !v.r.PostForm.Has(in.Name) || typed == in.Value {
+		typed := strings.ReplaceAll(v.exact(in.Name), "\r\n", "\n")
+		if !v.sent().Has(in.Name) || typed == in.Value {
 			continue
 		}
 		in.Value = typed
@@ -235,7 +236,7 @@ func (v *visit) readRule(r *rule.Rule) (f ruleForm, err error) {
 	f.Inputs, err = readFields(v, ruleFields, r, "")
 	err = cmp.Or(err, v.readChecklists(r))
 	f.Lists = checklistsOf(r)
-	if v.r.PostForm.Has(indexPrefix(1) + "column") {
+	if v.sent().Has(indexPrefix(1) + "column") {
 		err = cmp.Or(err, v.readIndexes(r, &f))
 	}
 	if err = cmp.Or(err, r.Respell()); err != nil {
@@ -253,7 +254,7 @@ func (v *visit) readRule(r *rule.Rule) (f ruleForm, err error) {
 func (v *visit) readIndexes(r *rule.Rule, f *ruleForm) (failed error) {
 	old := r.Indexes
 	r.Indexes, f.Indexes = nil, nil
-	for n := 1; v.r.PostForm.Has(indexPrefix(n) + "column"); n++ {
+	for n := 1; v.sent().Has(indexPrefix(n) + "column"); n++ {
 		if v.form(indexPrefix(n)+"remove") != "" {
 			continue
 		}
@@ -294,10 +295,10 @@ func (v *visit) shownIndex(old []rule.Index, number int) rule.Index {
 // readShortForm reads the form that has the indexes as a list of columns, with one goal for those of vectors.
 func (v *visit) readShortForm(r *rule.Rule) error {
 	before := *r
-	if v.r.PostForm.Has("indexes") {
+	if v.sent().Has("indexes") {
 		r.AskFor(strings.Split(v.form("indexes"), ","))
 	}
-	if !v.r.PostForm.Has("recall") {
+	if !v.sent().Has("recall") {
 		return nil
 	}
 	return v.aim(r, before, postedGoal(v.form))

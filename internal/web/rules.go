@@ -28,6 +28,9 @@ import (
 // A preview reads every table of a rule. Its time ends before that of the request, so that the form can come back.
 const previewTime, previewPatience = time.Minute, time.Minute + patience
 
+// maxQuery is the longest form that goes into an address. The next request repeats it as its Referer, and proxies take 8 kB.
+const maxQuery = 3000
+
 // previewRows bounds each list of a preview.
 const previewRows = 5
 
@@ -153,41 +156,77 @@ func (v *visit) edit(tables, like, back string) (e editor, r rule.Rule, err erro
 	return e, start.Rules[0], nil
 }
 
+// rulePage shows the form of a rule: a fresh one, or one that was filled in, with its preview.
 func rulePage(v *visit) (string, any, error) {
-	query := v.r.URL.Query()
-	e, r, err := v.edit(query.Get("tables"), query.Get("like"), cmp.Or(query.Get("back"), "/rules"))
+	if v.sent().Has("previewed") {
+		return v.filledForm()
+	}
+	e, r, err := v.edit(v.exact("tables"), v.exact("like"), cmp.Or(v.exact("back"), "/rules"))
 	e.ruleForm = formOf(r)
 	return "rule.html", &e, err
 }
 
-// keep takes the form of a rule. One with the field previewed is saved only if that is the digest of the rule that it makes,
-// so that what is saved is what was previewed. Otherwise it comes back with a preview.
+// filledForm shows the form as it was sent, with one more index or with a preview. It saves nothing.
+func (v *visit) filledForm() (string, any, error) {
+	e, r, err := v.readEditor()
+	switch {
+	case err != nil:
+		return "", nil, err
+	case e.Problem != nil:
+	case v.form("do") == "add":
+		e.addIndex()
+	default:
+		if e.Preview, err = v.preview(wholeRule(r), digest(r)); err != nil {
+			e.Problem = problemOf(err)
+		}
+	}
+	return "rule.html", &e, nil
+}
+
+// readEditor returns the editor with what was typed, and the rule that it makes. What is wrong with that is the editor's problem.
+func (v *visit) readEditor() (e editor, r rule.Rule, err error) {
+	if e, r, err = v.edit(v.exact("tables"), v.exact("like"), v.form("back")); err != nil {
+		return e, r, err
+	}
+	stored := digest(r)
+	if e.ruleForm, err = v.readRule(&r); err != nil {
+		e.Problem = problemOf(err)
+	}
+	if err != nil || digest(r) != stored { // else the form shows the rule as it is now, as after Back
+		seen, _ := strconv.ParseInt(v.form("seen"), 10, 64) // a form without it is for a new rule
+		e.Seen = times.Millis(seen)
+	}
+	return e, r, nil
+}
+
+// wholeRule is the edit of a form. The form has every field, so what was previewed is what is saved.
+func wholeRule(r rule.Rule) rule.Edit { return rule.Edit{Rule: r, Replace: true} }
+
+// keep saves the form of a rule. One with the field previewed is saved only if that is the digest of the rule that it makes.
+// Otherwise it comes back at an address of its own, to which the browser can return.
 func keep(v *visit) (string, any, error) {
-	e, r, err := v.edit(v.exact("tables"), v.exact("like"), v.form("back"))
+	e, r, err := v.readEditor()
 	if err != nil {
 		return "", nil, err
 	}
-	seen, _ := strconv.ParseInt(v.form("seen"), 10, 64) // else the form is for a new rule
-	e.Seen = times.Millis(seen)
-	e.ruleForm, err = v.readRule(&r)
-	changes := rule.Edit{Rule: r, Replace: true} // the form has every field, so what was previewed is what is saved
-	switch {
-	case err != nil:
-	case v.form("do") == "add":
-		e.addIndex()
-	case v.form("do") == "preview", v.r.PostForm.Has("previewed") && (v.form("do") != "save" || v.form("previewed") != digest(r)):
-		e.Preview, err = v.preview(changes, digest(r))
-	default:
-		changes.IfUpdatedAt = &e.Seen
-		var edited api.EditedRules
-		if edited, err = v.editRule(changes, api.PlanNone, false); err == nil {
-			return afterRuleChange(edited.Forbidden, e.Back)
+	isPreviewed := v.form("do") == "save" && v.form("previewed") == digest(r)
+	if v.sent().Has("previewed") && !isPreviewed {
+		if query := v.sent().Encode(); len(query) <= maxQuery {
+			return "", seeOther("/rules/edit?" + query), nil
 		}
+		return v.filledForm()
 	}
+	if e.Problem != nil {
+		return "rule.html", &e, nil
+	}
+	changes := wholeRule(r)
+	changes.IfUpdatedAt = &e.Seen
+	edited, err := v.editRule(changes, api.PlanNone, false)
 	if err != nil {
 		e.Problem = problemOf(err)
+		return "rule.html", &e, nil
 	}
-	return "rule.html", &e, nil
+	return afterRuleChange(edited.Forbidden, e.Back)
 }
 
 // stopped is the page of the jobs that a change of rules has met.

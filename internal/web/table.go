@@ -41,15 +41,9 @@ type index struct {
 	health.IndexHealth
 	Quality  planner.IndexQuality
 	Covered  int64      // how much of the table it has, in percent; -1: not known
-	Asked    bool       // by the rule
 	Checking *api.Job   // that has not ended
 	Curve    *curve     // or nil
 	Measured job.Sample // that the curve is from
-}
-
-// SetsMetric reports whether queries that name no metric get another one from the index than they would without any.
-func (x *index) SetsMetric() bool {
-	return x.Metric != "" && x.Metric != lance.L2 && x.Metric != "hamming"
 }
 
 func (t *table) title() string { return t.Name }
@@ -77,6 +71,14 @@ func (t *table) Calls() (list []call) {
 // BeingChecked reports whether an index is. A table has one check at a time.
 func (t *table) BeingChecked() bool {
 	return slices.ContainsFunc(t.Indexes, func(x index) bool { return x.Checking != nil })
+}
+
+// Problems are the findings that need action, worded as the commands word them.
+func (t *table) Problems() (list report.Findings) {
+	for _, f := range t.Findings.Actionable() {
+		list = append(list, onOwnPage(text.WithLag(f, t.TableHealth)))
+	}
+	return list
 }
 
 // OwnRule is the pattern of a rule for this table alone.
@@ -168,7 +170,6 @@ func (t *table) index(v *visit, h health.IndexHealth, jobs []api.Job) index {
 			x.Covered = 100 * (rows - min(c.UncoveredRows, rows)) / rows
 		}
 	}
-	x.Asked = t.Under != nil && slices.ContainsFunc(t.Under.Indexes, func(r rule.Index) bool { return r.IndexName() == h.Name })
 	for i, j := range jobs {
 		if j.Spec.Mutation == mutation.Check && !j.State.Terminal() && (j.Target.IndexName == "" || j.Target.IndexName == h.Name) {
 			x.Checking = &jobs[i]

@@ -61,7 +61,7 @@ func New(apiHandler http.Handler, now func() time.Time) http.Handler {
 	s.mux.HandleFunc("GET /tables/{name...}", s.show(tablePage))
 	s.mux.HandleFunc("GET /catalogs/{name}", s.show(catalogPage))
 	s.mux.HandleFunc("GET /rules", s.show(rulesPage))
-	s.mux.HandleFunc("GET /rules/edit", s.show(rulePage))
+	s.mux.HandleFunc("GET /rules/edit", s.showWithin(previewPatience, rulePage))
 	s.mux.HandleFunc("GET /jobs", s.show(jobsPage))
 	s.mux.HandleFunc("GET /jobs/{id}", s.show(jobPage))
 	s.mux.HandleFunc("GET /workers", s.show(workersPage))
@@ -69,6 +69,7 @@ func New(apiHandler http.Handler, now func() time.Time) http.Handler {
 	s.mux.HandleFunc("GET /login", s.show(func(*visit) (string, any, error) { return "login.html", nil, nil }))
 	s.mux.HandleFunc("POST /login", s.login)
 	s.mux.HandleFunc("POST /logout", s.logout)
+	s.mux.HandleFunc("GET /do/drop", s.show(dropPage))
 	s.mux.HandleFunc("POST /do/keep", s.showWithin(previewPatience, keep))
 	s.mux.HandleFunc("POST /do/{what}", s.show(act))
 	s.mux.HandleFunc("/", s.show(func(*visit) (string, any, error) {
@@ -116,6 +117,9 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
+	if r.Method == http.MethodPost { // a browser does not send a form again by itself, so Back needs its copy of the answer
+		h.Set("Cache-Control", "private, no-cache")
+	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxForm)
 	s.outer.ServeHTTP(w, r)
 }
@@ -146,7 +150,16 @@ func get[T any](v *visit, path string, query url.Values) (T, error) {
 func (v *visit) form(name string) string { return strings.TrimSpace(v.exact(name)) }
 
 // exact is form for a name that the page has put there: spaces at its ends are part of it.
-func (v *visit) exact(name string) string { return v.r.PostFormValue(name) }
+func (v *visit) exact(name string) string { return v.sent().Get(name) }
+
+// sent returns the fields of the form: the body of a POST, or else the query.
+func (v *visit) sent() url.Values {
+	_ = v.r.ParseForm() // a form that cannot be read lacks fields, which each action reports
+	if v.r.Method == http.MethodPost {
+		return v.r.PostForm
+	}
+	return v.r.Form
+}
 
 // given makes parameters of names and values, but for those without a value.
 func given(pairs ...string) url.Values {
@@ -189,7 +202,7 @@ var places = map[string]struct{ title, section string }{
 	"rules.html": {"Rules", "/rules"}, "rule.html": {"", "/rules"}, "jobs.html": {"Jobs", "/jobs"}, "job.html": {"", "/jobs"},
 	"workers.html": {"Workers", "/workers"}, "cluster.html": {"Cluster", "/cluster"},
 	"login.html": {"Log in", ""}, "problem.html": {"That did not work", ""}, "submitted.html": {"Submitted", "/jobs"},
-	"stopped.html": {"Rules changed", "/rules"},
+	"stopped.html": {"Rules changed", "/rules"}, "drop.html": {"Drop an index", "/tables"},
 }
 
 // content returns the template of a page and what it shows, or as data the way to another page.
@@ -272,7 +285,7 @@ func (s *site) render(w http.ResponseWriter, r *http.Request, status int, name s
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = out.WriteTo(w) // the browser may be gone
+	_, _ = w.Write(withAddress(out.Bytes(), r)) // the browser may be gone
 }
 
 // back is the page of ours from which a form was sent.

@@ -26,6 +26,8 @@ func (s *site) words() template.FuncMap {
 	return template.FuncMap{
 		"age":      func(m times.Millis) string { return text.Span(s.now().Sub(m.Time()).Abs()) },
 		"future":   func(m times.Millis) bool { return m.Time().After(s.now()) },
+		"dated":    func(f report.Finding) bool { return f.IsDated(s.now()) },
+		"code":     commandLine,
 		"moment":   moment,
 		"iso":      func(m times.Millis) string { return m.Time().UTC().Format(time.RFC3339) },
 		"span":     func(d times.Duration) string { return text.Span(time.Duration(d)) },
@@ -52,7 +54,7 @@ func (s *site) words() template.FuncMap {
 		"choice":    choiceLabel,
 		"limits":    limits,
 		"memWAL":    text.MemWAL, "held": text.KeptForHandles,
-		"expiry": text.Expiry, "part": text.Part,
+		"firstNames": report.FirstNames, "loss": text.Loss, "expiry": text.Expiry, "part": text.Part,
 
 		"selfCleaning": text.SelfCleaning,
 		"unprotected":  text.Unprotected, "forbidden": text.Forbidden,

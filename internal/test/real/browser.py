@@ -1,4 +1,4 @@
-"""The tables that the pages are tested with: browser.py lake FOLDER, or browser.py grow TABLE ROWS."""
+"""The tables that the pages are tested with: browser.py lake FOLDER, names FOLDER NAME, or grow TABLE ROWS."""
 
 import itertools
 import sys
@@ -40,6 +40,13 @@ def lake(folder: str) -> None:
             file.write_bytes(b"x" * file.stat().st_size)
 
 
+def long_names(folder: str, name: str) -> None:
+    """Write a table whose column and index have its name."""
+    ds = lance.write_dataset(rows(100).rename_columns([name, "vector"]), Path(folder, f"{name}.lance"))
+    ds.create_scalar_index(name, "BTREE", name=name)
+    lance.write_dataset(rows(100), Path(folder, "brief.lance"))
+
+
 def grow(path: str, count: str) -> None:
     lance.write_dataset(rows(int(count), lance.dataset(path).count_rows()), path, mode="append")
 
@@ -47,5 +54,7 @@ def grow(path: str, count: str) -> None:
 if __name__ == "__main__":
     if sys.argv[1] == "lake":
         lake(sys.argv[2])
+    elif sys.argv[1] == "names":
+        long_names(sys.argv[2], sys.argv[3])
     else:
         grow(sys.argv[2], sys.argv[3])

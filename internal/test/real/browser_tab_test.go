@@ -26,13 +26,14 @@ type tab struct {
 	axe string // the source of axe-core
 }
 
-func openTab(t *testing.T, master string) *tab {
+func openTab(t *testing.T, master string, more ...chromedp.ExecAllocatorOption) *tab {
 	t.Helper()
 	source, err := os.ReadFile(os.Getenv("LANCEMASTER_AXE"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.WSURLReadTimeout(patience))
+	options = append(options, more...)
 	if os.Geteuid() == 0 { // Chromium has no sandbox for root
 		options = append(options, chromedp.NoSandbox)
 	}
@@ -107,6 +108,12 @@ func (b *tab) click(selector string) {
 	b.t.Helper()
 	b.holds(fmt.Sprintf("%s(document.querySelector(%q))", press, selector))
 	b.holds(`!window.left && document.readyState === "complete"`)
+}
+
+// back presses the browser's button of that name.
+func (b *tab) back() {
+	b.t.Helper()
+	b.do(chromedp.Evaluate[chromedp.Void]("setTimeout(() => history.back()); undefined"))
 }
 
 // submit fills in a field of a form, and clicks its last button.
@@ -204,10 +211,17 @@ func (b *tab) judge(page string) {
 	for _, v := range found {
 		b.t.Errorf("%s: axe finds %s (%s) in %q", page, v.ID, v.Impact, v.Where)
 	}
-	for fault, script := range map[string]string{"breaks the words": brokenWords, "has no room for": overflowing} {
-		if found, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](script)); err != nil || found != "" {
-			b.t.Errorf("%s %s %s (%v)", page, fault, found, err)
-		}
+	if broken, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](brokenWords)); err != nil || broken != "" {
+		b.t.Errorf("%s breaks the words %s (%v)", page, broken, err)
+	}
+	b.fits(page)
+}
+
+// fits checks that neither a cell nor the page is wider than its place.
+func (b *tab) fits(page string) {
+	b.t.Helper()
+	if found, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](overflowing)); err != nil || found != "" {
+		b.t.Errorf("%s has no room for %s (%v)", page, found, err)
 	}
 	if wide, err := chromedp.Run(b.ctx, chromedp.Evaluate[bool]("document.documentElement.scrollWidth > innerWidth")); err != nil || wide {
 		b.t.Errorf("%s is wider than its window: %v", page, err)

@@ -22,6 +22,8 @@ func TestBrowser(t *testing.T) {
 		t.Skip("make browser runs this")
 	}
 	t.Run("failover", browseDuringFailover)
+	t.Run("tls", browseUnderTLS)
+	t.Run("names", browseLongNames)
 	t.Run("trouble", browseForTrouble)
 	t.Run("gain", browseForTheGain)
 }
@@ -106,6 +108,7 @@ func browseForTrouble(t *testing.T) {
 	c.run("job", "retry", failed)
 	b.open("/jobs/" + failed)
 	b.says("NOT_COMMITTED: the table is as it was")
+	b.says("Superseded")
 	b.open("/jobs")
 	b.submit("/jobs", "search", "REVIEW")
 	b.says("2 times")

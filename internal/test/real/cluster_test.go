@@ -40,15 +40,24 @@ func newCluster(t testing.TB, settings ...string) *cluster {
 // launchMasters returns a cluster that has a leader, but no catalog and no worker.
 func launchMasters(t testing.TB, env []string) *cluster {
 	t.Helper()
+	return launchMastersWith(t, env, nil, func(string) []string { return nil })
+}
+
+// launchMastersWith gives each master flags of its own, and the commands an environment.
+func launchMastersWith(t testing.TB, env, ofCommands []string, flagsOf func(id string) []string) *cluster {
+	t.Helper()
 	at, data := programs.FreeAddresses(t, 9), t.TempDir()
 	c := &cluster{addresses: at[:3]}
-	c.table = &table{t: t, env: []string{"LANCEMASTER_ADDR=" + strings.Join(at[:3], ",")}}
+	c.table = &table{t: t, env: append(ofCommands, "LANCEMASTER_ADDR="+strings.Join(at[:3], ","))}
 	members := fmt.Sprintf("m0=%s,m1=%s,m2=%s", at[3], at[4], at[5])
 	for i := range c.masters {
 		c.masters[i] = restart(func() *programs.Process {
 			id := fmt.Sprintf("m%d", i)
-			return programs.Launch(t, id, env, programs.Path(t, "lancemaster"), "serve", "--node-id", id, "--data-dir", filepath.Join(data, id),
-				"--cluster-members", members, "--http-listen", at[i], "--raft-listen", at[3+i], "--report-listen", at[6+i])
+			args := []string{
+				"serve", "--node-id", id, "--data-dir", filepath.Join(data, id),
+				"--cluster-members", members, "--http-listen", at[i], "--raft-listen", at[3+i], "--report-listen", at[6+i],
+			}
+			return programs.Launch(t, id, env, programs.Path(t, "lancemaster"), append(args, flagsOf(id)...)...)
 		})
 	}
 	c.leader()

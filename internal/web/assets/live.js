@@ -23,11 +23,11 @@ const busy = () =>
 async function refresh() {
   const answer = await fetch(location.href, { signal: AbortSignal.timeout(30_000) }).catch(() => null);
   if (answer?.status === 401) return location.reload(); // to log in
-  const page = answer?.ok && (await answer.text().catch(() => null));
-  silent.hidden = Boolean(page);
-  if (!page || busy() || main.dataset.refresh === "0") return;
+  // A refusal is an answer too, as when the table is gone. A proxy's own error page has no such element.
+  const page = answer && answer.status < 500 ? await answer.text().catch(() => "") : "";
   const next = new DOMParser().parseFromString(page, "text/html").getElementById("main");
-  if (!next) return;
+  silent.hidden = Boolean(next);
+  if (!next || busy() || main.dataset.refresh === "0") return;
   for (const details of main.querySelectorAll("details[id]")) {
     next.querySelector(`#${CSS.escape(details.id)}`)?.toggleAttribute("open", details.hasAttribute("open"));
   }
