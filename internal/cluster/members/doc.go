@@ -32,7 +32,7 @@
 // disk leaves the Raft configuration before the new one is registered.
 //
 // An old copy of a disk has the right instance id, and has forgotten votes and entries too. The others remember what the
-// disk held, and refuse the copy. See Held.
+// disk held, and refuse the copy; see olddisk.go. They ask each other every second, so a newer copy than that may pass.
 //
 // Members that join later start with an empty disk and wait. The leader registers them, sends them the list of members
 // (the invitation), and adds them to the Raft configuration, in this order. Each step may be repeated. A new node goes

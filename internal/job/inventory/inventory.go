@@ -3,6 +3,14 @@
 //
 // All of it is a hint. A poll verifies it, and no job is planned from it: a table is read before anything is done to it.
 // The state machine only stores entries, sorts them into lists and adds up their counts. What those mean is up to the leader.
+//
+// No work is lost with a leader:
+//
+//   - The state machine marks an entry as changed in the command that ends a job or changes a status. A new leader reads the
+//     marked tables first.
+//   - Polls need no stored time for each table. A hash of the locator gives each table its moment in a period; see [Phase].
+//   - A changed rule needs no pass that a failover could interrupt. Entries are grouped by a digest of the rule, the catalog
+//     and the settings that they were planned under, and an outdated group is read until it is empty.
 package inventory
 
 import (

@@ -4,6 +4,10 @@ The files of an index do not tell whether they have values of rows that are gone
 have none: the index was built from data files without removed values, and no commit has removed a value of its column
 since. That its rows were live is not enough, since Lance also builds from the statistics in those files.
 
+A busy table never has a version without removed values. So the ledger lists removals, each with the first version that
+is free of it, and strikes a removal once nothing older is left. It also notes the files that were spared for tags,
+branches and clones. A cleanup reopens their removal once they are released, so the master needs no state for that.
+
 Each saved ledger is true by itself, so a job that overwrites another's loses only work. Where it is missing or damaged,
 or the history after it has a gap, all is in doubt. That costs a rebuild, and never leaves a value behind.
 """

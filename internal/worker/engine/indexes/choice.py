@@ -1,7 +1,8 @@
 """Chooses a vector index for a recall target, by trying candidates on a sample.
 
 It keeps the full vectors, unless those exceed a size bound. Its target holds under any filter, unless the searches are
-known to have none. The single flat partition meets all of that on any table, and needs no trial.
+known to have none. The single flat partition meets all of that on any table, and needs no trial. A candidate needs a
+margin above the target, since stored vectors are slightly easier queries than new ones, and the table will change.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """Makes a new manifest for each damaged one: from a backup, a fork or its transaction, or else as a placeholder.
 
 The newest version number never goes down. A handle may still hold it, and would commit over the rows of whoever took it
-next. A number that a tag, a branch or a clone refers to gets its own content or none.
+next. A number that a tag, a branch or a clone refers to gets its own content or none. If the newest version ends up
+different from what it was, a restore follows, so that stale handles fail instead of using wrong fragment ids.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 Before Lance 15, a commit is checked only against the versions that still exist. So once a version is gone, a stale
 handle can overwrite what it changed. The plan of a cleanup says which barriers it needs; see internal/lance/barrier.go.
+
+The old versions cannot be summarized in place, since sessions cache transactions by version number. A barrier stands
+for a partial upsert as a rewrite, which fails a stale build. As an update, it would silently take those fragments out
+of the index of a current handle.
 """
 
 from __future__ import annotations
