@@ -5,6 +5,14 @@
  * The model is one process. Each step is one event of the real system: a journal command, a step of a send, a message, a
  * restart, or an operator's command. A late message is a step that happens later, and a lost one never happens. Answers
  * and reports can be read at any later time, any number of times.
+ *
+ * It simplifies the product in these points:
+ * - A new leader waits until the send window of an inherited attempt has passed. The product has no common clock, and
+ *   waits for the longest possible window: dispatch.send_window at its maximum plus backend.rpc_timeout.
+ * - A backend may refuse any call at any time, which includes a deadline that has passed.
+ * - A report that leaves the outcome open, such as NATIVE_IO, is the same as one that never comes.
+ * - Whoever closes a latch lets the owner conclude at once that nothing was sent. The product also waits for the attempt's
+ *   goroutine, so it allows less than the model.
  */
 
 #include "switches.pml"

@@ -66,6 +66,8 @@ row() { printf '%-58s %-20s %s\n' "$1" "$2" "${3:-}"; }
 build dispatch
 row 'taken out' 'epochs not checked' 'epochs checked'
 
+# Three guards belong together: the window, its second check after the dial, and the wait for inherited jobs. An old leader
+# may dial late, when the new one has already seen two processes of the backend, and the call must not reach the second.
 echo '-- what safety rests on'
 without 'the check in MarkRunning'                     'same_name no_mark_check'                     "$usual" STATES_GO_ON STATES_GO_ON
 without '  the same, states aside'                     'same_name no_mark_check STATES_GO_ON'        "$usual" FENCE_HELD FENCE_HELD
@@ -99,6 +101,12 @@ without '  the owner looks whether it is its dispatch' 'same_name no_own_record'
 without 'ambiguous never sends: the answer alone'      'same_name ambiguous_sends'                   "$races" holds holds
 without 'recheck: the record alone'                    'same_name no_recheck_record'                 "$usual" holds holds
 
+# These stay for reasons outside the model:
+# - The term at the recheck spares a job that a deposed leader could not follow up.
+# - One attempt at a time and both barriers save work, and keep a job from staying RUNNING with nobody to conclude it.
+# - A quarantine makes RUNNING jobs UNKNOWN, since somebody may have seen that state in the lost part of the journal.
+# - The refusal of an older incarnation protects Raft's log, which the model takes as given.
+# - No invariant promises anything after a force release, so none needs the wait before it.
 echo '-- redundant in this model'
 without 'recheck: the term'                            'same_name no_recheck_term'                   "$usual" holds holds
 without 'one attempt at a job at a time in a process'  'same_name no_sends_table'                    "$races" holds holds

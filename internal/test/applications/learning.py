@@ -1,4 +1,7 @@
-"""An application whose queries lancemaster has to learn: its table gets the right indexes without a flag."""
+"""An application whose queries lancemaster has to learn: its table gets the right indexes without a flag.
+
+Its calls must use the indexes and keep their scores, and no value of a filter may be printed or stored.
+"""
 
 from __future__ import annotations
 

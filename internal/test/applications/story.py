@@ -1,4 +1,8 @@
-"""What one application does with the copies of a table: ours, its untouched twin, and one under a cron job."""
+"""What one application does with the copies of a table: ours, its untouched twin, and one under a cron job.
+
+A story passes if no call fails, searches use the index and find 90 % of the exact hits, and `run` does as much as the
+cron job. Unindexed rows would hide a bad index, so the table is also searched as each run has left it.
+"""
 
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
 // Package faults runs clusters of the real programs under faults. Masters are killed and stopped under load. Disks fill
-// up, fail or hang, and networks are cut. Addresses change, and builds are upgraded one by one. docs/contributing/testing.md lists
-// the tests.
+// up, fail or hang, and networks are cut. Addresses change, and builds are upgraded one by one.
 //
 // Its files have the build tag faults. `make faults` builds the programs and runs a short mix, and `make faults FOR=2h`
-// a long one. `make faults RUN=TestBench` measures.
+// a long one. `make faults RUN=TestBench` measures, and RUN=regexp chooses any other tests. The disk tests need root,
+// strace and tmpfs, and TestNetPartitions needs root, ip and nft.
 //
 // A cluster is three masters on loopback addresses of their own, two scripted backends, and clients that submit, read
 // and release. After each run internal/test/oracle judges it, and compares the state files of all nodes.

@@ -2,6 +2,8 @@
 
 Each cut has a new file system. Most fall on a random change to the tables' folders, which is where the danger is. The
 others follow a random report of success, or the end of the run.
+
+All reported work must survive. A failed cut keeps its image and logs.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Starts histories, finds out whose fault a failure is, and shrinks it."""
+"""Starts histories, finds out whose fault a failure is, and shrinks it.
+
+If a step of an older application fails, its own steps are replayed on a twin that meets neither lancemaster nor damage,
+and again without those that a restore or a rollback took back. The history is excused only if a twin fails alike and
+passes with the current release, where a wrong step or model would fail too. Current releases are never excused.
+"""
 
 import contextlib
 import itertools

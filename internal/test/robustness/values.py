@@ -35,6 +35,8 @@ OPTIONAL = {
 MARKED = {"text", "vector", *OPTIONAL}  # their values can be recognized in any file
 SHAPE = pa.struct({"rings": pa.list_(pa.list_(pa.int32())), "kind": pa.string()})
 # Lance mishandles the NULLs of these columns when it rewrites or indexes them, in the application too.
+# An untested job would compact "shapes" into an unreadable file, lose the scores beside the NULL blobs of "shot", and
+# index the NULLs of "caption". So their histories only append, upsert and delete between our jobs.
 FRAGILE = {
     "shapes": pa.field("shapes", pa.list_(SHAPE)),
     "still": lance.blob_field("still"),

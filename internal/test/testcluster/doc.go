@@ -11,4 +11,13 @@
 //
 // The seed alone decides the schedule of faults and load. It does not decide how goroutines interleave, nor Raft's
 // random timeouts. So a second run with the same seed is similar, but not the same in every step.
+//
+// In every other run a deposed master still believes that it leads, since no promise may depend on a timeout. The tests
+// in aimed_test.go each create the one moment in which a single guard keeps a promise. The tests of
+// internal/leader/dispatch and internal/cluster/raftnode cover the guards that no cluster test reaches.
+//
+// `make faults-seeded` plays as many seeds as fit in two minutes. LANCEMASTER_FAULTS_SEED sets the first seed,
+// LANCEMASTER_FAULTS_RUNS their number, and LANCEMASTER_FAULTS_TIME the time. To repeat the seed of a failure:
+//
+//	go test ./internal/test/testcluster -run TestSeeded -seed 1043 [-logs]
 package testcluster

@@ -1,4 +1,8 @@
-"""Under default settings, a table only gains indexes. Its twin has none of ours, so its answers are those of a scan."""
+"""Under default settings, a table only gains indexes. Its twin has none of ours, so its answers are those of a scan.
+
+The table has all that a retention would act on. Its files and versions must stay, no row may move, and searches must
+get a scan's distances. As a control, the last step, "consent", gives the rule a retention, and checks must then fail.
+"""
 
 import itertools
 import math

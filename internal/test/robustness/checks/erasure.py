@@ -1,4 +1,7 @@
-"""After an erasure no file has a removed value, unless its holder is named."""
+"""After an erasure no file has a removed value, unless its holder is named.
+
+BLOOMFILTER, MINHASHLSH and FM cannot be decoded, so they must have been built after the last removal.
+"""
 
 from collections.abc import Callable
 from pathlib import Path

@@ -1,4 +1,9 @@
-"""A maintained table is no worse off than its untouched twin."""
+"""A maintained table is no worse off than its untouched twin.
+
+Rows, filters and text hits must be those of the twin, and indexes must keep their parameters and their recall. The
+table must stay within its space budget. After the retention it must be the smaller one, apart from the orphans of a
+cancelled compaction.
+"""
 
 import contextlib
 import random

@@ -1,4 +1,9 @@
-"""The mix in which each kind of our jobs falls into each kind of statement of the batch engines."""
+"""The mix in which each kind of our jobs falls into each kind of statement of the batch engines.
+
+A history's name has the phase in which the statement stands still, and what protects it: a hold ("held", or "ruled" for
+a rule under a hold), nothing ("unheld"), or a commit that has shown a batch writer ("known"). Whatever has waited must
+land afterwards. A "control" must do harm, or the staging would prove nothing.
+"""
 
 import itertools
 from argparse import Namespace
