@@ -36,12 +36,12 @@ type access struct {
 func (a *cli) accessFlags(f *pflag.FlagSet) {
 	a.access.flags = f
 	a.access.getenv = a.Getenv
-	f.StringVar(&a.access.tokenFile, "token-file", a.Getenv("LANCEMASTER_TOKEN_FILE", ""), "file with your access token; LANCEMASTER_TOKEN_FILE gives the default, or LANCEMASTER_TOKEN the token")
-	f.StringVar(&a.access.ca, "tls-ca", a.Getenv("LANCEMASTER_TLS_CA", ""), "speak TLS; PEM file of the CAs that masters are known by; LANCEMASTER_TLS_CA gives the default")
-	f.StringVar(&a.access.cert, "tls-cert", a.Getenv("LANCEMASTER_TLS_CERT", ""), "speak TLS; PEM file of your certificate; LANCEMASTER_TLS_CERT gives the default")
-	f.StringVar(&a.access.key, "tls-key", a.Getenv("LANCEMASTER_TLS_KEY", ""), "PEM file of its key; LANCEMASTER_TLS_KEY gives the default")
-	f.StringVar(&a.access.serverName, "tls-server-name", a.Getenv("LANCEMASTER_TLS_SERVER_NAME", ""), "the name that masters' certificates must be for, instead of the host called; LANCEMASTER_TLS_SERVER_NAME gives the default")
-	f.StringVar(&a.access.clientName, "client-name", a.Getenv("LANCEMASTER_CLIENT_NAME", ""), "your name in the history, if you have no token or certificate; LANCEMASTER_CLIENT_NAME gives the default")
+	f.StringVar(&a.access.tokenFile, "token-file", a.Getenv("LANCEMASTER_TOKEN_FILE", ""), "file with your access token; also LANCEMASTER_TOKEN_FILE, or the token itself in LANCEMASTER_TOKEN")
+	f.StringVar(&a.access.ca, "tls-ca", a.Getenv("LANCEMASTER_TLS_CA", ""), "use TLS, and trust the CAs in this PEM file; also LANCEMASTER_TLS_CA")
+	f.StringVar(&a.access.cert, "tls-cert", a.Getenv("LANCEMASTER_TLS_CERT", ""), "use TLS, with your certificate from this PEM file; also LANCEMASTER_TLS_CERT")
+	f.StringVar(&a.access.key, "tls-key", a.Getenv("LANCEMASTER_TLS_KEY", ""), "PEM file of your certificate's key; also LANCEMASTER_TLS_KEY")
+	f.StringVar(&a.access.serverName, "tls-server-name", a.Getenv("LANCEMASTER_TLS_SERVER_NAME", ""), "the name to expect in a master's certificate, instead of its host; also LANCEMASTER_TLS_SERVER_NAME")
+	f.StringVar(&a.access.clientName, "client-name", a.Getenv("LANCEMASTER_CLIENT_NAME", ""), "your name in the history, if you have no token or certificate; also LANCEMASTER_CLIENT_NAME")
 }
 
 // source names where the value of a flag came from: the flag, or the variable that gives its default.

@@ -167,7 +167,7 @@ func TestRoot(t *testing.T) {
 	os.Args = []string{"lancemaster", "nothing"}
 	t.Cleanup(func() { os.Args = args })
 	status, out, errs := newSession(t).lancemaster(t)
-	if status != exit.OK || errs != "" || !strings.Contains(out, "Get started:") {
+	if status != exit.OK || errs != "" || !strings.Contains(out, tasks[0].title+":") {
 		t.Errorf("exit status %d: %s%s", status, out, errs)
 	}
 }

@@ -20,9 +20,8 @@ func (a *cli) planCmd() *cobra.Command {
 	var prune bool
 	cmd := a.leaf(&cobra.Command{
 		Use:   "plan FILE",
-		Short: "Say what the rules in a file would change, and which jobs would follow",
-		Long: `Say what the rules in a file would change, and which jobs would follow at once, the most expensive first. Nothing is
-changed.
+		Short: "Preview what a file of rules would change",
+		Long: `Show what applying a file of rules would change, and which jobs would start, the most expensive first.
 
 ` + ruleFileHelp(),
 		Example: `  lancemaster plan rules.yaml`,
@@ -37,16 +36,16 @@ func (a *cli) applyCmd() *cobra.Command {
 	var prune bool
 	cmd := a.leaf(&cobra.Command{
 		Use:   "apply FILE",
-		Short: "Apply the rules in a file atomically",
-		Long: `Apply the rules in a file atomically, and show which jobs follow. It is idempotent. See first
-what will happen with: lancemaster plan FILE
+		Short: "Apply a file of rules",
+		Long: `Apply a file of rules atomically, and show the jobs that follow. The command is idempotent. To preview its effect,
+use "lancemaster plan".
 
 ` + ruleFileHelp(),
 		Example: `  lancemaster apply rules.yaml`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		return a.applyFile(ctx, args[0], prune, false)
 	})
-	cmd.Flags().BoolVar(&prune, "prune", false, "once, drop the indexes that a rule with indexes does not name, but for learned ones")
+	cmd.Flags().BoolVar(&prune, "prune", false, "where a rule names indexes, drop the tables' other indexes now; learned indexes stay")
 	return cmd
 }
 

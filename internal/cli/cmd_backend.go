@@ -17,9 +17,9 @@ import (
 func (a *cli) backendCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use:   "backend",
-		Short: "Register and manage third-party backends that run index jobs",
-		Long: `Register and manage third-party backends, which run index jobs through the Thrift protocol. A backend serves one
-cluster of masters. lancemaster's own workers register themselves and are listed here too; see lancemaster worker.`,
+		Short: "Register and manage backends that run index jobs",
+		Long: `Manage third-party backends, which run index jobs through the Thrift protocol. A backend serves only one cluster.
+For lancemaster's own workers, see "lancemaster worker".`,
 		Example: `  lancemaster backend add 10.0.0.7
   lancemaster backend list`,
 	}, append(a.backendVerbCmds("backend"), a.backendAddCmd(), a.backendListCmd())...)
@@ -48,10 +48,10 @@ func (a *cli) backendVerbCmds(noun string) []*cobra.Command {
 	}
 	remove := "Remove a %s that runs no job"
 	if noun == "worker" {
-		remove = "Remove a %s; its jobs go to others, and it registers again unless it is stopped"
+		remove = "Remove a %s, and reassign its jobs. A worker that still runs registers again"
 	}
 	return []*cobra.Command{
-		verb("drain", "drained", "Send no new jobs to a %s; those that it has go on", drain(true)),
+		verb("drain", "drained", "Send no new jobs to a %s, and let its running jobs finish", drain(true)),
 		verb("undrain", "undrained", "Send new jobs to a drained %s again", drain(false)),
 		verb("remove", "removed", remove, (*client.Client).RemoveBackend),
 	}
@@ -64,7 +64,7 @@ func (a *cli) backendAddCmd() *cobra.Command {
 		Use:        "add HOST",
 		SuggestFor: []string{"create", "register"},
 		Short:      "Register a backend",
-		Long:       "Register a backend. Jobs are sent to it once it answers the leader's heartbeats.",
+		Long:       `Register a backend. It gets jobs once it answers the leader's heartbeats.`,
 		Example: `  lancemaster backend add 10.0.0.7
   lancemaster backend add worker-3.example.com --be-port 9061 --heartbeat-port 9051 --label zone=a`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) (err error) {
@@ -86,9 +86,9 @@ func (a *cli) backendAddCmd() *cobra.Command {
 func (a *cli) backendListCmd() *cobra.Command {
 	return a.staleRead(a.leaf(&cobra.Command{
 		Use:   "list",
-		Short: "List backends: those that do not answer first",
-		Long: `List backends: those that do not answer first. ALIVE says whether one answered a heartbeat lately, and SLOTS how many
-jobs may still run there. Jobs go to backends that are active and alive, the one with the fewest slots first.`,
+		Short: "List backends, the offline ones first",
+		Long: `List backends and workers, the offline ones first. ALIVE says whether a backend answers heartbeats, and SLOTS is the
+number of its slots that jobs occupy. A new job goes to the live, undrained backend with the fewest occupied slots.`,
 		Example: `  lancemaster backend list`,
 	}, fetch(a, (*client.Client).Backends, view.Backends)))
 }
@@ -97,8 +97,8 @@ func (a *cli) workerListCmd() *cobra.Command {
 	return a.staleRead(a.leaf(&cobra.Command{
 		Use:   "list",
 		Short: "List workers, the offline ones first",
-		Long: `List workers and third-party backends, the offline ones first. A worker is online while it answers the leader's
-heartbeats. JOBS is how many it runs now. New jobs go to the least busy worker that is online and not draining.`,
+		Long: `List workers and third-party backends, the offline ones first. JOBS is the number of running jobs. A new job goes to
+the least busy worker that is online and not draining.`,
 		Example: `  lancemaster worker list`,
 	}, fetch(a, (*client.Client).Backends, view.Workers)))
 }

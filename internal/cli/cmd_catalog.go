@@ -21,22 +21,21 @@ import (
 func (a *cli) catalogCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use:   "catalog",
-		Short: "Manage catalogs: where tables are and how to reach them",
+		Short: "Manage catalogs: where tables are, and how to reach them",
 		Example: `  lancemaster catalog create local /srv/tables
   lancemaster catalog list`,
 	}, a.catalogCreateCmd(), a.catalogListCmd(), a.catalogShowCmd(), a.catalogTablesCmd(), a.catalogUpdateCmd(), a.catalogRemoveCmd())
 }
 
-const catalogHelp = `--option says how the store is reached. A secret is given as a reference, file:/absolute/path or env:NAME, which
-each master resolves when it needs it; secrets themselves are never stored. The master then tries the access, and
-warns if that fails or an option is unknown. The catalog is stored all the same, unless it is a new REST catalog that
-cannot be listed.
+const catalogHelp = `--option sets a storage option. Give each secret as a reference, file:/absolute/path or env:NAME, which the masters
+resolve and never store. The master tests the access. If the test fails or an option is unknown, you get a warning.
+Only a new REST catalog that cannot be listed is refused.
 
-If your writers commit through DynamoDB (s3+ddb://), give --option ddbTableName=TABLE, or their address as the root.
-Such writers cannot be detected, and without the option maintenance corrupts their tables.
+If your writers commit through DynamoDB (s3+ddb://), give --option ddbTableName=TABLE, or use their URI as the root.
+lancemaster cannot detect such writers, and would otherwise corrupt their tables.
 
---refresher says who is notified of a changed table: nobody (none), --refresh-url (http: a POST), or the frontends of a
-Doris cluster (doris: REFRESH TABLE).`
+--refresher says how a query engine is notified of a changed table: http sends a POST to --refresh-url, and doris
+sends REFRESH TABLE to the frontends of a Doris cluster.`
 
 func (a *cli) catalogCreateCmd() *cobra.Command {
 	var k catalog.Catalog
@@ -45,12 +44,12 @@ func (a *cli) catalogCreateCmd() *cobra.Command {
 		Use:        "create NAME [ROOT]",
 		SuggestFor: []string{"add", "register"},
 		Short:      "Create a catalog",
-		Long: `Create a catalog. ROOT is the folder or the address that its tables are below: with the root s3://lake/db, the
-table s3://lake/db/items.lance is called NAME/items.
+		Long: `Create a catalog of the tables below ROOT, which is a folder or a URI. With the root s3://lake/db, the table
+s3://lake/db/items.lance is called NAME/items.
 
-ROOT may also be the URL of a Lance REST namespace. The catalog then has all its tables, in any bucket, and opens them
-with the keys that the namespace vends. Sign in with --option rest.header.NAME=env:VARIABLE, or with OAuth:
---option rest.oauth.client_id=ID --option rest.oauth.client_secret=env:VARIABLE.
+ROOT may also be the URL of a Lance REST namespace. The catalog then has all tables of that namespace, and opens
+them with the storage keys that the namespace vends. Sign in with --option rest.header.NAME=env:VARIABLE, or with
+the options rest.oauth.client_id and rest.oauth.client_secret.
 
 ` + catalogHelp,
 		Example: `  lancemaster catalog create local /srv/tables
@@ -88,8 +87,8 @@ func (a *cli) catalogUpdateCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "update NAME",
 		Short: "Change a catalog",
-		Long: `Change a catalog: what the flags say is changed, the rest stays. An option without a value, as in --option region=,
-is removed.
+		Long: `Change the properties of a catalog that you give as flags. To remove an option, give it no value, as in --option
+region=.
 
 ` + catalogHelp,
 		Example: `  lancemaster catalog update lake --option region=us
@@ -137,16 +136,16 @@ func (a *cli) catalogFlags(cmd *cobra.Command, k *catalog.Catalog, options *[]st
 // bindCatalog makes flags that change a catalog.
 func bindCatalog(f *pflag.FlagSet, k *catalog.Catalog) {
 	r := &k.Refresher
-	f.StringVar(&k.Root, "root", k.Root, "the folder or address that the catalog's tables are below")
-	f.StringVar(&k.Store, "store", k.Store, "the store's identity, which catalogs may share; default: the endpoint option, else the address's scheme")
+	f.StringVar(&k.Root, "root", k.Root, "the folder or URI that contains the catalog's tables")
+	f.StringVar(&k.Store, "store", k.Store, "a name for the store, which several catalogs may share; default: the endpoint option, else the URI's scheme")
 	f.StringVar((*string)(&r.Kind), "refresher", string(r.Kind), "none, http or doris")
-	f.StringVar(&r.URL, "refresh-url", r.URL, "where http posts to")
-	f.StringSliceVar(&r.Frontends, "refresh-frontend", r.Frontends, "host:port of a doris frontend; may be repeated")
-	f.StringVar(&r.User, "refresh-user", r.User, "the user at doris")
-	f.StringVar(&r.PasswordRef, "refresh-password", r.PasswordRef, "reference of the user's password, or of the token for http")
-	f.StringVar(&r.CARef, "refresh-ca", r.CARef, "reference of the CA certificates to trust")
-	f.BoolVar(&r.TLS, "refresh-tls", r.TLS, "speak TLS to doris")
-	f.DurationVar((*time.Duration)(&r.Timeout), "refresh-timeout", time.Duration(r.Timeout), "bound of one refresh; default: 30s")
+	f.StringVar(&r.URL, "refresh-url", r.URL, "the URL that the http refresher posts to")
+	f.StringSliceVar(&r.Frontends, "refresh-frontend", r.Frontends, "host:port of a Doris frontend; may be repeated")
+	f.StringVar(&r.User, "refresh-user", r.User, "the Doris user")
+	f.StringVar(&r.PasswordRef, "refresh-password", r.PasswordRef, "reference to the Doris password, or to the token for http")
+	f.StringVar(&r.CARef, "refresh-ca", r.CARef, "reference to the CA certificates to trust")
+	f.BoolVar(&r.TLS, "refresh-tls", r.TLS, "use TLS with Doris")
+	f.DurationVar((*time.Duration)(&r.Timeout), "refresh-timeout", time.Duration(r.Timeout), "time limit of one refresh; default: 30s")
 }
 
 // overlay changes a catalog as the flags that were given say, and leaves the rest.
@@ -212,7 +211,7 @@ func (a *cli) catalogTablesCmd() *cobra.Command {
 	var limit int
 	cmd := a.leaf(&cobra.Command{
 		Use:     "tables NAME",
-		Short:   "List the tables in a catalog, also those under no rule",
+		Short:   "List all tables of a catalog, with or without a rule",
 		Example: `  lancemaster catalog tables lake`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		return show(a, func(c *client.Client) (api.TableNames, error) { return c.CatalogTables(ctx, args[0], limit) }, func(out *output.Page, list api.TableNames) {
@@ -227,7 +226,7 @@ func (a *cli) catalogTablesCmd() *cobra.Command {
 			}
 		})
 	})
-	cmd.Flags().IntVar(&limit, "limit", 1000, "tables at most, 1 to 10000")
+	cmd.Flags().IntVar(&limit, "limit", 1000, "how many tables to list, 1 to 10000")
 	return cmd
 }
 
@@ -235,7 +234,7 @@ func (a *cli) catalogRemoveCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:        "remove NAME",
 		SuggestFor: []string{"delete", "drop"},
-		Short:      "Remove a catalog that no open job uses; tables are not touched",
+		Short:      "Remove a catalog that no open job uses. Its tables stay as they are",
 		Example:    `  lancemaster catalog remove lake`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		return show(a, func(c *client.Client) (api.Catalog, error) { return c.RemoveCatalog(ctx, args[0]) }, func(out *output.Page, k api.Catalog) {

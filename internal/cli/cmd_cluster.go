@@ -20,8 +20,8 @@ func (a *cli) clusterCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use:   "cluster",
 		Short: "Show and change the members of the cluster",
-		Long: `Show and change the members of the cluster. A cluster works while more than half of its voters
-do: three masters tolerate the loss of one, five of two.`,
+		Long: `Show and change the members of the cluster. A cluster works while a majority of its voters is up: three masters
+tolerate the loss of one, and five the loss of two.`,
 		Example: `  lancemaster cluster status
   lancemaster cluster add master-4 10.0.0.4:9010`,
 	}, a.clusterStatusCmd(), a.clusterAddCmd(), a.clusterRemoveCmd(), a.clusterReplaceCmd(), a.clusterTransferLeaderCmd(),
@@ -32,9 +32,8 @@ func (a *cli) clusterStatusCmd() *cobra.Command {
 	return a.staleRead(a.leaf(&cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's warnings, and its members",
-		Long: `Show the cluster's warnings, and its members as the leader knows them. BEHIND is how many entries of the log
-a member has yet to apply, HEARD how long ago it answered. With --stale a master says what it knows
-by itself, which works without a leader.`,
+		Long: `Show the cluster's warnings and members. BEHIND is the number of log entries that a member has yet to apply, and
+HEARD is the time since its last answer. With --stale, the command also works without a leader.`,
 		Example: `  lancemaster cluster status
   lancemaster cluster status --stale --addr 10.0.0.2:8030`,
 	}, fetch(a, (*client.Client).Cluster, view.Cluster)))
@@ -45,9 +44,9 @@ func (a *cli) clusterAddCmd() *cobra.Command {
 		Use:        "add NODE ADDRESS",
 		SuggestFor: []string{"join"},
 		Short:      "Add a master to the cluster",
-		Long: `Add a master to the cluster. NODE is its node_id, ADDRESS the host:port of its Raft port as the
-other members reach it. It must run with cluster.join and the cluster's id, on an empty data
-directory. It votes once it has caught up.`,
+		Long: `Add a master to the cluster. NODE is its node_id, and ADDRESS is the host:port at which the other members reach its
+Raft port. First start the master with cluster.join, the cluster's id and an empty data directory. The new master
+becomes a voter once it has caught up.`,
 		Example: `  lancemaster cluster add master-4 10.0.0.4:9010`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		return a.addMember(ctx, api.NewMember{NodeID: args[0], Address: args[1]}, "list it in cluster.members of every master: docs/operate.md#members")
@@ -59,9 +58,8 @@ func (a *cli) clusterReplaceCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "replace NODE [ADDRESS]",
 		Short: "Replace a member that lost its data with an empty master",
-		Long: `Replace a member that lost its data with an empty master. Start it first, with the
-configuration that the member had and an empty data directory. Give ADDRESS if it has another one
-now. The old data is refused from then on.`,
+		Long: `Replace a member that has lost its data. First start a master with that member's configuration and an empty data
+directory. Give ADDRESS if the address has changed. From then on, the cluster refuses the old data directory.`,
 		Example: `  lancemaster cluster replace master-2
   lancemaster cluster replace master-2 10.0.0.12:9010 --yes`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -90,8 +88,8 @@ func (a *cli) clusterRemoveCmd() *cobra.Command {
 		Use:        "remove NODE",
 		SuggestFor: []string{"delete", "leave"},
 		Short:      "Remove a master from the cluster",
-		Long: `Remove a master from the cluster. It is refused if too few voters would be left. The leader hands
-over first. The master may come back with an empty data directory only: lancemaster cluster add.`,
+		Long: `Remove a master from the cluster, unless too few voters would be left. If that master leads, it first hands over the
+leadership. To bring it back, empty its data directory and use "lancemaster cluster add".`,
 		Example: `  lancemaster cluster remove master-2`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		err := a.Confirm(ctx, yes, fmt.Sprintf("%s is taken out of the cluster, and cannot come back with the data that it has", args[0]))
@@ -113,8 +111,7 @@ func (a *cli) clusterTransferLeaderCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:   "transfer-leader [NODE]",
 		Short: "Transfer the leadership to another master",
-		Long: `Transfer the leadership to another voter; without NODE to the one whose log is the most complete.
-Running jobs go on.`,
+		Long:  `Transfer the leadership to NODE, or by default to the voter with the most complete log. Running jobs continue.`,
 		Example: `  lancemaster cluster transfer-leader
   lancemaster cluster transfer-leader master-2`,
 	}, a.online(func(ctx context.Context, c *client.Client, args []string) error {
@@ -131,16 +128,13 @@ func (a *cli) clusterReopenCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "reopen",
 		Short: "End the quarantine after a restore or a recovery",
-		Long: `End the quarantine of a restored or recovered cluster. Two things must be true first, and no program
-can find them out:
+		Long: `End the quarantine of a restored or recovered cluster. You must confirm two things that lancemaster cannot check:
 
-  1. Every master of the older incarnation is stopped for good.
-     One that still runs sends jobs that this cluster knows nothing of.
-  2. After that, at least 10 seconds later, every backend was restarted.
-     One that was not may still change tables for the old masters.
+  1. Every master from before the restore is stopped for good. Such a master could still send jobs.
+  2. At least 10 seconds after that, every backend was restarted. A backend could otherwise still change
+     tables for the old masters.
 
-You are asked for both; a script confirms them with the two flags. Admission stays closed and
-dispatch paused: look at the UNKNOWN jobs first.`,
+Admission stays closed and dispatch stays paused, so that you can look at the UNKNOWN jobs first.`,
 		Example: `  lancemaster cluster reopen --note "restored the backup of 03:00 after the fire"`,
 	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
 		if strings.TrimSpace(r.Note) == "" {
@@ -149,9 +143,9 @@ dispatch paused: look at the UNKNOWN jobs first.`,
 		return a.withClient(func(c *client.Client) error { return a.reopen(ctx, c, r) })
 	})
 	f := cmd.Flags()
-	f.StringVar(&r.Note, "note", "", "why it may be reopened, for the record (required)")
-	f.BoolVar(&r.MastersStopped, "masters-stopped", false, "confirm that every master of the older incarnation is stopped")
-	f.BoolVar(&r.BackendsRestarted, "backends-restarted", false, "confirm that every backend was restarted, 10 seconds or more after that")
+	f.StringVar(&r.Note, "note", "", "the reason, for the history (required)")
+	f.BoolVar(&r.MastersStopped, "masters-stopped", false, "confirm that every old master is stopped")
+	f.BoolVar(&r.BackendsRestarted, "backends-restarted", false, "confirm that every backend was restarted at least 10 seconds after the old masters stopped")
 	return cmd
 }
 

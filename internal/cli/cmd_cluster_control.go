@@ -29,12 +29,12 @@ func (a *cli) clusterInitCmd() *cobra.Command {
 	var load func() (config.Config, error)
 	cmd := a.leaf(&cobra.Command{
 		Use:   "init",
-		Short: "Found or restore the cluster of masters that wait with empty disks",
-		Long: `Found a new cluster, or restore one with --from, on running masters that have cluster.await_init. Run it
-beside the member with the smallest id, as its user.
+		Short: "Form or restore a cluster on masters that wait with empty disks",
+		Long: `Form a new cluster from running masters that have cluster.await_init, or restore a cluster with --from. Run the
+command on the member with the smallest node id, as that master's user.
 
-It is refused unless every member answers with an empty disk, so it never replaces a cluster, and is safe
-to repeat. After a restore this master is the only member, as after: lancemaster snapshot restore`,
+The command is refused unless every member answers and has an empty disk, so it never replaces a cluster. After a
+restore, this master is the only member, as with "lancemaster snapshot restore".`,
 		Example: `  lancemaster cluster init
   lancemaster cluster init --from s3://backups/lancemaster/`,
 	}, func(ctx context.Context, cmd *cobra.Command, _ []string) error {
@@ -68,8 +68,8 @@ to repeat. After a restore this master is the only member, as after: lancemaster
 		return a.Print(done, func(out *output.Page) { view.Initialized(out, done, source.Name, cfg.Members) })
 	})
 	load = a.ownMaster(cmd)
-	cmd.Flags().StringVar(&from, "from", "", "the snapshot to restore: a file, a URI, a folder for its newest, or - for the standard input")
-	cmd.Flags().Int64Var(&incarnation, "incarnation", 0, "the incarnation that begins; default: the next after those in the snapshot and its folder")
+	cmd.Flags().StringVar(&from, "from", "", "the snapshot to restore: a file, a URI, a folder for its newest snapshot, or - for standard input")
+	cmd.Flags().Int64Var(&incarnation, "incarnation", 0, "the cluster's new incarnation number; default: one above the highest in the snapshot's folder")
 	return cmd
 }
 
@@ -78,12 +78,12 @@ func (a *cli) clusterPrepareStopCmd() *cobra.Command {
 	var load func() (config.Config, error)
 	cmd := a.leaf(&cobra.Command{
 		Use:   "prepare-stop",
-		Short: "Wait until the master on this machine can stop without costing the quorum",
-		Long: `Wait until the master on this machine can stop without costing the quorum, and then 5 seconds more. Run it
-as the master's user, right before the stop; on Kubernetes it is the preStop hook. The master goes on
-serving meanwhile, and logs which members it waits for.
+		Short: "Wait until the cluster would keep its quorum without this master",
+		Long: `Wait until the cluster would keep its quorum without the master on this machine, and then 5 seconds more. Run the
+command as the master's user, right before you stop the master. Meanwhile the master serves as usual, and logs which
+members it waits for.
 
-It does not wait for a quorum that is lost already, or if all masters are preparing to stop.`,
+The command does not wait if the quorum is already lost, or if all masters are preparing to stop.`,
 		Example: `  lancemaster cluster prepare-stop --config /etc/lancemaster/lancemaster.yaml`,
 	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
 		if timeout <= 0 {
@@ -111,7 +111,7 @@ It does not wait for a quorum that is lost already, or if all masters are prepar
 
 // ownMaster gives a command the flag --config, and returns what reads the configuration of the master beside it.
 func (a *cli) ownMaster(cmd *cobra.Command) func() (config.Config, error) {
-	file := cmd.Flags().String("config", a.Getenv("LANCEMASTER_CONFIG", ""), "the node's YAML file; LANCEMASTER_CONFIG gives the default")
+	file := cmd.Flags().String("config", a.Getenv("LANCEMASTER_CONFIG", ""), "the master's YAML file; also LANCEMASTER_CONFIG")
 	return func() (config.Config, error) {
 		if err := errors.Join(callsNobody(cmd), filled(cmd, "config")); err != nil {
 			return config.Config{}, err

@@ -26,21 +26,19 @@ func (a *cli) clusterRecoverCmd() *cobra.Command {
 	var v *offlineFlags
 	cmd := a.leaf(&cobra.Command{
 		Use:   "recover",
-		Short: "Last resort: make a stopped node the only one of a cluster that lost its quorum",
-		Long: `Make a stopped node the only one of a cluster that lost its quorum. It is the last resort, for when
-more than half of the voters are gone with their disks. If they can be started again, or their disks
-be put into other machines, do that.
+		Short: "Last resort: make a stopped master the only member of a cluster without quorum",
+		Long: `Make a stopped master the only member of a cluster that has lost its quorum. This is the last resort, for when a
+majority of the voters is gone together with their disks.
 
-  - What only the lost masters had is lost, acknowledged jobs among it. Recover the node whose data ends last:
-    each says where before you confirm anything.
-  - The lost masters may have sent jobs that this node knows nothing of. Workers stop them, and find out how
-    unfinished jobs ended. With third-party backends, unfinished jobs become UNKNOWN, and no job is taken
-    or sent until you run: lancemaster cluster reopen
-  - Every other master of this cluster is refused from then on. Stop them all and move their data directories
-    away first; one that still runs is a second cluster, which sends jobs to the same backends.
+  - Changes that only the lost masters had are gone, even acknowledged jobs. Recover the master with the
+    newest data. The command shows where a master's data ends before it asks you to confirm.
+  - Workers stop the jobs that this master does not know, and find out how unfinished jobs ended. With
+    third-party backends, unfinished jobs become UNKNOWN, and all work waits for "lancemaster cluster reopen".
+  - First stop all other masters, and move their data directories away. A master that still runs is a second
+    cluster, which sends jobs to the same backends.
 
-The old content is kept in a directory inside the data directory, so twice its space is needed. The
-command may be ended at any moment and run again.`,
+The data directory keeps a copy of its old content, so it needs twice its space. You can interrupt the command and
+run it again.`,
 		Example: `  lancemaster cluster recover --config /etc/lancemaster.yaml
   lancemaster cluster recover --data-dir /var/lib/lancemaster --node-id m1 \
     --raft-advertise 10.0.0.1:9010 --yes-i-know 271828`,
@@ -68,11 +66,11 @@ type offlineFlags struct {
 func (a *cli) addOfflineFlags(cmd *cobra.Command) *offlineFlags {
 	v := &offlineFlags{}
 	f := cmd.Flags()
-	f.StringVar(&v.file, "config", a.Getenv("LANCEMASTER_CONFIG", ""), "the node's YAML file; LANCEMASTER_CONFIG gives the default")
-	f.StringVar(&v.dataDir, "data-dir", "", "the node's data directory (required here, in the file or in LANCEMASTER_DATA_DIR)")
-	f.StringVar(&v.nodeID, "node-id", "", "the node's name in the cluster (required here, in the file or in LANCEMASTER_NODE_ID)")
-	f.StringVar(&v.advertise, "raft-advertise", "", "host:port of the node as other members will reach it; default: as configured, else raft.listen")
-	f.Int64Var(&v.incarnation, "incarnation", 0, "the incarnation that begins; default: the next after those found; give one above any that has been")
+	f.StringVar(&v.file, "config", a.Getenv("LANCEMASTER_CONFIG", ""), "the master's YAML file; also LANCEMASTER_CONFIG")
+	f.StringVar(&v.dataDir, "data-dir", "", "the master's data directory; required unless it is configured")
+	f.StringVar(&v.nodeID, "node-id", "", "the master's name in the cluster; required unless it is configured")
+	f.StringVar(&v.advertise, "raft-advertise", "", "host:port at which other members will reach this master; default: as configured, else raft.listen")
+	f.Int64Var(&v.incarnation, "incarnation", 0, "the cluster's new incarnation number, above all earlier ones; default: one above the highest found")
 	return v
 }
 

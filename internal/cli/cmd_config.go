@@ -18,9 +18,8 @@ import (
 func (a *cli) configCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use:   "config",
-		Short: "Check and show a node's own configuration",
-		Long: `Check and show a node's own configuration, as "serve" would read it here. No master is called. What
-all masters share is in the settings instead.`,
+		Short: "Check and show a master's configuration",
+		Long:  `Check and show a master's configuration, as "serve" would read it on this machine. No master is called.`,
 		Example: `  lancemaster config check --config /etc/lancemaster/lancemaster.yaml
   lancemaster config show`,
 	}, a.configCheckCmd(), a.configShowCmd())
@@ -31,7 +30,7 @@ func (a *cli) configuration(cmd *cobra.Command) func() (config.Config, error) {
 	var file string
 	values := map[string]*string{}
 	f := cmd.Flags()
-	f.StringVar(&file, "config", a.Getenv("LANCEMASTER_CONFIG", ""), "YAML file; LANCEMASTER_CONFIG gives the default")
+	f.StringVar(&file, "config", a.Getenv("LANCEMASTER_CONFIG", ""), "the master's YAML file; also LANCEMASTER_CONFIG")
 	for _, flag := range config.Flags() {
 		values[flag.Name] = f.String(flag.Name, flag.Default, strings.ReplaceAll(flag.Usage, "`", `"`))
 	}
@@ -53,9 +52,10 @@ func (a *cli) configCheckCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "check",
 		Short: "Check a configuration as a start and a reload do",
-		Long: `Check a configuration as a start and a reload do, and report every error. The certificates, tokens and
-secrets that it names are read too, so run it on the node's machine, as the node's user and with its
-environment. Nothing is written.`,
+		Long: `Check a configuration, and report every error. The command also reads the certificates, tokens and secrets that the
+configuration names, so run it as the master's user, with the master's environment. It writes nothing.
+
+` + configHelp,
 		Example: `  lancemaster config check --config /etc/lancemaster/lancemaster.yaml`,
 	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
 		cfg, err := load()
@@ -88,9 +88,10 @@ func (a *cli) configShowCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "show",
 		Short: "Show what is configured, and where each value comes from",
-		Long: `Show what is configured as a file that would give the same, each value with where it comes from:
-default, file, environment or flag. "reload" marks what SIGHUP changes in a running node. Secrets
-are given by reference and are not read.`,
+		Long: `Print the configuration as YAML, with the source of each value: default, file, environment or flag. "reload" marks
+the keys that SIGHUP applies to a running master. Secrets are shown only as references.
+
+` + configHelp,
 		Example: `  lancemaster config show --config /etc/lancemaster/lancemaster.yaml`,
 	}, func(context.Context, *cobra.Command, []string) error {
 		cfg, err := load()

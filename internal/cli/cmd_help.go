@@ -20,16 +20,19 @@ type helpGroup struct {
 	names []string
 }
 
-// tasks group the commands. One that is in none is listed last.
+// tasks group the commands. The first group ends the first screen of the help, which is for a user with one folder.
 var tasks = []helpGroup{
-	{"Get started", []string{"learn", "run", "status", "up", "scan", "reclaim"}},
-	{"Find and repair damage", []string{"verify", "repair", "undo"}},
-	{"Build indexes and maintain tables", []string{"index", "table"}},
-	{"Have tables maintained automatically", []string{"keep", "rule", "plan", "apply", "hold", "pin"}},
-	{"Follow jobs and find problems", []string{"job", "doctor", "health"}},
-	{"Run a cluster", []string{"serve", "worker", "catalog", "cluster", "settings", "config", "snapshot", "backend"}},
-	{"Control access", []string{"tls", "token"}},
+	{"Maintain a folder of tables", []string{"scan", "learn", "run", "up", "status", "reclaim", "verify", "repair", "undo"}},
+	{"Protect batch jobs and training runs", []string{"hold", "pin"}},
+	{`Manage rules, tables and jobs while "up" or a cluster runs`, []string{"keep", "rule", "plan", "apply", "index", "table", "job", "doctor", "settings"}},
+	{"About this program", []string{"help", "version", "completion"}},
+	{"Run a cluster", []string{"serve", "worker", "catalog", "cluster", "health", "config", "snapshot"}},
+	{"Use third-party backends", []string{"backend"}},
+	{"Control access with certificates and tokens", []string{"tls", "token"}},
 }
+
+// rootFlagGroup has the flags of the program itself that are not for the connection to a master.
+var rootFlagGroup = helpGroup{"Flags", []string{"output", "help", "version"}}
 
 // ruleFlagGroups group the flags of run and keep.
 var ruleFlagGroups = []helpGroup{
@@ -48,7 +51,7 @@ var briefHelps = map[string]struct {
 }{
 	"lancemaster learn": {
 		[]string{"yes", "keep-versions", "never", "data", "addr", "output"},
-		"It also takes the flags for rules, machines and access that lancemaster run --help shows. All are listed in\ndocs/reference/cli/learn.md.",
+		"The command also takes the flags for rules, machines and access that lancemaster run --help shows.\nSee docs/reference/cli/learn.md.",
 	},
 }
 
@@ -127,7 +130,7 @@ func commandSections(cmd *cobra.Command, width int) (sections []string) {
 	}
 	groups := []helpGroup{{"Available Commands", names}}
 	if !cmd.HasParent() {
-		groups = withOthers(tasks, "Additional Commands", names)
+		groups = tasks
 	}
 	for _, g := range groups {
 		var body strings.Builder
@@ -147,7 +150,10 @@ func flagSections(cmd *cobra.Command, width int) (sections []string) {
 	var names []string
 	own.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 	groups := []helpGroup{{"Flags", names}}
-	if own.Lookup("lag") != nil {
+	switch {
+	case !cmd.HasParent():
+		groups = withOthers([]helpGroup{rootFlagGroup}, "Connection Flags", names)
+	case own.Lookup("lag") != nil:
 		groups = withOthers(ruleFlagGroups, "Other Flags", names)
 	}
 	for _, g := range groups {

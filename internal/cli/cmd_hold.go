@@ -32,19 +32,19 @@ func (a *cli) holdCmd() *cobra.Command {
 		Use:        "hold TABLES... -- COMMAND...",
 		SuggestFor: []string{"lock", "lease"},
 		Short:      "Run a batch job while no maintenance can harm it",
-		Long: `Run a batch job while no maintenance can harm it. Compactions, erasures, cleanups, repairs and undos of the tables wait
-until COMMAND has ended, and then start at once. Index builds and checks go on.
+		Long: `Run COMMAND, and keep maintenance from harming it. Compactions, erasures, cleanups, repairs and undos of the tables
+wait until COMMAND has ended. Index builds and checks continue.
 
-COMMAND starts once no such commit is under way, and keeps its input, output, signals and exit status. The hold is a
-lease: if this process is killed, so is COMMAND, and the hold ends within 30 seconds.
+COMMAND starts once no such job is committing. COMMAND keeps its input, output, signals and exit status. If this
+process is killed, COMMAND is killed too, and the hold ends within 30 seconds.
 
-TABLES is the folder of a table, a folder of tables, a URI such as s3://lake/db, or a pattern in quotes, as
-'~/tables/logs_*'. Each table there gets a lease file, which binds every worker, also that of a run from cron. With a
-master that runs, TABLES may also be CATALOG/NAME, or a pattern like 'lake/**'. That needs the role operate and no
-access to the store, and binds the workers of that master. A table need not exist yet.
+TABLES is a table's path, a folder of tables, a URI such as s3://lake/db, or a pattern in quotes. Each table gets a
+lease file, which all workers respect. If a master runs, TABLES may also be CATALOG/NAME, or a pattern such as
+'lake/**'. This form needs the role operate but no access to the store, and only that master's workers respect it. A
+table need not exist yet.
 
-Exit status: 0 or whatever COMMAND has ended with. If it was not started: 1 failed, 2 wrong usage, 5 timed out. If the
-hold has lapsed: 7 maintenance has landed in the gap, 4 that is unknown.`,
+Exit status: 0 or the status of COMMAND. If COMMAND was not started: 1 failed, 2 wrong usage, 5 timed out. If the
+hold has lapsed: 7 maintenance committed during the lapse, 4 unknown whether it did.`,
 		Example: `  lancemaster hold ~/tables/items.lance -- python backfill.py
   lancemaster hold s3://lake/db -- spark-submit merge.py
   lancemaster hold lake/items 'lake/logs_*' --addr master:8030 --holder 'nightly merge' -- spark-submit merge.py`,
@@ -69,8 +69,8 @@ hold has lapsed: 7 maintenance has landed in the gap, 4 that is unknown.`,
 		}
 		return nil
 	}
-	cmd.Flags().StringVar(&name, "holder", "", "who holds the tables, as status shows it; default: the program, without its arguments, and this machine")
-	cmd.Flags().DurationVar(&limit, "timeout", 10*time.Minute, "how long to wait for the hold, also while the masters or the store are down; COMMAND itself has no time limit")
+	cmd.Flags().StringVar(&name, "holder", "", "the holder's name in status; default: the program's name and this machine")
+	cmd.Flags().DurationVar(&limit, "timeout", 10*time.Minute, "how long to wait for the hold, even through an outage; COMMAND has no time limit")
 	return cmd
 }
 

@@ -18,11 +18,10 @@ import (
 func (a *cli) indexCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use:   "index",
-		Short: "Create, replace, check, drop and list the indexes of a table",
-		Long: `Create, replace, check, drop and list the indexes of a table. A change is a job: a worker makes it, and
-you can follow it to its end.
+		Short: "Create, replace, check, drop and list indexes",
+		Long: `Create, replace, check, drop and list the indexes of a table. Each change is a job that a worker runs.
 
-` + tableHelp + ".",
+` + tableHelp,
 		Example: `  lancemaster index create lake/items vec --wait
   lancemaster index check lake/items
   lancemaster index list lake/items
@@ -41,28 +40,23 @@ func (a *cli) indexCreateCmd() *cobra.Command {
 		Use:        "create TABLE COLUMN",
 		SuggestFor: []string{"add", "build"},
 		Short:      "Create or replace an index",
-		Long: `Create an index on a column. A worker queries it before the commit, and one that gives wrong rows is not committed.
+		Long: `Create an index on a column. The worker tests the index before the commit, and rejects it if it returns wrong rows
+or misses --recall or --max-size. --dry-run estimates the time, memory and size.
 
-Without --type and --set, the worker chooses by a sample of the column. A vector index then returns exact distances, and
-has a recall@10 of at least 0.95 under any filter. It is compressed only if the full vectors exceed --max-size. With
---type or --set you get exactly what you name, and a warning if its recall is low. Either way, an index that misses
---recall or --max-size is not committed. --dry-run estimates time, memory and size.
+Without --type and --set, the worker chooses the index from a sample of the column. A vector index then returns
+exact distances, and has a recall@10 of at least 0.95 under any filter. The index is compressed only if the full
+vectors exceed --max-size. With --type or --set, you get exactly that index, and a warning if its recall is low.
 
-With --filter, the target must hold under filters on those columns, also for a named type.
+A query that names no metric uses the metric of the index, or l2 if there is no index. So give --metric only if your
+queries really send that metric, or their scores will change. Some libraries have a cosine setting that they never
+send.
 
-A query that names no metric adopts the index's, and uses l2 without an index. So give --metric only for one that your
-queries really send: some libraries have a cosine setting that they never send, and then their scores would change.
+--replace rebuilds an existing index with the same type and parameters, except that the number of partitions follows
+the table's size. To change the index, give other parameters, or --recall, --filter or --max-size. The new index
+must meet the old recall target, also under the old filters unless you give --filter ''. If the worker chose the old
+type, it chooses again when the index has filters or gets another --metric.
 
---replace rebuilds an existing index. It keeps the type and all parameters of the old one, unless you give others, or
---recall, --filter or --max-size for a vector index. Only the number of partitions follows the size of the table. An
-index with a recall target must meet it again, under its filters unless you give --filter ''. One that the worker chose
-is chosen again if it has filters, or for another --metric.
-
-` + tableHelp + `.
-
-` + waitHelp + `
-
-` + exitWait,
+` + tableHelp + "\n\n" + waitHelp + "\n\n" + exitWait,
 		Example: `  lancemaster index create lake/items vec --filter tenant --wait
   lancemaster index create lake/items vec --recall 0.97 --max-size 25% --replace
   lancemaster index create ./items.lance title --type bitmap --name by_title --wait
@@ -95,7 +89,7 @@ is chosen again if it has filters, or for another --metric.
 	f.BoolVar(&replace, "replace", false, "replace the index if it exists")
 	f.BoolVar(&s.IfNotExists, "if-not-exists", false, "do nothing if the index exists")
 	a.submissionFlags(cmd, &s)
-	f.StringVar(&s.SchemaContract, "schema-contract", "", "the column at that version, as JSON or @FILE")
+	f.StringVar(&s.SchemaContract, "schema-contract", "", "the column's schema at --dataset-version, as JSON or @FILE")
 	return cmd
 }
 
@@ -104,13 +98,9 @@ func (a *cli) indexDropCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "drop TABLE NAME",
 		Short: "Drop an index",
-		Long: `Drop an index, by its name in any spelling.
+		Long: `Drop an index. NAME is not case-sensitive.
 
-` + tableHelp + `.
-
-` + waitHelp + `
-
-` + exitWait,
+` + tableHelp + "\n\n" + waitHelp + "\n\n" + exitWait,
 		Example: `  lancemaster index drop lake/items vec_idx
   lancemaster index drop lake/items vec_idx --if-exists --wait`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -126,14 +116,14 @@ func (a *cli) indexListCmd() *cobra.Command {
 	var in api.Inspect
 	cmd := a.leaf(&cobra.Command{
 		Use:   "list TABLE",
-		Short: "List a table's indexes, and which jobs hold which names",
-		Long: `List a table's indexes as its newest version has them, and the jobs that lock them. An index that is
-locked but not there yet is listed without a type.
+		Short: "List a table's indexes, and the jobs that lock them",
+		Long: `List the indexes of a table's newest version, and the jobs that lock them. An index that is still being created has
+no type.
 
-RECALL is from the index's build or its last check; "filtered" is that under the worst filter. EARLIER has the
-measurements before that, the oldest first.
+RECALL comes from the build or the last check, and "filtered" is the recall under the worst filter. EARLIER has the
+previous measurements, the oldest first.
 
-` + tableHelp + ".",
+` + tableHelp,
 		Example: `  lancemaster index list lake/items`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		in.Table = args[0]

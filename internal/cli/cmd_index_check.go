@@ -22,21 +22,20 @@ func (a *cli) indexCheckCmd() *cobra.Command {
 		Use:        "check TABLE [INDEX]",
 		SuggestFor: []string{"test", "recall"},
 		Short:      "Measure the recall and query time of an index, or of all indexes of a table",
-		Long: `Query an index, or all indexes of a table, whoever built them, and compare with a scan. For a vector index this shows
-recall@10 without and with filters, the error of its distances, and what query options change. A worker reads the
-indexed column about once, and writes nothing. The check runs beside builds and maintenance. The command waits for it,
-unless you give --wait=false.
+		Long: `Compare the results of an index, or of all indexes of a table, with those of a scan. For a vector index, the check
+shows recall@10 with and without filters, the error of the distances, and the effect of query options. The worker
+reads the indexed column about once, and writes nothing. A check can run beside other jobs. The command waits unless
+you give --wait=false.
 
-The queries are vectors of the table. Give your own if they are of another kind, as texts that search images: --queries
-takes a .npy file, or a Parquet file with one list column, or with one that is called like the indexed column or the
-index. An even sample is sent: 200 vectors, or fewer if they have more than 368 dimensions.
+By default, the queries are vectors from the table. If your queries are of another kind, as when texts search
+images, give --queries with a .npy or Parquet file. A Parquet file must have a single list column, or a column named
+after the indexed column or the index. The check uses a sample of 200 vectors, or fewer if they have more than 368
+dimensions.
 
-` + tableHelp + `.
+` + tableHelp + "\n\n" + manyHelp + `
 
-` + manyHelp + `
-
-Exit status: 0 checked, also if recall is low, 1 failed, 2 wrong usage, 3 not finished, 5 timed out,
-6 an index gives wrong rows, or distances of another scale.`,
+Exit status: 0 checked, even if recall is low, 1 failed, 2 wrong usage, 3 not finished, 5 timed out, 6 an index
+returns wrong rows, or distances on the wrong scale.`,
 		Example: `  lancemaster index check lake/items
   lancemaster index check lake/items vec_idx --filter tenant
   lancemaster index check lake/items vec_idx --queries questions.npy -o json`,
@@ -61,7 +60,7 @@ Exit status: 0 checked, also if recall is low, 1 failed, 2 wrong usage, 3 not fi
 	s.wait = true
 	a.jobFlags(cmd, &s)
 	cmd.Flags().StringVar(&file, "queries", "", "a .npy or Parquet `FILE` with your own query vectors; default: vectors of the table")
-	filterFlag(cmd, &s.Filters, "such filters are measured in place of the index's own")
+	filterFlag(cmd, &s.Filters, "replaces the index's own filters in this check")
 	return cmd
 }
 

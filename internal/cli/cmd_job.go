@@ -27,14 +27,11 @@ func (a *cli) jobCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use:   "job",
 		Short: "List, follow, explain, cancel and retry jobs",
-		Long: `List, follow, explain, cancel and retry jobs. A job builds, drops or checks an index, or maintains a table.
+		Long: `List, follow, explain, cancel and retry jobs.
 
-A job is PENDING, then RUNNING, and ends COMMITTED (it succeeded), NOT_COMMITTED (it failed, was cancelled or had
-nothing to do) or, rarely, UNKNOWN. Until then, no other job can change the same index. If a worker is lost, its
-job goes to another one.
-
-After NOT_COMMITTED a build or a drop has changed no index. Maintenance commits in steps, and the steps that it had
-committed stay.`,
+A job is PENDING, then RUNNING. It ends COMMITTED if it succeeded, and NOT_COMMITTED if it failed, was cancelled or
+had nothing to do. In rare cases it ends UNKNOWN. A build or a drop that ends NOT_COMMITTED has changed no index.
+Maintenance jobs commit in steps, and their committed steps stay.`,
 		Example: `  lancemaster job list --state failed
   lancemaster job explain 7
   lancemaster job retry 7 --wait`,
@@ -46,13 +43,12 @@ func (a *cli) jobListCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "list [DIR|URI]",
 		Short: "List jobs, with how long each took and what happened",
-		Long: `List jobs: those that need an operator first, then the unfinished ones, then the newest. TOOK is the time that workers
-spent on a job. NOTHING_TO_DO is a NOT_COMMITTED job that found no work, and DONE a COMMITTED check, which changes
-nothing. DAMAGED is a COMMITTED verify that found damage. -o wide adds why each job was ordered, and the details of
-the protocol.
+		Long: `List jobs: first those that need an operator, then the unfinished jobs, then the newest. TOOK is the time that
+workers spent on a job. A job that found no work is shown as NOTHING_TO_DO, a finished check as DONE, and a
+verification that found damage as DAMAGED. -o wide adds why each job was started.
 
-A job is listed when it meets all the conditions given. --state failed lists the jobs that ended without success and
-were not cancelled. --since and --until take a time like 2026-03-01T12:00:00Z, or how long ago, like 24h.
+A job must match all filters that you give. --state failed leaves out cancelled jobs. --since and --until take a
+time such as 2026-03-01T12:00:00Z, or an age such as 24h.
 
 ` + readHelp,
 		Example: `  lancemaster job list ~/tables
@@ -69,16 +65,16 @@ were not cancelled. --since and --until take a time like 2026-03-01T12:00:00Z, o
 	})
 	f := cmd.Flags()
 	f.StringSlice("state", nil, "pending, running, committed, not_committed, unknown or failed; or several")
-	f.String("search", "", "only those with this text in the name of their table or index, in any case")
+	f.String("search", "", "only jobs with this text in their table's or index's name, ignoring case")
 	f.Bool("open", false, "only jobs that still lock something or occupy a worker; =false: only the others")
 	f.Bool("unresolved", false, "only jobs that still lock their index or table; =false: only the others")
-	f.String("catalog", "", "only this catalog's")
-	f.String("table", "", "only this table's")
-	f.String("index", "", "only those of the index with this name")
-	f.String("backend", "", "only those sent to the worker or backend with this id")
-	f.String("since", "", "only those submitted at or after this time")
-	f.String("until", "", "only those submitted before this time")
-	f.Int("limit", 100, "jobs at most, 1 to 1000")
+	f.String("catalog", "", "only this catalog's jobs")
+	f.String("table", "", "only this table's jobs")
+	f.String("index", "", "only this index's jobs")
+	f.String("backend", "", "only jobs sent to the worker or backend with this id")
+	f.String("since", "", "only jobs submitted at or after this time")
+	f.String("until", "", "only jobs submitted before this time")
+	f.Int("limit", 100, "how many jobs to list, 1 to 1000")
 	a.complete(cmd, "state", "PENDING", "RUNNING", "COMMITTED", "NOT_COMMITTED", "UNKNOWN", "failed")
 	return a.staleRead(dataFlag(cmd))
 }
@@ -126,8 +122,10 @@ func (a *cli) jobShowCmd() *cobra.Command {
 	return a.staleRead(dataFlag(a.leaf(&cobra.Command{
 		Use:        "show JOB [DIR|URI]",
 		SuggestFor: []string{"get", "describe", "inspect", "status"},
-		Short:      "Show a job: what happened, how long it took, and why it was ordered",
-		Long:       "Show a job: what happened, how long it took, and why it was ordered. -o wide adds the details of the protocol.\n\n" + readHelp,
+		Short:      "Show what a job did, how long it took, and why it was started",
+		Long: `Show what a job did, how long it took, and why it was started. -o wide adds the details of the Thrift protocol.
+
+` + readHelp,
 		Example: `  lancemaster job show 7
   lancemaster job show 7 -o json`,
 	}, onJob(func(_ context.Context, cmd *cobra.Command, id job.ID, rest []string) error {
@@ -139,9 +137,8 @@ func (a *cli) jobExplainCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:   "explain JOB",
 		Short: "Say what a job waits for or why it ended, and what to do",
-		Long: `Say what a job waits for or why it ended, as the leader sees it now. "next" says what to do where something can be
-done. -o wide and -o json add a code for each reason, and the details of the protocol. A submission that was refused
-made no job: see what stands in its way with lancemaster index create --dry-run.`,
+		Long: `Say what a job waits for or why it ended, and what you can do. -o wide and -o json add a code for each reason. If a
+submission was refused, there is no job to explain: repeat that command with --dry-run.`,
 		Example: `  lancemaster job explain 7`,
 	}, onJob(func(ctx context.Context, _ *cobra.Command, id job.ID, _ []string) error {
 		return show(a, func(c *client.Client) (api.Explanation, error) { return c.Explain(ctx, id) }, view.Explanation)
@@ -173,10 +170,8 @@ func (a *cli) jobRetryCmd() *cobra.Command {
 		Use:        "retry JOB",
 		SuggestFor: []string{"rerun", "restart", "resubmit"},
 		Short:      "Submit a failed or cancelled job again",
-		Long: `Submit a failed or cancelled job again. The new job has the same request, and works on the table as it is now.
-
-A retry never applies a change twice, and never drops or replaces an index that was built or updated after the first
-job was submitted. It is refused then, and also while the first job runs or after it succeeded.
+		Long: `Submit the request of a failed or cancelled job again, as a new job. A retry is refused if it would apply a change
+twice, or would drop or replace an index that has changed since the original submission.
 
 ` + exitWait,
 		Example: `  lancemaster job retry 7 --wait`,
@@ -195,7 +190,7 @@ job was submitted. It is refused then, and also while the first job runs or afte
 			return a.wait(ctx, c, *answer.Job, timeout)
 		})
 	}))
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait for the new job, and exit by its outcome")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait for the new job; the exit status gives its outcome")
 	cmd.Flags().StringVar(&body.RequestID, "request-id", "", "makes the command idempotent: the same id gives the same new job")
 	timeoutFlag(cmd, &timeout)
 	return cmd

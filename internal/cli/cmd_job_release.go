@@ -30,8 +30,8 @@ func (a *cli) jobCancelCmd() *cobra.Command {
 	return a.verbCmd(&cobra.Command{
 		Use:   "cancel JOB",
 		Short: "Cancel a job",
-		Long: `Cancel a job. A PENDING job ends NOT_COMMITTED at once. The worker of a RUNNING job is asked to stop, which
-it does unless it has begun to commit. A DROP that was sent, and a job on a third-party backend, cannot be cancelled.`,
+		Long: `Cancel a job. A PENDING job ends NOT_COMMITTED at once. A RUNNING job stops unless it has begun to commit. You
+cannot cancel a DROP that was already sent, or a job on a third-party backend.`,
 		Example: `  lancemaster job cancel 7 --note "wrong column"`,
 	}, verb{do: (*client.Client).Cancel, done: func(j api.Job) remedy.Step {
 		if j.Settling != "" {
@@ -48,8 +48,8 @@ func (a *cli) jobReleaseSlotCmd() *cobra.Command {
 	return a.verbCmd(&cobra.Command{
 		Use:   "release-slot JOB",
 		Short: "Release a slot of a third-party backend, once an ended job's process is gone",
-		Long: `Release a slot of a third-party backend, once you know that an ended job's process is gone. The job's outcome and
-its lock stay as they are. You are asked whether to go on; a script gives --yes.`,
+		Long: `Free the slot that an ended job occupies on a third-party backend. First make sure that the job's process is gone.
+The job's outcome and lock stay as they are.`,
 		Example: `  lancemaster job release-slot 7 --note "host 10.0.0.7 was scrapped"`,
 	}, verb{
 		do:      (*client.Client).ReleaseSlot,
@@ -63,15 +63,12 @@ func (a *cli) jobForceReleaseCmd() *cobra.Command {
 	return a.verbCmd(&cobra.Command{
 		Use:   "force-release JOB",
 		Short: "Release the lock of an UNKNOWN job, once you know that its process is gone",
-		Long: `Release the lock of an UNKNOWN job and all else that it holds, once you know that its process is gone. This is
-for third-party backends: lancemaster workers find out by themselves how a job ended. It also ends a job whose
-table no worker reaches any more, and a RUNNING one whose backend was seen to restart.
+		Long: `Release the lock and the slot of an UNKNOWN job on a third-party backend. The command also ends a RUNNING job whose
+backend has restarted, and a job whose table no worker can reach any more.
 
-Releasing stops no process. One that still runs may overwrite, remove or bring back the index, even after a
-new job has changed it. So restart the backend first, or see that its machine is off; lancemaster job explain
-says what is known. The catalog's metadata is refreshed first, and nothing is released if that fails.
-
-You are asked whether to go on; a script gives --yes. The note and your name are kept.`,
+The command stops no process, and a surviving process could still overwrite, remove or bring back the index. So
+first restart the backend, or make sure that its machine is off. "lancemaster job explain" shows what is known. If
+the refresh of the catalog's metadata fails, nothing is released.`,
 		Example: `  lancemaster job force-release 7 --note "backend 2 was restarted at 10:40"`,
 	}, verb{
 		do: (*client.Client).ForceRelease,
@@ -115,7 +112,7 @@ func (a *cli) verbCmd(cmd *cobra.Command, v verb) *cobra.Command {
 			return a.Done(j, "job %d: %v", id, v.done(j))
 		})
 	}))
-	cmd.Flags().StringVar(&body.Note, "note", "", "why, for the history")
+	cmd.Flags().StringVar(&body.Note, "note", "", "the reason, for the history")
 	if v.means != nil {
 		yesFlag(cmd, &yes)
 	}

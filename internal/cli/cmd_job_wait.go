@@ -26,16 +26,21 @@ const (
 	// defaultWait is the longest that a job may run by default (the setting dispatch.max_execute_deadline).
 	defaultWait = 24 * time.Hour
 
-	waitHelp = `The wait ends when the job has ended and the next job for its index can start, or when it needs an operator.
-It shows the job's progress on stderr, and goes on across restarts of masters. Ctrl-C ends the wait, not the job.`
+	waitHelp = `A wait ends once the job has ended and released its lock, or once the job needs an operator. The wait shows progress
+on stderr, and survives restarts of masters. Ctrl-C ends the wait, but not the job.`
 )
 
 func (a *cli) jobWaitCmd() *cobra.Command {
 	var timeout time.Duration
 	cmd := a.leaf(&cobra.Command{
 		Use:   "wait JOB",
-		Short: "Wait for a job, and exit by its outcome",
-		Long:  "Wait for a job, and exit by its outcome.\n\n" + waitHelp + "\n\n" + exitWait + " After a check: 6 an index gives wrong rows or distances.\nAfter a verify or a repair: 6 the table is damaged.",
+		Short: "Wait for a job, and exit with a status that gives its outcome",
+		Long: `Wait for a job, and exit with a status that gives its outcome.
+
+` + waitHelp + "\n\n" + exitWait + `
+
+The status is 6 if a check found wrong rows or distances, or if the table is damaged after a verification or a
+repair.`,
 		Example: `  lancemaster job wait 7
   lancemaster job wait 7 --timeout 30m`,
 	}, onJob(func(ctx context.Context, _ *cobra.Command, id job.ID, _ []string) error {
@@ -91,8 +96,8 @@ func (a *cli) jobWatchCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "watch [JOB]",
 		Short: "Print each step of a job, or of all jobs, as it happens",
-		Long: `Print each step of one job from its beginning, or of all jobs from now on, until Ctrl-C. With -o json a line is one
-step; its raft_index is where --after goes on without a gap. To wait for a job's end use lancemaster job wait.`,
+		Long: `Print each step of one job from its beginning, or of all jobs from now on, until Ctrl-C. With -o json, each step is
+one line. To resume without a gap, give the last line's raft_index to --after.`,
 		Example: `  lancemaster job watch
   lancemaster job watch --after 0 -o json`,
 	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
@@ -120,7 +125,7 @@ step; its raft_index is where --after goes on without a gap. To wait for a job's
 			return broken
 		})
 	})
-	cmd.Flags().Int64Var(&after, "after", -1, "begin after this raft_index; 0: with all that is kept")
+	cmd.Flags().Int64Var(&after, "after", -1, "start after this raft_index; 0 starts with the oldest stored step")
 	return cmd
 }
 

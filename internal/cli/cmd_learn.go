@@ -32,22 +32,24 @@ func (a *cli) learnCmd() *cobra.Command {
 	var ruleFlagNames []string
 	cmd := a.leaf(&cobra.Command{
 		Use:   "learn DIR|URI [-- COMMAND...]",
-		Short: "Watch an application's queries, and find out which indexes they need",
-		Long: `Watch an application's queries, and find out which indexes they need. The next run, or a master, builds those.
+		Short: "Watch an application, and find the indexes that it needs",
+		Long: `Watch an application's queries, and find out which indexes they need. The next "lancemaster run", or a running
+master, builds those indexes.
 
-With a COMMAND, this runs a Python or Node.js application with LanceDB's plan log, and reports on stderr once it has
-ended. The application keeps its input, output, other log lines, signals and exit status. Without one, a log is read
-from standard input. It must have been written with:
+COMMAND is a Python or Node.js application. The application keeps its input, output, log, signals and exit status.
+When it has ended, the report goes to stderr. Without COMMAND, the application's log is read from standard input.
+The application must then run with:
 
   ` + planlog.Variable + `=` + planlog.Setting + `
 
-The table's history adds the keys of upserts and the columns of deletes, also without a log. Only the shapes of queries
-are kept, and none of their values. Run it again to see which queries use which index, and why others still scan.
+The table's history also shows the keys of upserts and the columns of deletes. Only the shapes of queries are
+stored, never their values. Run the command again to see which queries use an index, and why others still scan.
 
-With --yes it can stay on, around a service or on an endless log: what is new is saved within ten seconds, and
-lancemaster status shows whether the searches use their index. What was seen is kept beside the rules, and flags win.
+With --yes, the command can stay on around a service or an endless log. New findings are saved within ten seconds,
+and "lancemaster status" shows whether the searches use their index. Your rule flags override what was learned.
 
-Exit status: 0 done, 1 failed or nothing was seen, 2 wrong usage, 5 timed out. With a COMMAND, it is always that one's.`,
+Exit status: 0 done, 1 failed or no query was seen, 2 wrong usage, 5 timed out. With COMMAND, the exit status is
+always that of COMMAND.`,
 		Example: `  lancemaster learn ~/tables -- python app.py
   docker logs -f --tail 0 app 2>&1 | lancemaster learn ~/tables --yes`,
 	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
@@ -77,7 +79,7 @@ Exit status: 0 done, 1 failed or nothing was seen, 2 wrong usage, 5 timed out. W
 	a.addRuleFlags(cmd, &flags)
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) { ruleFlagNames = append(ruleFlagNames, flag.Name) })
 	cmd.Flags().BoolVar(&o.Yes, "yes", false, "save without asking, also while the application runs")
-	a.addSessionFlags(cmd, &session, "the time limit, from the end of the application or the log on")
+	a.addSessionFlags(cmd, &session, "the time limit, counted from the end of the application or the log")
 	return cmd
 }
 

@@ -32,8 +32,8 @@ import (
 // The variables that tell a pin's command what to open.
 const pinVariable, pinVersionVariable, pinURIVariable = "LANCEMASTER_PIN_NAME", "LANCEMASTER_PIN_VERSION", "LANCEMASTER_PIN_URI"
 
-const pinTableHelp = `TABLE is a path, a URI such as s3://lake/db/train.lance, or URL/NAMESPACE/NAME.lance in a REST catalog. None of
-them needs a master. With a master that runs, it may also be CATALOG/NAME.`
+const pinTableHelp = `TABLE is a path, a URI such as s3://lake/db/train.lance, or URL/NAMESPACE/NAME.lance in a REST catalog. A path, a
+URI or a URL needs no master. If a master runs, TABLE may also be CATALOG/NAME.`
 
 const exitPin = "Exit status: 0 done, 1 failed, 2 wrong usage, 3 refused, 5 timed out."
 
@@ -45,7 +45,7 @@ type pinFlags struct {
 }
 
 func (f *pinFlags) addTo(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().DurationVar(&f.limit, "timeout", 10*time.Minute, "how long to wait for a commit that is under way, and while the masters or the store are down")
+	cmd.Flags().DurationVar(&f.limit, "timeout", 10*time.Minute, "how long to wait for a running commit, or through an outage")
 	restOptionFlag(cmd, &f.localFlags)
 	return cmd
 }
@@ -56,19 +56,19 @@ func (a *cli) pinCmd() *cobra.Command {
 		Use:        "pin TABLE [-- COMMAND...]",
 		SuggestFor: []string{"tag"},
 		Short:      "Keep one version of a table while maintenance goes on",
-		Long: `Keep one version of a table while all maintenance goes on, as for a training run. A pin is a Lance tag with an
-expiry, so any client opens it by its name, and any cleanup keeps its files. It takes the newest version, unless
---version names another. If the pin exists, it keeps its version, and lasts at least as long as --for says.
+		Long: `Keep one version of a table, as for a training run, while all maintenance continues. A pin is a Lance tag with an
+expiry, so any client can open it by name, and every cleanup keeps its files. If the pin already exists, it keeps
+its version, and lasts at least as long as --for says.
 
 COMMAND finds the pin in LANCEMASTER_PIN_NAME, LANCEMASTER_PIN_VERSION and LANCEMASTER_PIN_URI, and keeps its input,
-output, signals and exit status. The pin does not expire while it runs, and without --for ends with it. If this process
-is killed, so is COMMAND, and the pin lapses. The next run, poll or pin removes it, unless a clone or a branch needs it.
+output, signals and exit status. The pin does not expire while COMMAND runs, and this machine needs write access to
+the table. If this process is killed, COMMAND is killed too, and the pin lapses. The next run, poll or pin removes a
+lapsed pin, unless a clone or a branch needs it.
 
-` + pinTableHelp + ` With COMMAND, this machine must
-still be able to write in the table.
+` + pinTableHelp + `
 
-Exit status: 0 or whatever COMMAND has ended with. If nothing was pinned: 1 failed, 2 wrong usage, 3 refused,
-5 timed out. Afterwards: 7 the version was lost while COMMAND ran, 4 that is unknown.`,
+Exit status: 0 or the status of COMMAND. If nothing was pinned: 1 failed, 2 wrong usage, 3 refused, 5 timed out.
+Afterwards: 7 the version was lost while COMMAND ran, 4 unknown whether it was.`,
 		Example: `  lancemaster pin ~/tables/train.lance --as run-42 --for 90d -- python train.py
   lancemaster pin s3://lake/db/train.lance --as baseline --version 17 --for 30d
   lancemaster pin list ~/tables/train.lance`,
@@ -92,8 +92,8 @@ Exit status: 0 or whatever COMMAND has ended with. If nothing was pinned: 1 fail
 	flags.StringVar(&f.Name, "as", "", "the name of the pin and its tag; default with COMMAND: a random one")
 	flags.StringVar(&f.span, "for", "", "how long to keep the version from now, such as 90d; default: while COMMAND runs")
 	flags.StringVar(&f.version, "version", "", "the number of a version, or the name of a tag or a pin; default: the newest")
-	flags.BoolVar(&f.AcceptClientBugs, "accept-client-bugs", false, "pin also if the application calls optimize() with lancedb 0.40 or older, which fails on an old tag")
-	flags.StringVar(&f.holder, "holder", "", "who uses the pin, as pin list shows it; default: the program, without its arguments, and this machine")
+	flags.BoolVar(&f.AcceptClientBugs, "accept-client-bugs", false, "pin even if the application calls optimize() with lancedb 0.40 or older, which fails on an old tag")
+	flags.StringVar(&f.holder, "holder", "", "the holder's name in pin list; default: the program's name and this machine")
 	cmd.AddCommand(a.pinListCmd(), a.pinExtendCmd(), a.pinReleaseCmd())
 	return f.addTo(cmd)
 }
@@ -134,8 +134,8 @@ func (a *cli) pinListCmd() *cobra.Command {
 	return f.addTo(a.leaf(&cobra.Command{
 		Use:   "list TABLE",
 		Short: "List the pins of a table",
-		Long: `List the pins of a table. One is active until it expires, or running while a command keeps it. A lapsed one is yet to be
-removed, or is kept for a clone or a branch. The version of a lost one is gone.
+		Long: `List the pins of a table. A pin is "active" until it expires, and "running" while a command keeps it. A "lapsed" pin
+awaits removal, or stays for a clone or a branch. A pin is "lost" if its version is gone.
 
 ` + pinTableHelp + "\n\n" + exitPin,
 		Example: `  lancemaster pin list ~/tables/train.lance`,
@@ -157,8 +157,8 @@ func (a *cli) pinExtendCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "extend TABLE PIN",
 		Short: "Keep a pin for longer",
-		Long: `Keep a pin at least as long from now as --for says. It is never shortened. One that has lapsed can be extended until it
-is removed.
+		Long: `Keep a pin for at least the time of --for, counted from now. This also works for a lapsed pin that has not been
+removed yet.
 
 ` + pinTableHelp + "\n\n" + exitPin,
 		Example: `  lancemaster pin extend ~/tables/train.lance run-42 --for 180d`,
@@ -182,8 +182,8 @@ func (a *cli) pinReleaseCmd() *cobra.Command {
 		Use:        "release TABLE PIN",
 		SuggestFor: []string{"remove", "delete"},
 		Short:      "Remove a pin before it expires",
-		Long: `Remove a pin before it expires, so that a cleanup may remove its version. It refuses a pin whose command runs, and any
-tag that is no pin.
+		Long: `Remove a pin before it expires, so that a cleanup may delete its version. The command refuses ordinary tags, and
+pins whose command still runs.
 
 ` + pinTableHelp + "\n\n" + exitPin,
 		Example: `  lancemaster pin release ~/tables/train.lance run-42`,
@@ -205,7 +205,7 @@ tag that is no pin.
 		}
 		return a.Done(map[string]string{"released": f.Name}, "released the pin %s", f.Name)
 	})
-	cmd.Flags().BoolVar(&f.Force, "force", false, "release it also if a clone or a branch needs its version")
+	cmd.Flags().BoolVar(&f.Force, "force", false, "release the pin even if a clone or a branch needs its version")
 	return f.addTo(cmd)
 }
 

@@ -17,13 +17,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
-const patternHelp = `TABLES is CATALOG/NAME. In it, * stands for any text in a name, and ** for any folders: 'lake/**' are all tables of
-the catalog lake. Put it in quotes, so that the shell leaves it alone. If several rules fit a table, the most specific
-one counts. A path, or a name without its catalog, will do where it has only one meaning.`
+const patternHelp = `TABLES is CATALOG/NAME, or a pattern in quotes. In a pattern, * matches any text in a name, and ** any folders, so
+'lake/**' matches all tables of the catalog lake. A path or a bare name is enough if it is unambiguous. If several
+rules match a table, only the most specific rule applies.`
 
 // ruleFileHelp describes a file of rules, with an example of each field.
 func ruleFileHelp() string {
-	help := `FILE is YAML or JSON, or - for standard input. All its documents count. Only tables is required:
+	help := `FILE has JSON, or one or more YAML documents. Give - for standard input. Only the key "tables" is required:
 
   rules:
     - tables: lake/**
@@ -40,13 +40,13 @@ func ruleFileHelp() string {
 		}
 	}
 	return help + `
-lancemaster rule list -o json prints the rules in this form. Rules that the file does not have stay as they are.`
+"lancemaster rule list -o json" prints the rules in this form. Rules that the file omits stay as they are.`
 }
 
 func (a *cli) ruleCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use: "rule", Short: "List, remove and confirm maintenance rules",
-		Long: "List, remove and confirm maintenance rules. Create one with: lancemaster keep",
+		Long: `List, remove and confirm maintenance rules. "lancemaster keep" creates them.`,
 		Example: `  lancemaster rule list
   lancemaster rule remove 'lake/**'`,
 	}, a.ruleListCmd(), a.ruleRemoveCmd(), a.ruleHistoryCmd(), a.ruleConfirmCmd())
@@ -54,8 +54,10 @@ func (a *cli) ruleCmd() *cobra.Command {
 
 func (a *cli) ruleListCmd() *cobra.Command {
 	return dataFlag(a.staleRead(a.leaf(&cobra.Command{
-		Use: "list [DIR|URI]", Short: "List the rules; with -o json in the form that lancemaster apply takes",
-		Long: "List the rules; with -o json in the form that lancemaster apply and run --rules take.\n\n" + readHelp,
+		Use: "list [DIR|URI]", Short: "List the rules",
+		Long: `List the rules. -o json prints them in the form that "lancemaster apply" and "lancemaster run --rules" take.
+
+` + readHelp,
 		Example: `  lancemaster rule list
   lancemaster rule list ~/tables -o json > rules.json`,
 	}, func(_ context.Context, cmd *cobra.Command, args []string) error {
@@ -67,8 +69,8 @@ func (a *cli) ruleRemoveCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use: "remove TABLES...", SuggestFor: []string{"delete", "drop"},
 		Short: "Remove rules atomically; a wider rule takes over their tables",
-		Long: `Remove rules atomically. The tables and their indexes stay as they are. From then on they get
-no maintenance, unless another rule matches. That one applies at once, without the protections of the removed one.`,
+		Long: `Remove rules atomically. Tables and indexes stay as they are. If another rule matches a table, that rule applies at
+once, without the protections of the removed rule.`,
 		Example: `  lancemaster rule remove 'lake/**'`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		var before api.Rules
@@ -112,7 +114,7 @@ func (a *cli) ruleHistoryCmd() *cobra.Command {
 			return c.RulesHistory(ctx, tables, limit)
 		}, view.RulesHistory)
 	})
-	cmd.Flags().IntVar(&limit, "limit", 100, "changes at most, 1 to 1000")
+	cmd.Flags().IntVar(&limit, "limit", 100, "how many changes to list, 1 to 1000")
 	return a.staleRead(cmd)
 }
 
@@ -121,11 +123,12 @@ func (a *cli) ruleConfirmCmd() *cobra.Command {
 	var yes bool
 	cmd := dataFlag(a.leaf(&cobra.Command{
 		Use: "confirm [DIR|URI]", Short: "After a restore, show what the rules would delete, and let deletions resume",
-		Long: `A journal that was restored or recovered, or that a table shows to be behind, may lack protections that were added
-since. So the cleanups, erasures and repairs of its rules wait until you confirm them. Repeat the lost changes first.
+		Long: `Let rules delete again after a restore. A journal that was restored, recovered or found to be outdated may lack
+protections that you added later. Its rules therefore run no cleanup, erasure or repair until you confirm them.
+First repeat the lost changes to your rules.
 
-This shows the rules and what they would delete from each table, and asks. The confirmation is refused if a rule or a
-catalog has changed since the preview. With a folder, it uses that folder's journal, and needs no master.`,
+The command shows what the rules would delete from each table, and asks. The confirmation is refused if a rule or a
+catalog has changed since that preview. With DIR or URI, the command needs no master.`,
 		Example: `  lancemaster rule confirm
   lancemaster rule confirm ~/tables --dry-run`,
 	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
@@ -153,24 +156,22 @@ func (a *cli) keepCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "keep TABLES",
 		Short: "Create or change the maintenance rule for tables",
-		Long: `Create or change a maintenance rule: new rows are indexed. With --keep-versions, small fragments are also
-compacted, and older versions deleted. The rule also covers tables that are created later. The command shows the jobs
-that follow.
+		Long: `Create or change the maintenance rule for tables, including tables that are created later. A rule indexes new rows.
+With --keep-versions, it also compacts the tables and deletes their older versions. "lancemaster rule remove" ends a
+rule.
 
 ` + patternHelp + `
 
-This makes a rule, or changes the one for the same TABLES: what you do not give stays as it is, and an empty value, as
---never '', brings back the default. A new rule starts with the protections of those that it overrides: --never,
---keep-versions, --hours and --oldest-reader.
-End it with: lancemaster rule remove TABLES
+To change a rule, give only the flags that change. An empty value, as in --never '', restores the default. A new
+rule inherits the protections of the rules that it overrides: --never, --keep-versions, --erase-within, --hours and
+--oldest-reader.
 
-A narrower rule that exists already does not get the protections that you give, and a warning names it. With
---protect-narrower it does, as in lancemaster run, but keeps its own --keep-versions, --hours and --fresh-handles. One
-without a retention never gets one so.
+Existing narrower rules get the protections that you give only with --protect-narrower. Even then, a narrower rule
+keeps its own --keep-versions, --erase-within, --hours and --fresh-handles, and gets no retention if it has none.
 
---recall, --filter, --max-size and --metric are for the rule's vector indexes. If the rule is for one table and asks for
-none, it begins to ask for those that the table has, or for one on its only vector column. With --filter, an index is
-rebuilt when its recall under filters is below the target; a table without that column gets its index all the same.`,
+--recall, --filter, --max-size and --metric apply to the rule's vector indexes. If the rule is for one table and
+names no vector index, these flags apply to the table's existing vector indexes, or else to a new index on its only
+vector column. A table that lacks the column of --filter still gets its index.`,
 		Example: `  lancemaster keep 'lake/**'
   lancemaster keep lake/items --index vector --index title:inverted --lag 10m
   lancemaster keep lake/items --recall 0.95 --filter tenant`,
@@ -199,7 +200,7 @@ rebuilt when its recall under filters is below the target; a table without that 
 		return err
 	})
 	a.addRuleFlags(cmd, &flags)
-	cmd.Flags().BoolVar(&protectNarrower, "protect-narrower", false, "give the protections to the narrower rules, too")
+	cmd.Flags().BoolVar(&protectNarrower, "protect-narrower", false, "give the protections to existing narrower rules, too")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would follow, but change nothing")
 	return cmd
 }

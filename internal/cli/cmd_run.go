@@ -21,15 +21,15 @@ func (a *cli) runCmd() *cobra.Command {
 	var dryRun, quiet bool
 	cmd := a.leaf(&cobra.Command{
 		Use:   "run DIR|URI",
-		Short: "Run the maintenance that is due in a folder, and exit",
-		Long: `Run the maintenance that is due in a folder, and exit. It builds the indexes that you ask for, and indexes new rows.
-With --keep-versions it also compacts the tables, and deletes their older versions.
+		Short: "Run the maintenance that is due, and exit",
+		Long: `Run the maintenance that is due in a folder, and exit. The command builds the indexes that you ask for, and indexes
+new rows. With --keep-versions, it also compacts the tables and deletes their older versions.
 
-The flags make or change a rule, which later runs follow. --never adds to what it forbids, and --never '' ends that.
-If a master serves the folder, that one does the work. A second run waits for the first.
+The flags create or change a rule, which later runs follow. --never adds to the rule's list, and --never '' clears
+that list. If a master already serves the folder, that master does the work. A second run waits for the first.
 
-Each job gets a line with its number, by which lancemaster undo takes back a build or a repair. Advice comes once, and
--o wide adds the details. To look back, use: lancemaster status DIR
+The output has a line for each job, with the job number that "lancemaster undo" takes. Each piece of advice appears
+only once. "lancemaster status DIR" shows what earlier runs did.
 
 Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs attention, 5 timed out.`,
 		Example: `  lancemaster run ~/tables --index vector --keep-versions 7d
@@ -59,12 +59,12 @@ Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs at
 	a.addRuleFlags(cmd, &rules)
 	f := cmd.Flags()
 	f.VisitAll(func(flag *pflag.Flag) { ruleFlagNames = append(ruleFlagNames, flag.Name) })
-	f.StringArrayVar(&o.Tables, "tables", nil, "the tables in the folder that the flags are for, as items or 'logs/*'; may be repeated; default: all")
-	f.StringArrayVar(&forget, "forget", nil, "remove the rules for these tables, as items or '**', and what was learned of them; do nothing else")
+	f.StringArrayVar(&o.Tables, "tables", nil, "the tables that the flags apply to, such as items or 'logs/*'; may be repeated; default: all")
+	f.StringArrayVar(&forget, "forget", nil, "only remove the rules and learned queries of these tables, such as items or '**'")
 	f.StringVarP(&o.File, "rules", "f", "", "a file of rules, as for lancemaster apply")
 	f.BoolVar(&dryRun, "dry-run", false, "show what would be done, but change no table and no rule")
-	f.BoolVarP(&quiet, "quiet", "q", false, "print only what needs a person, and each warning once")
-	a.addSessionFlags(cmd, &session, "the time limit; the next run goes on where this one stopped")
+	f.BoolVarP(&quiet, "quiet", "q", false, "print only what needs your attention, and each warning once")
+	a.addSessionFlags(cmd, &session, "the time limit; the next run resumes the work")
 	for _, other := range append(ruleFlagNames, "tables", "rules", "dry-run") {
 		cmd.MarkFlagsMutuallyExclusive("forget", other)
 	}

@@ -21,19 +21,20 @@ func (a *cli) scanCmd() *cobra.Command {
 	flags := localFlags{limit: journalTime, level: "error"}
 	cmd := a.leaf(&cobra.Command{
 		Use:   "scan ADDRESS",
-		Short: "Say which tables below a folder need maintenance, the worst first",
-		Long: `Say which tables below a folder need maintenance, the worst first: missing files, vectors or rows that are in no index,
-many small fragments, deleted rows. With each come the commands that help. It also names the tables that are mostly dead
-space, and what holds that. ADDRESS is a folder, one table, a URI such as s3://lake/db, or a REST catalog's URL.
+		Short: "Show which tables need maintenance, and change nothing",
+		Long: `Show which tables need maintenance, and the commands that help. The scan finds missing files, unindexed vectors and
+rows, small fragments, deleted rows and wasted space. ADDRESS is a folder, one table, a URI such as s3://lake/db, or
+a REST catalog's URL.
 
-It needs no master and changes nothing. Of each table it reads the manifest and lists the files: in an object store,
-up to 10,000 in each folder. For S3 it takes the credentials and the endpoint that the aws command takes, such as
-AWS_PROFILE and AWS_ENDPOINT_URL. If the folder has a journal, a copy of it tells which work its rules were refused.
+The command needs no master and changes nothing. It reads each table's manifest, and lists its files: in an object
+store, up to 10,000 in each folder. For S3, the scan finds credentials as the aws command does, for example in
+AWS_PROFILE and AWS_ENDPOINT_URL. If the folder has a journal, the scan also shows the work that was refused.
 
-The 20 worst tables are shown, with -o wide all that need maintenance. -o json has the numbers of every table.
+The output has the 20 worst tables. -o wide shows all tables that need maintenance, and -o json the numbers of every
+table.
 
-Exit status: 0 all are healthy, 1 failed or a table could not be read, 2 wrong usage, 3 a table needs maintenance.
-A compaction or a cleanup counts only under a rule with a retention; otherwise one line says what they would gain.`,
+Exit status: 0 all tables are healthy, 1 failed or a table could not be read, 2 wrong usage, 3 a table needs
+maintenance. A table that only needs a compaction or a cleanup counts as healthy, unless its rule has a retention.`,
 		Example: `  lancemaster scan ~/tables
   lancemaster scan s3://lake/db --listing
   lancemaster scan s3://lake -o json

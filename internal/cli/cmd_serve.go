@@ -11,18 +11,16 @@ import (
 	"github.com/lancemaster/lancemaster/internal/config"
 )
 
-const serveLong = `Run a master until SIGTERM or SIGINT, which stop it within shutdown_timeout (default 10s); a second
-signal ends it at once. SIGHUP reads the configuration again; a faulty one changes nothing. The log
-goes to stderr.
+const serveLong = `Run a master, with its log on stderr. SIGTERM or SIGINT stops the master within shutdown_timeout, and a second
+signal stops it at once. SIGHUP reloads the configuration, unless it is invalid.
 
-The configuration comes from defaults, a YAML file (--config), the environment and flags, each over
-the one before. A key like raft.trailing_logs is the variable LANCEMASTER_RAFT_TRAILING_LOGS and the
-flag --raft-trailing-logs, which says what it means. A secret is given by reference:
-file:/absolute/path or env:NAME. What holds is shown by: lancemaster config show
-
-What all masters share is in the settings instead: lancemaster settings list.
+` + configHelp + `
 
 Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`
+
+const configHelp = `Flags override environment variables, which override the YAML file of --config. The key raft.trailing_logs, for
+example, is the flag --raft-trailing-logs and the variable LANCEMASTER_RAFT_TRAILING_LOGS. Give a secret as
+file:/absolute/path or env:NAME. "lancemaster config show" prints the resulting values.`
 
 func (a *cli) serveCmd() *cobra.Command {
 	var load func() (config.Config, error)

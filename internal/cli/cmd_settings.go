@@ -17,9 +17,9 @@ import (
 func (a *cli) settingsCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use:   "settings",
-		Short: "Read and change the cluster's settings",
-		Long: `Read and change the cluster's settings, which all masters share and which take effect at once. What belongs to
-one master (addresses, directories, the log) is in its configuration: see lancemaster serve.`,
+		Short: "Read and change settings, such as limits and pauses",
+		Long: `Read and change the settings that all masters share. A change takes effect at once. For the addresses, directories
+and log of a single master, see "lancemaster config".`,
 		Example: `  lancemaster settings list
   lancemaster settings set admission.enabled=true`,
 	}, a.settingsListCmd(), a.settingsGetCmd(), a.settingsSetCmd(), a.settingsResetCmd(), a.settingsHistoryCmd())
@@ -28,7 +28,7 @@ one master (addresses, directories, the log) is in its configuration: see lancem
 func (a *cli) settingsListCmd() *cobra.Command {
 	return a.staleRead(a.leaf(&cobra.Command{
 		Use:     "list",
-		Short:   "List all settings: those that were changed first",
+		Short:   "List all settings, the changed ones first",
 		Example: `  lancemaster settings list`,
 	}, fetch(a, (*client.Client).Settings, view.Settings)))
 }
@@ -114,6 +114,6 @@ func (a *cli) settingsHistoryCmd() *cobra.Command {
 		}
 		return show(a, func(c *client.Client) (api.SettingsHistory, error) { return c.SettingsHistory(ctx, name, limit) }, view.SettingsHistory)
 	})
-	cmd.Flags().IntVar(&limit, "limit", 100, "changes at most, 1 to 1000")
+	cmd.Flags().IntVar(&limit, "limit", 100, "how many changes to list, 1 to 1000")
 	return a.staleRead(cmd)
 }

@@ -20,12 +20,12 @@ import (
 func (a *cli) snapshotCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use:   "snapshot",
-		Short: "Back up and restore the state of the cluster",
-		Long: `Back up and restore the state that the masters replicate: jobs and their history, catalogs, rules,
-each table's maintenance record and measurements, workers, settings, members and the hashes of tokens.
+		Short: "Back up and restore the masters' state",
+		Long: `Back up and restore the masters' state: jobs and their history, catalogs, rules, maintenance records, workers,
+settings, members and the hashes of tokens.
 
-A snapshot does not hold your tables, the masters' configuration files and certificates, or the secrets
-that file: and env: references name. See docs/operate.md#backup and docs/runbooks/restore.md.`,
+A snapshot does not contain your tables, the masters' configuration and certificates, or the secrets that file: and
+env: references name. See docs/operate.md#backup and docs/runbooks/restore.md.`,
 		Example: `  lancemaster snapshot save backup.lms
   lancemaster snapshot inspect backup.lms`,
 	}, a.snapshotSaveCmd(), a.snapshotInspectCmd(), a.snapshotRestoreCmd())
@@ -37,13 +37,12 @@ func (a *cli) snapshotSaveCmd() *cobra.Command {
 	cmd := a.staleRead(a.leaf(&cobra.Command{
 		Use:   "save FILE",
 		Short: "Save the state of the cluster to a file, a directory or an object store",
-		Long: `Save the state of the cluster to a file, with every change that was acknowledged before. The file
-appears only when it is complete, with mode 0600: it holds names, URIs, catalog options, the hashes of
-tokens and the query vectors of unfinished checks. With --stale it is one master's own state, which
-spares the leader.
+		Long: `Save the cluster's state, with every acknowledged change. FILE appears only when it is complete. The file has the
+mode 0600, since it contains URIs, catalog options, the hashes of tokens and the query vectors of unfinished checks.
+--stale spares the leader, but may miss the newest changes.
 
-If FILE is a directory, or a URI with a slash at its end, the snapshot is verified and stored there under
-a new name. That needs room for two copies in TMPDIR. A store's credentials come from the environment.`,
+If FILE is a directory, or a URI that ends with a slash, the snapshot is verified and stored there under a new name.
+That needs room for two copies in TMPDIR. The credentials for a store come from the environment.`,
 		Example: `  lancemaster snapshot save backup.lms
   lancemaster snapshot save s3://backups/lancemaster/ --keep 72`,
 	}, a.online(func(ctx context.Context, c *client.Client, args []string) error {
@@ -56,8 +55,8 @@ a new name. That needs room for two copies in TMPDIR. A store's credentials come
 		}
 		return a.Done(saved, "saved %s, %d bytes; see what it holds: %v", saved.File, saved.Size, remedy.Lancemaster("snapshot", "inspect", saved.File))
 	})))
-	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it is there")
-	cmd.Flags().IntVar(&keep, "keep", 0, "in a folder, then delete this cluster's snapshots but the newest so many; default: keep all")
+	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it exists")
+	cmd.Flags().IntVar(&keep, "keep", 0, "keep only this many of the cluster's newest snapshots in the folder; default: all")
 	return cmd
 }
 
@@ -89,9 +88,9 @@ func (a *cli) snapshotInspectCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:   "inspect FILE",
 		Short: "Verify a whole snapshot file, and show its contents",
-		Long: `Verify a whole snapshot file, and show its contents. No master is asked. It is unpacked
-in the directory for temporary files, which TMPDIR names. With -o json all members, catalogs,
-rules, workers and changed settings are listed. FILE may also be a URI, or a folder for its newest snapshot.`,
+		Long: `Verify a snapshot, and show its contents. FILE may also be a URI, or a folder, which stands for its newest snapshot.
+The command needs no master, and unpacks the snapshot in TMPDIR. -o json lists all members, catalogs, rules, workers
+and changed settings.`,
 		Example: `  lancemaster snapshot inspect backup.lms`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		source, err := backup.Fetch(ctx, args[0], a.In, "")
@@ -114,25 +113,24 @@ func (a *cli) snapshotRestoreCmd() *cobra.Command {
 	var v *offlineFlags
 	cmd := a.leaf(&cobra.Command{
 		Use:   "restore FILE",
-		Short: "Restore a stopped node's data directory from a snapshot file",
-		Long: `Restore a stopped node's data directory from a snapshot file. First stop every master of the cluster, for
-good. FILE may also be a URI, or a folder for its newest snapshot.
+		Short: "Restore a stopped master's data directory from a snapshot",
+		Long: `Restore a master's data directory from a snapshot. First stop every master of the cluster. FILE may also be a URI,
+or a folder, which stands for its newest snapshot.
 
-  - The node is then a cluster of its own, to which other masters are added with empty data directories.
-  - What was journaled after the snapshot is lost, but may have been sent. Workers stop it, and find out how
-    unfinished jobs ended. With third-party backends, unfinished jobs become UNKNOWN, and no job is taken
-    or sent until you run: lancemaster cluster reopen
-  - Rules, settings and tokens are those of the snapshot: a token that was revoked since is valid again,
-    and maintenance resumes under the older rules. Nothing is deleted until you run: lancemaster rule confirm
-  - All older data directories are refused from then on.
+  - This master becomes the only member. Add the others with empty data directories, since the cluster
+    refuses their old ones.
+  - Changes after the snapshot are lost. Workers stop the jobs that the snapshot does not know, and find out
+    how unfinished jobs ended. With third-party backends, unfinished jobs become UNKNOWN, and all work waits
+    for "lancemaster cluster reopen".
+  - A token that was revoked after the snapshot is valid again. Maintenance resumes under the snapshot's
+    rules, but deletes nothing until you run "lancemaster rule confirm".
 
-A directory with content is refused, unless it is this node's of this cluster and --replace is
-given: then the content is kept in a directory inside it. The command may be ended at any moment and
-run again.
+The data directory must be empty, unless it is this master's own and you give --replace. You can interrupt the
+command and run it again.
 
-If the directory is empty and the cluster was restored or recovered after the snapshot was made,
-give an --incarnation above all that have been. A master's node.json, "lancemaster cluster status"
-and newer snapshots tell them.`,
+Each restore or recovery starts a new, numbered incarnation of the cluster. If the cluster was restored or recovered
+after the snapshot, and the directory is empty, give an --incarnation above all earlier numbers. You find them in a
+master's node.json, in "lancemaster cluster status" and in newer snapshots.`,
 		Example: `  lancemaster snapshot restore backup.lms --config /etc/lancemaster.yaml
   lancemaster snapshot restore backup.lms --data-dir /var/lib/lancemaster --node-id m1 \
     --raft-advertise 10.0.0.1:9010 --expect-cluster-id 271828`,
@@ -157,7 +155,7 @@ and newer snapshots tell them.`,
 	})
 	v = a.addOfflineFlags(cmd)
 	f := cmd.Flags()
-	f.Int32Var(&expect, "expect-cluster-id", 0, "the id of the cluster that the file must be of; confirms the restore without asking")
-	f.BoolVar(&replace, "replace", false, "replace this node's own content, which is kept in a directory inside the data directory")
+	f.Int32Var(&expect, "expect-cluster-id", 0, "restore without asking, if the snapshot is from the cluster with this id")
+	f.BoolVar(&replace, "replace", false, "replace this master's own data; a copy stays inside the data directory")
 	return cmd
 }

@@ -21,8 +21,8 @@ func (a *cli) statusCmd() *cobra.Command {
 	return dataFlag(a.leaf(&cobra.Command{
 		Use:   "status [DIR|URI]",
 		Short: "Show what was done, what runs, and what needs attention",
-		Long: `Show what was done in the last 30 days, what runs, and what needs attention. -o wide adds the time of a query without
-and with each index. For a monitor's exit status, use lancemaster doctor.
+		Long: `Show what was done in the last 30 days, what is running, and what needs attention. -o wide adds the query time with
+and without each index. If a monitor needs an exit status, use "lancemaster doctor".
 
 ` + readHelp,
 		Example: `  lancemaster status ~/tables
@@ -37,13 +37,13 @@ func (a *cli) healthCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "health",
 		Short: "Ask each master whether it is ready, and say why not",
-		Long: `Ask each master of --addr whether it is ready, and say why not. The leader is ready. A master that
-follows it and keeps up stands by, which is as good: it forwards calls.
+		Long: `Ask each master of --addr whether it is ready, and say why not. A follower that keeps up with the leader "stands
+by", and forwards calls to the leader.
 
-With --live the answer says only whether the process works, as a container's probe wants it. Nobody
-needs a token for that, and on this machine no certificate is checked.
+--live only asks whether the process works, as for a container's liveness probe. This probe needs no token, and
+checks no certificate if the master is on this machine.
 
-Exit status: 0 all are ready or stand by, 1 one is not or does not answer, 2 wrong usage.`,
+Exit status: 0 all masters are ready or stand by, 1 a master is not ready or does not answer, 2 wrong usage.`,
 		Example: `  lancemaster health
   lancemaster health --addr 10.0.0.1:8030,10.0.0.2:8030,10.0.0.3:8030
   lancemaster health --live`,
@@ -81,14 +81,12 @@ func (a *cli) health(masters []client.Master) error {
 func (a *cli) doctorCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:   "doctor",
-		Short: "Diagnose a cluster, and name the next steps",
-		Long: `Diagnose a cluster: its problems with their next steps, then what is healthy. FAIL marks what is
-critical, by the same rule as the alerts: jobs are not served, or soon will not be, or a table is damaged.
-WARN marks the rest. Every master of --addr is asked, for 2 seconds at most, and the leader for what the
-masters know of each other, their disks, certificates and files, the workers, the jobs and the tables.
-The leader also tries the access to each catalog.
+		Short: "Find problems, and name the next step for each",
+		Long: `Diagnose the masters, workers, jobs, catalogs and tables, and name the next step for each problem. FAIL marks what
+the alerts call critical: a table is damaged, or jobs cannot run now or will soon be unable to. WARN marks all other
+problems. Each master of --addr has 2 seconds to answer.
 
-Exit status: 0 nothing failed, 1 something is FAIL, 2 wrong usage.`,
+Exit status: 0 nothing is marked FAIL, 1 something is, 2 wrong usage.`,
 		Example: `  lancemaster doctor
   lancemaster doctor --addr 10.0.0.1:8030,10.0.0.2:8030,10.0.0.3:8030`,
 	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {

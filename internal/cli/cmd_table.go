@@ -21,11 +21,10 @@ import (
 
 func (a *cli) tableCmd() *cobra.Command {
 	return a.group(&cobra.Command{
-		Use: "table", SuggestFor: []string{"dataset"}, Short: "Inspect and maintain a Lance table",
-		Long: `Inspect a Lance table as a master sees it, and maintain it. Maintenance is a job for a lancemaster worker, and is
-idempotent.
+		Use: "table", SuggestFor: []string{"dataset"}, Short: "List, inspect, optimize, compact and clean up tables",
+		Long: `Inspect and maintain tables. Each maintenance command starts an idempotent job on a worker.
 
-` + tableHelp + ".",
+` + tableHelp,
 		Example: `  lancemaster table list
   lancemaster table show lake/items
   lancemaster table optimize lake/items --wait`,
@@ -36,8 +35,8 @@ func (a *cli) optimizeCmd() *cobra.Command {
 	return a.upkeepCmd(mutation.Optimize, &cobra.Command{
 		Use:   "optimize TABLE [INDEX]",
 		Short: "Add new rows to an index, or to all indexes of a table",
-		Long: `Add the unindexed rows to an index, or to all indexes of the table, one after the other. This costs
-far less than a rebuild. Small segments, and the newest of similar size, are merged.`,
+		Long: `Add the unindexed rows to an index, or to all indexes of the table, and merge small index segments. This costs far
+less than a rebuild.`,
 		Example: `  lancemaster table optimize lake/items --wait
   lancemaster table optimize lake/items vec_idx`,
 	})
@@ -47,9 +46,9 @@ func (a *cli) compactCmd() *cobra.Command {
 	return a.upkeepCmd(mutation.Compact, &cobra.Command{
 		Use:   "compact TABLE",
 		Short: "Rewrite small fragments into large ones, and drop deleted rows for good",
-		Long: `Rewrite small fragments into large ones, and those of which deleted rows or dropped columns take over 10 %.
-It runs alone: no index of the table is changed meanwhile. Fragments that others keep changing are left out. One job
-merges one size tier, and may reorder rows.`,
+		Long: `Merge small fragments, and rewrite fragments in which deleted rows or dropped columns take over 10 %. A compaction
+may reorder rows. One job merges one size tier, and leaves out fragments that other writers keep changing. No other
+job changes the table's indexes meanwhile.`,
 		Example: `  lancemaster table compact lake/items --wait
   lancemaster table compact 'lake/**' --wait`,
 	})
@@ -59,8 +58,9 @@ func (a *cli) cleanupCmd() *cobra.Command {
 	return a.upkeepCmd(mutation.Cleanup, &cobra.Command{
 		Use:   "cleanup TABLE",
 		Short: "Remove old versions of a table, and files that no version needs",
-		Long: `Remove old versions of a table, and files that no version needs. Readers of a removed version fail. Versions with a
-tag stay, and so do those that a branch, a clone in any catalog, or a job needs. --dry-run counts what would go.`,
+		Long: `Delete old versions of a table, and the files that no version needs. Programs that read a deleted version fail. The
+cleanup keeps the versions that a tag, a branch, a job or a clone in any catalog needs. --dry-run counts what would
+be deleted.`,
 		Example: `  lancemaster table cleanup lake/items --older-than 14d
   lancemaster table cleanup 'lake/**' --dry-run`,
 	})
@@ -82,7 +82,7 @@ func (a *cli) upkeepCmd(do mutation.Kind, cmd *cobra.Command) *cobra.Command {
 	a.jobFlags(cmd, &s)
 	if do == mutation.Cleanup {
 		cmd.Flags().StringVar(&olderThan, "older-than", "", "the age of the versions to remove, such as 14d; default: 7d, or the table's own retention if that is longer")
-		cmd.Flags().BoolVar(&s.FreshHandles, "fresh-handles", false, "no application has an old version open, so the last one that it wrote may go, too; default: what the table's rule says")
+		cmd.Flags().BoolVar(&s.FreshHandles, "fresh-handles", false, "applications refresh their handles, so the last version that they wrote may be deleted; default: from the table's rule")
 	} else {
 		s.readerFlag(cmd)
 	}
@@ -94,10 +94,9 @@ func (a *cli) tableInspectCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "inspect TABLE",
 		Short: "Show a table's version, columns and indexes",
-		Long: `Show a table's version, columns and indexes, as the leader reads them. With --column also that column's schema
-contract, as an index job carries it.
+		Long: `Show a table's version, columns and indexes.
 
-` + tableHelp + ".",
+` + tableHelp,
 		Example: `  lancemaster table inspect lake/items
   lancemaster table inspect ./items.lance --column vec`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -123,9 +122,9 @@ func readSpan(flag, text string, to *times.Duration) error {
 	return nil
 }
 
-const manyHelp = `TABLE may be a pattern in quotes, as 'lake/**'. Each table that fits gets a job, as far as the quotas allow; with --wait
-the others follow as jobs end. A pattern keeps to the rules: a table is skipped if its rule forbids the work, or is
-outside of its hours, and a cleanup keeps versions at least as long as the rule does. Name one table to override that.`
+const manyHelp = `TABLE may also be a pattern in quotes, such as 'lake/**'. The matching tables get a job each, up to the quota of
+open jobs. With --wait, the remaining tables follow as jobs end. A pattern respects each table's rule: its --never
+and --hours, and its retention. To override a rule, name a single table.`
 
 func (a *cli) tableListCmd() *cobra.Command {
 	var q report.Query
@@ -155,7 +154,7 @@ are listed; --state no-rule lists the others.`,
 	f.StringVar(&q.Search, "search", "", "only tables with this text in their name")
 	f.StringVar(&state, "state", "", "only tables in this state: "+strings.Join(tableStates, ", "))
 	f.StringVar(&q.Sort, "sort", "worst", strings.Join(report.Sorts, ", ")+"; the largest first, and the lowest recall")
-	f.IntVar(&q.Limit, "limit", 100, "tables at most, 1 to 10000")
+	f.IntVar(&q.Limit, "limit", 100, "how many tables to list, 1 to 10000")
 	a.complete(cmd, "state", tableStates...)
 	a.complete(cmd, "sort", report.Sorts...)
 	return cmd
@@ -184,10 +183,10 @@ func (a *cli) tableShowCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:   "show TABLE",
 		Short: "Show a table's health, its pending maintenance, and what blocks that",
-		Long: `Show a table's health, its pending maintenance and when that is due, and what blocks it. The table is read now.
-Its size is divided into parts. That of a tag, pin, branch or clone is what releasing it alone would free.
+		Long: `Show a table's health, its pending maintenance, and what blocks that maintenance. The table's size is broken down by
+what keeps the bytes. The figure for a tag, pin, branch or clone is what releasing it alone would free.
 
-` + tableHelp + ".",
+` + tableHelp,
 		Example: `  lancemaster table show lake/items`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		table, err := a.table(ctx, args[0])

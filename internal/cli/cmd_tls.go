@@ -18,9 +18,9 @@ import (
 func (a *cli) tlsCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use:   "tls",
-		Short: "Create a certificate authority and certificates for masters, workers and people",
-		Long: `Create a certificate authority of your own, and certificates that it signs. No master is asked. If you
-have a PKI, use that: docs/reference/security.md says what a certificate must have.`,
+		Short: "Create a certificate authority, and issue certificates",
+		Long: `Create your own certificate authority, and issue certificates with it. No master is called. To use an existing PKI
+instead, see docs/reference/security.md.`,
 		Example: `  lancemaster tls ca --out pki
   lancemaster tls cert --ca pki --out m1 --name m1 --role master --node m1 --host 10.0.0.1,m1.example.com`,
 	}, a.tlsCACmd(), a.tlsCertCmd())
@@ -36,10 +36,10 @@ type tlsFlags struct {
 
 func (v *tlsFlags) add(cmd *cobra.Command, validity time.Duration) {
 	f := cmd.Flags()
-	f.StringVar(&v.Dir, "out", "", "directory to write to; made when it is not there (required)")
+	f.StringVar(&v.Dir, "out", "", "directory to write to, which is created if needed (required)")
 	f.IntVar(&v.days, "days", int(validity/day), "days until it expires; never later than its CA")
-	f.BoolVar(&v.Force, "force", false, "replace the files that are there; a key that is replaced is lost")
-	f.StringVar(&v.Group, "group", "", "group that may read the key, such as lancemaster, as which systemd runs a master")
+	f.BoolVar(&v.Force, "force", false, "replace existing files; the old key is lost")
+	f.StringVar(&v.Group, "group", "", "a group that may read the key, such as lancemaster for the systemd unit")
 	required(cmd, "out")
 }
 
@@ -64,9 +64,8 @@ func (a *cli) tlsCACmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "ca",
 		Short: "Create a certificate authority",
-		Long: `Create a certificate authority: ca.crt, which everybody is given, and ca.key, which signs
-certificates. Whoever has ca.key can make themselves a certificate of any role. Keep it where no
-master, worker or script runs.`,
+		Long: `Create a certificate authority. Give ca.crt to everybody. Whoever has ca.key can issue a certificate for any role,
+so keep that file away from masters, workers and scripts.`,
 		Example: `  lancemaster tls ca --out pki`,
 	}, func(context.Context, *cobra.Command, []string) error {
 		validity, err := v.validity()
@@ -94,18 +93,15 @@ func (a *cli) tlsCertCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "cert",
 		Short: "Issue a certificate for a master, a worker or a user",
-		Long: `Make a key and a certificate for it, signed by the CA of tls ca, with a copy of the CA's certificate
-beside them.
+		Long: `Create a key and a certificate, and put a copy of ca.crt beside them.
 
-  --role read, notify, maintain, submit, operate, admin, backup
-                                        a user or a program; the history shows its --name
-  --role worker                         a worker: --host is where masters reach it; it also needs a token
-  --role backend                        a third-party backend; the certificate is the same as a worker's
-  --role master                         a master: --node is its node_id, --host all names and addresses
-                                        under which others reach it
+  --role master     --node is the master's node_id, and --host has all its names and addresses
+  --role worker     --host is where masters reach the worker, which also needs a token
+  --role backend    the same certificate as a worker's, for a third-party backend
+  any other role    for a user or a program, whose --name appears in the history
 
-A running master notices new files within 30s. A ca.crt that is there keeps its CAs, and with
---force is given this one too. A certificate cannot be revoked: give it a short lifetime.`,
+A running master loads new files within 30 seconds. An existing ca.crt keeps its CAs, and --force adds this CA to
+them. A certificate cannot be revoked, so give it a short lifetime.`,
 		Example: `  lancemaster tls cert --ca pki --out m1 --name m1 --role master --node m1 --host 10.0.0.1,m1.example.com
   lancemaster tls cert --ca pki --out w1 --name w1 --role worker --host 10.0.0.9
   lancemaster tls cert --ca pki --out ada --name ada --role operate --days 90`,
@@ -141,7 +137,7 @@ A running master notices new files within 30s. A ca.crt that is there keeps its 
 	v.add(cmd, tlsconf.CertValidity)
 	f := cmd.Flags()
 	f.StringVar(&caDir, "ca", "", "directory with the CA's ca.crt and ca.key (required)")
-	f.StringVar(&r.Name, "name", "", "the holder's name, also of the files (required)")
+	f.StringVar(&r.Name, "name", "", "the name of the certificate and of its files (required)")
 	f.StringVar(&role, "role", "", "read, notify, maintain, submit, operate, admin, backup, worker, backend or master (required)")
 	f.StringSliceVar(&r.Hosts, "host", nil, "host names and IP addresses at which the holder is reached, separated by commas")
 	f.StringVar(&r.Node, "node", "", "of a master: its node_id")

@@ -20,12 +20,12 @@ import (
 func (a *cli) tokenCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use:   "token",
-		Short: "Manage the access tokens of callers",
-		Long: `Manage the access tokens of callers. A token has a name, which stands in the history as who did it, and a role:
+		Short: "Create, list and revoke access tokens",
+		Long: `Manage access tokens. Each token has a name, which appears in the history, and one of these roles:
 
   read      sees everything
   notify    only sends change notices
-  maintain  both, and builds and maintains; it cannot lose rows or override a protection
+  maintain  reads, notifies, builds and maintains, but cannot lose rows or override a protection
   submit    also repairs, undoes jobs, and overrides rules, which can destroy data
   operate   also acts on all jobs, rules, catalogs, workers and settings
   admin     also changes the cluster, saves snapshots and manages tokens
@@ -42,8 +42,8 @@ func (a *cli) tokenCreateCmd() *cobra.Command {
 		Use:        "create NAME",
 		SuggestFor: []string{"add"},
 		Short:      "Create an access token and print it, once",
-		Long: `Create an access token and print it. The masters keep only its hash, so this is the one time that it is shown: send
-the output to a file that only its holder can read.`,
+		Long: `Create an access token, and print it. The masters keep only its hash, so the token cannot be shown again. Send the
+output to a file that only the token's user can read.`,
 		Example: `  (umask 077; lancemaster token create ci --role maintain --tables 'lake/shop/**' --expires 90d > ci.token)`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		t := api.NewToken{Name: args[0], Tables: tables}
@@ -82,10 +82,9 @@ func (a *cli) tokenRevokeCmd() *cobra.Command {
 		Use:        "revoke NAME",
 		SuggestFor: []string{"remove", "delete"},
 		Short:      "Revoke an access token",
-		Long: `Revoke an access token, at once and permanently. Before one of the role admin you are asked, and a script gives
---yes: it may be the one that you call with. A token in a master's http.tokens_file is not listed; take it out there.
-
-Workers that registered with the token are removed, and their jobs go to other workers.`,
+		Long: `Revoke an access token, at once and for good. Workers that registered with the token are removed, and their jobs go
+to other workers. The command asks before it revokes an admin token, which may be your own. To revoke a token from
+http.tokens_file, remove it from that file.`,
 		Example: `  lancemaster token revoke ci`,
 	}, a.online(func(ctx context.Context, c *client.Client, args []string) error {
 		list, err := c.Tokens(ctx)

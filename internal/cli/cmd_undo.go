@@ -19,17 +19,17 @@ func (a *cli) undoCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:        "undo JOB [DIR|URI]",
 		SuggestFor: []string{"revert", "rollback"},
-		Short:      "Undo a build, a rebuild or a drop of an index, or a repair",
-		Long: `Undo a build, a rebuild or a drop of an index, or a repair. The rows that were written since stay. It needs the old
-files, so it works until a cleanup removes them. A rule does not redo what was undone. To undo a repair brings the
-damage back. What cannot be undone is refused with the reason.
+		Short:      "Undo a repair, or the build or drop of an index",
+		Long: `Undo a repair, or the build, rebuild or drop of an index. Rows that were written since the job stay, and no rule
+repeats the job. An undo needs the old files, so it works only until a cleanup deletes them. Undoing a repair brings
+the damage back.
 
-JOB is the number that run or repair prints, or one from lancemaster job list. At a terminal, undo shows the job and
-what it will do, and asks. Without a terminal it does not ask. --dry-run shows the same; whether the table still allows
-the undo is checked only when it runs.
+JOB is the number that "run", "repair" or "job list" prints. In a terminal, the command shows its plan and asks.
+Without a terminal, it does not ask. --dry-run shows the plan, but does not check whether the table still allows the
+undo.
 
-DIR or URI is where the job ran, as for lancemaster run or repair. Without it, the job is one of the master that other
-commands call, or if there is none, of the journal of the current folder.
+DIR or URI is the folder in which the job ran. Without it, the command looks for the job on the running master, or
+else in the journal of the current folder.
 
 Exit status: 0 undone, now or before, 1 failed or declined, 2 wrong usage, 3 refused or not finished, 5 timed out.`,
 		Example: `  lancemaster undo JOB

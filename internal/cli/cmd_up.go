@@ -23,18 +23,19 @@ func (a *cli) upCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:        "up [DIR|URI]",
 		SuggestFor: []string{"dev"},
-		Short:      "Run a master and a worker on this machine, for the tables in a folder",
-		Long: `Run a master and a worker on this machine. DIR is the folder with your tables, by default this one:
-DIR/items.lance is the table local/items. Only you can call the master; other users need a token. For a URI such as
-s3://lake/db, the credentials and the endpoint are those of the environment, as AWS_PROFILE and AWS_ENDPOINT_URL.
+		Short:      "Keep running, maintain the tables, and serve a web UI",
+		Long: `Run a master and a worker on this machine, until Ctrl-C. DIR is the folder with your tables, by default the current
+folder. DIR/items.lance is then called local/items. Tables are maintained only if they have a rule, from
+"lancemaster learn", "keep" or "run". Only you and root can call the master; other users need a token.
 
-It maintains only tables that have a rule, from lancemaster keep or from an earlier lancemaster run.
+For a URI such as s3://lake/db, the credentials and the endpoint come from the environment, such as AWS_PROFILE and
+AWS_ENDPOINT_URL.
 
-The worker needs Python 3.10 or newer. If that has no pylance, or one that does not fit, a private one is installed into
-your cache folder, once. Your own packages stay as they are.
+The worker needs Python 3.10 or newer. If that Python has no suitable pylance, a private copy is installed into your
+cache folder. Your own packages stay as they are.
 
-The journal is in DIR/.lancemaster, and for a URI or a synced folder in ~/.local/state/lancemaster. Ctrl-C stops both;
-the next start goes on where this one ended, also after DIR was moved or copied.
+The journal is in DIR/.lancemaster, or for a URI or a synced folder in ~/.local/state/lancemaster. The next start
+resumes from the journal, even if DIR was moved or copied.
 
 Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`,
 		Example: `  lancemaster up

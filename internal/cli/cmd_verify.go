@@ -22,21 +22,21 @@ func (a *cli) verifyCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:        "verify TABLES",
 		SuggestFor: []string{"check", "fsck", "validate"},
-		Short:      "Check tables for damaged files, and say how to repair them",
-		Long: `Check tables for damaged files. It says which rows and versions they affect, and what a repair would do and lose. It
-changes no table, and works on tables that do not open, and on a read-only backup.
+		Short:      "Check tables for damaged files",
+		Long: `Check tables for damaged files. The report says which rows and versions are affected, and what a repair would do and
+lose. The command changes no table. It also works on a table that does not open, and on a read-only backup.
 
-It checks the structure: manifests, the sizes and footers of data files, deletion files, index files, tags and branches.
---read-data also decodes rows and blobs, and queries the indexes. Files in which the last check found damage are always
-decoded. Lance has no checksums for data, so a changed value that still decodes cannot be found.
+A verification checks manifests, the sizes and footers of data files, deletion files, index files, tags and
+branches. --read-data also decodes rows and blobs, and queries the indexes. A file in which the last check found
+damage is always decoded. Lance has no checksums for data, so a changed value that still decodes goes unnoticed.
 
-Where a table's key is known, from its rule, its schema or its upserts, it also counts duplicate keys. They are no
-damage, and it removes none.
+If a table's key is known from its rule, its schema or its upserts, the command also counts duplicate keys.
+Duplicates do not count as damage.
 
 ` + tablesHelp + `
 
-Exit status: 0 no damage found, 1 failed, 2 wrong usage, 3 a check was refused or did not finish, 5 timed out,
-6 damage found.`,
+Exit status: 0 no damage found, 1 failed, 2 wrong usage, 3 a check was refused or did not finish, 5 timed out, 6
+damage found.`,
 		Example: `  lancemaster verify ~/tables
   lancemaster verify ~/tables/items.lance --read-data
   lancemaster verify s3://lake/db --read-data=10% -o json
@@ -57,22 +57,20 @@ func (a *cli) repairCmd() *cobra.Command {
 		Use:        "repair TABLES",
 		SuggestFor: []string{"fix", "recover"},
 		Short:      "Repair damaged tables, with the least data loss",
-		Long: `Repair damaged tables, with the least data loss. It verifies them, shows the plan with the rows that would be lost,
-and asks whether to go on; a script gives --yes. If the loss is another by then, it changes nothing.
+		Long: `Repair damaged tables with the least data loss. The command verifies the tables, shows its plan with the rows that
+would be lost, and asks. If the loss has changed by the time you confirm, nothing is repaired. A repair deletes no
+file, and prints the command that undoes it.
 
-It takes damaged files from --from, from their earlier versions in a versioned S3 bucket, or from an older version of
-the table, and rebuilds damaged indexes. It writes the newest manifests again from their transactions, or else fills
-their version numbers with the last whole version. Where rows cannot be brought back, it rolls back to the newest whole
-version, or drops the damaged fragments; --strategy chooses. It sets an empty NAME.lance folder aside. It deletes
-nothing, and prints the lancemaster undo that takes the repair back.
+Damaged files are restored from --from, from a versioned S3 bucket, or from an older version of the table. Damaged
+indexes and manifests are rebuilt, and an empty NAME.lance folder is set aside. If rows cannot be restored, the
+repair either rolls back to the newest intact version, or drops the damaged fragments.
 
-If --from is a folder of tables, each table's copy is the one with the same relative path. A table that has none there
-is planned without a copy.
+If --from is a folder of tables, each table uses the copy with the same relative path, if there is one.
 
 ` + tablesHelp + `
 
-Exit status: 0 repaired or no damage found, 1 failed or declined, 2 wrong usage or no terminal to ask at, 3 a job was
-refused or did not finish, 5 timed out, 6 damage remains, also after --dry-run.`,
+Exit status: 0 repaired or no damage found, 1 failed or declined, 2 wrong usage or no terminal to ask at, 3 a job
+was refused or did not finish, 5 timed out, 6 damage remains, also after --dry-run.`,
 		Example: `  lancemaster repair ~/tables/items.lance
   lancemaster repair ~/tables/items.lance --from /backup/items.lance
   lancemaster repair ~/tables --from s3://backup/tables
@@ -95,9 +93,9 @@ refused or did not finish, 5 timed out, 6 damage remains, also after --dry-run.`
 	return cmd
 }
 
-const tablesHelp = `TABLES is the folder of a table, a folder of tables, a URI such as s3://lake/db, or a pattern in quotes, as
-'~/tables/logs_*'. The command finds or starts a master as lancemaster run does, but makes no rule and starts no
-maintenance. With a master that runs, TABLES may also be CATALOG/NAME, or a pattern like 'lake/**'.`
+const tablesHelp = `TABLES is a table's path, a folder of tables, a URI such as s3://lake/db, or a pattern in quotes, such as
+'~/tables/logs_*'. With a path or a URI, the command needs no running master, creates no rule, and starts no other
+maintenance. If a master runs, TABLES may also be CATALOG/NAME, or a pattern such as 'lake/**'.`
 
 // verifyFlags are those of verify and repair.
 type verifyFlags struct {

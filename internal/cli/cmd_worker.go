@@ -40,22 +40,22 @@ func (a *cli) workerCmd() *cobra.Command {
 	var o workerOptions
 	cmd := a.leaf(&cobra.Command{
 		Use:   "worker",
-		Short: "Run a worker, which builds indexes and maintains tables; or list, drain and remove workers",
-		Long: `Run a worker. It registers itself with the masters and runs the jobs that they send. Start as many as you like, each
-on a machine of its own. "worker list" shows them. One that is offline for an hour leaves the list.
+		Short: "Run a worker, or list, drain and remove workers",
+		Long: `Run a worker, which registers with the masters and runs their jobs. Start as many workers as you like, each on its
+own machine. A worker that is offline for an hour is removed from the list.
 
-The worker needs Python 3.10 or newer with NumPy and pylance ` + readers.Major(readers.Pylance) + `. With another pylance it only checks indexes. Its token
-has the role worker, which may do nothing else: lancemaster token create NAME --role worker.
+A worker needs Python 3.10 or newer, with NumPy and pylance ` + readers.Major(readers.Pylance) + `. With another pylance, the worker only checks
+indexes. Create its token with "lancemaster token create NAME --role worker".
 
-Masters must reach the two ports of the worker. It listens on this machine only if the master is on it too,
-else on all addresses. Then it wants TLS (--tls-cert, --tls-key and --tls-ca, with a certificate of role
-worker), or --trusted-network. On this machine and without TLS, it serves only a master of its own user, of root,
-or of the user to whom it has first given its token.
+The masters must reach both ports of the worker. If the master is on the same machine, the worker listens only on
+loopback. Without TLS, such a worker serves only a master that runs as the worker's user, as root, or as the user
+who first received its token. If the master is on another machine, the worker listens on all addresses. Such a
+worker needs --trusted-network, or --tls-cert, --tls-key and --tls-ca with a certificate of the role worker.
 
-With --health-port, /readyz is 200 once the masters have accepted the worker and reached it. An outage of the
-masters fails neither it nor /livez.
+With --health-port, /readyz answers 200 once the masters have accepted and reached the worker. An outage of the
+masters fails neither /readyz nor /livez.
 
-Ctrl-C or SIGTERM stop it. Jobs have the time of --grace to finish, and then go to other workers.
+After Ctrl-C or SIGTERM, jobs have the time of --grace to finish, and then go to other workers.
 
 Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`,
 		Example: `  lancemaster worker
@@ -77,20 +77,20 @@ Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&a.addr, "master", a.addr, "a master's host:port, or several with commas; the same as --addr")
-	f.StringVar(&o.advertise, "advertise", "", "the host under which masters reach this worker; default: the address that it calls them from")
-	f.Uint16Var(&o.port, "port", 9060, "where jobs are taken; 0 picks a free port")
-	f.Uint16Var(&o.heartbeatPort, "heartbeat-port", 9050, "where heartbeats are answered; 0 picks a free port")
-	f.StringVar(&o.healthPort, "health-port", a.Getenv("LANCEMASTER_HEALTH_PORT", ""), "where /livez and /readyz are served, in plain HTTP; LANCEMASTER_HEALTH_PORT gives the default, else nowhere")
-	f.BoolVar(&a.trusted, "trusted-network", false, "you trust every machine that reaches this one, and every user of this one: speak without TLS")
+	f.StringVar(&o.advertise, "advertise", "", "the host at which masters reach this worker; default: the source address of its calls")
+	f.Uint16Var(&o.port, "port", 9060, "port for jobs; 0 picks a free port")
+	f.Uint16Var(&o.heartbeatPort, "heartbeat-port", 9050, "port for heartbeats; 0 picks a free port")
+	f.StringVar(&o.healthPort, "health-port", a.Getenv("LANCEMASTER_HEALTH_PORT", ""), "port for /livez and /readyz, in plain HTTP; also LANCEMASTER_HEALTH_PORT; default: none")
+	f.BoolVar(&a.trusted, "trusted-network", false, "work without TLS, and trust every local user and every machine that can connect")
 	f.StringVar(&o.Python, "python", "", "the Python to build indexes with; default: python3 beside this program, else in PATH")
 	f.StringVar(&o.engine, "engine", enginePylance, "pylance, or ray: spread large builds over the Ray cluster at RAY_ADDRESS")
 	a.complete(cmd, "engine", enginePylance, engineRay)
 	f.StringVar(&o.Folder, "folder", "", "where temporary files go, which can be as large as an index; default: TMPDIR, else /tmp")
 	slotFlags(cmd, &o.Slots, &o.ShortSlots)
-	f.Int64Var(&o.memory, "job-memory", 0, "MiB of memory that a job may use; default: 80 % of what there is, divided by the slots")
+	f.Int64Var(&o.memory, "job-memory", 0, "MiB of memory that a job may use; default: 80 % of the memory, divided by the slots")
 	f.Float64Var(&o.JobCPUs, "job-cpus", 0, "processors that a job may use, with cgroup v2; default: all")
 	f.DurationVar(&o.Grace, "grace", 10*time.Second, "time that jobs have to finish once the worker is asked to stop")
-	f.BoolVar(&o.LocalFiles, "shares-files", false, "a path names the same file here as on the masters; default: whether the master is on this machine")
+	f.BoolVar(&o.LocalFiles, "shares-files", false, "this worker sees the same files as the masters; default: true if the master is on this machine")
 	a.logLevelFlag(cmd, &o.level, "info")
 	f.StringVar(&o.format, "log-format", "text", "text or json")
 	a.complete(cmd, "log-format", "text", "json")

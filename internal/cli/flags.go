@@ -73,7 +73,7 @@ func (a *cli) complete(cmd *cobra.Command, flag string, words ...string) {
 
 // staleRead lets a read be answered by one master from its own state.
 func (a *cli) staleRead(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVar(&a.stale, "stale", false, "have the first master that answers do so from its own state, which may be behind")
+	cmd.Flags().BoolVar(&a.stale, "stale", false, "let any master answer from its own state, which may lag behind the leader's")
 	return cmd
 }
 
@@ -102,10 +102,10 @@ func (a *cli) expandPathFlags(cmd *cobra.Command) error {
 }
 
 func catalogFlag(cmd *cobra.Command, name *string) {
-	cmd.Flags().StringVar(name, "catalog", "", "the catalog of an address that is below no catalog's root")
+	cmd.Flags().StringVar(name, "catalog", "", "the catalog to use for a URI that is outside all catalogs' roots")
 }
 
-const tableHelp = `TABLE is CATALOG/NAME, an address such as s3://lake/db/items.lance, a path, or only NAME if that fits one table`
+const tableHelp = `TABLE is CATALOG/NAME, a URI such as s3://lake/db/items.lance, or a path. NAME alone is enough if it is unique.`
 
 // table returns what the master calls the table that an argument stands for.
 func (a *cli) table(ctx context.Context, arg string) (table string, err error) {
@@ -143,8 +143,8 @@ func timeoutFlag(cmd *cobra.Command, timeout *time.Duration) {
 }
 
 func slotFlags(cmd *cobra.Command, builds, short *int) {
-	cmd.Flags().IntVar(builds, "slots", 0, "how many index builds run at once; default: one for each 16 processors and 64 GB for jobs, at least 1")
-	cmd.Flags().IntVar(short, "short-slots", 0, "how many other jobs run beside them; default: 8 for each processor, as memory allows, at most 32")
+	cmd.Flags().IntVar(builds, "slots", 0, "how many index builds run at once; default: one per 16 processors and 64 GB of job memory, at least 1")
+	cmd.Flags().IntVar(short, "short-slots", 0, "how many other jobs run at once; default: 8 per processor, as memory allows, at most 32")
 }
 
 // jobMemory returns the bytes that --job-memory stands for.

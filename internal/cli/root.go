@@ -61,25 +61,26 @@ func (a *cli) run(ctx context.Context, args []string) int {
 	return a.Report(err)
 }
 
-const rootLong = `lancemaster keeps searches on Lance and LanceDB tables fast and accurate. It builds each index to the recall
-that you ask for, and indexes new rows as they come. If you ask, it also compacts and removes old versions.
+const rootLong = `lancemaster keeps searches on Lance and LanceDB tables fast and accurate. By
+default it only builds and updates indexes. With --keep-versions it also
+compacts the tables, and deletes old versions. Each command has a --help.
 
-Commands that take a folder need no master. The others call one, such as that of "up". Each command has a --help.
+Commands that take a folder need no running master. The other commands call the master that "up" or "serve" runs.
 
-Output is a table that fits the terminal; -o wide has more columns and cuts nothing; -o json is for
-programs. An error goes to stderr as "lancemaster: CODE: message", and below it "next: what to do".
+Output is a table that fits the terminal. -o wide adds columns and truncates nothing, and -o json is for programs.
+An error goes to stderr as "lancemaster: CODE: message", followed by a line "next: what to do".
 
-Exit status: 0 done, 1 failed, 2 wrong usage. Commands that wait for a job also use
-3 not committed, 4 unknown, 5 timed out, 6 damage or wrong rows; their help says so.`
+Exit status: 0 done, 1 failed, 2 wrong usage. A command that has other statuses lists them in its help.`
 
 func (a *cli) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "lancemaster",
 		Short: "Keep searches on Lance and LanceDB tables fast and accurate",
 		Long:  rootLong,
-		Example: `  lancemaster run ~/tables --index vector
-  lancemaster status ~/tables
-  lancemaster up ~/tables`,
+		Example: `  lancemaster learn ~/tables -- python3 app.py
+  lancemaster run ~/tables
+  lancemaster run ~/tables --index vector --keep-versions 7d
+  lancemaster status ~/tables`,
 		Version:                    versionText(),
 		SilenceErrors:              true,
 		PersistentPreRunE:          a.checkGlobals,
@@ -97,7 +98,7 @@ func (a *cli) root() *cobra.Command {
 	})
 	f := root.PersistentFlags()
 	f.StringVar(&a.addr, "addr", a.Getenv("LANCEMASTER_ADDR", local.DefaultAddress),
-		"a master's host:port or unix:/path, or several with commas; LANCEMASTER_ADDR gives the default")
+		"a master's host:port or unix:/path, or several with commas; also LANCEMASTER_ADDR")
 	f.StringVarP(&a.Format, "output", "o", "table", "table, wide or json")
 	a.accessFlags(f)
 	a.complete(root, "output", forms...)
@@ -247,8 +248,7 @@ func (a *cli) commands() []*cobra.Command {
 // What help says of the exit statuses.
 const (
 	exitPlain = "Exit status: 0 done, 1 failed, 2 wrong usage."
-	exitWait  = `Exit status: 0 committed or nothing to do, 1 failed, 2 wrong usage, 3 not committed,
-4 unknown, 5 timed out.`
+	exitWait  = `Exit status: 0 committed or nothing to do, 1 failed, 2 wrong usage, 3 not committed, 4 unknown, 5 timed out.`
 )
 
 // Command is the whole command line, for making reference pages, man pages and completions. Do not run it: its defaults

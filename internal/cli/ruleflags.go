@@ -29,13 +29,13 @@ type ruleFlags struct {
 func (a *cli) addRuleFlags(cmd *cobra.Command, k *ruleFlags) {
 	a.goalFlags(cmd, &k.goal)
 	flags := cmd.Flags()
-	flags.StringSliceVar(&k.indexes, "index", nil, "COLUMN or COLUMN:TYPE, an index that each table gets; COLUMN may have colons; may be repeated, and replaces all that the rule has")
+	flags.StringSliceVar(&k.indexes, "index", nil, "COLUMN or COLUMN:TYPE of an index for each table; may be repeated; replaces the rule's whole list")
 	for _, f := range rule.Fields() {
 		switch f.Kind {
 		case rule.Text:
 			flags.String(f.Flag(), "", f.Help+"; default: "+f.Default)
 		case rule.Switch:
-			flags.Bool(f.Flag(), false, f.Help+"; --"+f.Flag()+"=false turns that off")
+			flags.Bool(f.Flag(), false, f.Help+"; =false turns this off")
 		case rule.List:
 			flags.StringSlice(f.Flag(), nil, f.Help+": "+strings.Join(f.Choices, ", "))
 			a.complete(cmd, f.Flag(), f.Choices...)
@@ -72,20 +72,20 @@ func flagText(flag *pflag.Flag) string {
 func (a *cli) goalFlags(cmd *cobra.Command, g *rule.IndexGoal) {
 	f := cmd.Flags()
 	f.Var(optionalFlag[float64]{&g.Recall, text.ParseRecall}, "recall",
-		"of a vector index: the least recall@10 of a query without options; default: 0.95 for a new index without a type")
-	filterFlag(cmd, &g.Filters, "its recall must hold under such filters, too")
-	f.Var(boundFlag{g}, "max-size", "the most that the index may take, as 2GiB, or as 25% of the column; a vector index is compressed only to fit that")
+		"the recall@10 that a vector index must reach without query options; default: 0.95 for a new index without a type")
+	filterFlag(cmd, &g.Filters, "the recall target must hold under such filters")
+	f.Var(boundFlag{g}, "max-size", "the index's largest size, such as 2GiB, or 25% of the column; a vector index is compressed only to fit this limit")
 	f.Var(optionalFlag[string]{&g.Metric, func(s string) (string, error) { return strings.ToLower(strings.TrimSpace(s)), nil }}, "metric",
-		strings.Join(indextype.Metrics(), ", ")+": the one that your queries send; those that send none adopt it in place of l2, which changes their scores;"+
-			" default: that of a recognized application, or l2")
+		strings.Join(indextype.Metrics(), ", ")+": the metric that your queries send; it also changes the scores of queries that send none;"+
+			" default: your queries' metric if it is known, else l2")
 	a.complete(cmd, "metric", indextype.Metrics()...)
 }
 
 // filterFlag adds --filter. The list is nil until the flag is given, and empty if its value is empty.
 func filterFlag(cmd *cobra.Command, columns *[]string, effect string) {
 	cmd.Flags().Var(columnsFlag{columns}, "filter",
-		fmt.Sprintf("of a vector index: a `COLUMN` by which queries filter; %s; up to %d, repeated or with commas between them;"+
-			` a name with a comma goes in double quotes, as '"a,b"'`, effect, indextype.MaxFilters))
+		fmt.Sprintf("a `COLUMN` by which vector searches filter; %s; give up to %d;"+
+			` quote a name with a comma as '"a,b"'`, effect, indextype.MaxFilters))
 }
 
 type columnsFlag struct{ columns *[]string }

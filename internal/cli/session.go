@@ -24,8 +24,8 @@ import (
 // sessionLimit is how long a session may take, if nothing else is said.
 const sessionLimit = 12 * time.Hour
 
-const readHelp = `With DIR or URI, it needs no master: it reads the journal that lancemaster run keeps for that folder, and starts no job.
-A master that --addr or LANCEMASTER_ADDR names is still asked.`
+const readHelp = `With DIR or URI, the command reads that folder's journal, so it needs no master and starts no job. If --addr or
+LANCEMASTER_ADDR is set, the command calls that master instead.`
 
 // localFlags are those of a master and a worker in this process.
 type localFlags struct {
@@ -40,8 +40,8 @@ func (a *cli) addLocalFlags(cmd *cobra.Command, o *localFlags) {
 	f := cmd.Flags()
 	f.StringVar(&o.Data, "data", "", "folder of the journal and the state; default: DIR/.lancemaster")
 	f.StringVar(&o.Python, "python", "", "the Python to build indexes with; default: python3 beside this program, else in PATH")
-	f.Int64Var(&o.memory, "job-memory", 0, "MiB of memory that a job may use; default: half of what there is, divided by the slots")
-	f.BoolVar(&o.StopWithStdin, "stop-with-stdin", false, "stop when standard input ends, as with the program that has started this one")
+	f.Int64Var(&o.memory, "job-memory", 0, "MiB of memory that a job may use; default: half of the memory, divided by the slots")
+	f.BoolVar(&o.StopWithStdin, "stop-with-stdin", false, "stop when standard input is closed, as when the parent program exits")
 	restOptionFlag(cmd, o)
 	slotFlags(cmd, &o.Slots, &o.ShortSlots)
 	a.logLevelFlag(cmd, &o.level, "")
@@ -49,7 +49,7 @@ func (a *cli) addLocalFlags(cmd *cobra.Command, o *localFlags) {
 }
 
 func restOptionFlag(cmd *cobra.Command, o *localFlags) {
-	cmd.Flags().StringArrayVar(&o.catalog, "option", nil, "KEY=VALUE for the URL of a REST catalog, as in catalog create; may be repeated")
+	cmd.Flags().StringArrayVar(&o.catalog, "option", nil, "KEY=VALUE, an option of a REST catalog; may be repeated")
 }
 
 func (a *cli) addSessionFlags(cmd *cobra.Command, o *localFlags, timeoutHelp string) {

@@ -50,9 +50,9 @@ type submission struct {
 // jobFlags are those of every command that starts a job.
 func (a *cli) jobFlags(cmd *cobra.Command, s *submission) {
 	f := cmd.Flags()
-	f.BoolVar(&s.wait, "wait", s.wait, "wait for the job, and exit by its outcome")
+	f.BoolVar(&s.wait, "wait", s.wait, "wait for the job; the exit status gives its outcome")
 	timeoutFlag(cmd, &s.timeout)
-	f.BoolVar(&s.DryRun, "dry-run", false, "show the job and what stands in its way, but start nothing")
+	f.BoolVar(&s.DryRun, "dry-run", false, "show the job and what would block it, but start nothing")
 	f.StringVar(&s.RequestID, "request-id", "", "makes the command idempotent: the same id gives the same job")
 	f.DurationVar(&s.deadline, "execute-deadline", 0, "how long the job may run, such as 6h; default: the setting dispatch.execute_deadline")
 	catalogFlag(cmd, &s.Catalog)
@@ -65,7 +65,7 @@ func (a *cli) submissionFlags(cmd *cobra.Command, s *submission) {
 	const unread = "for a table that the master cannot read: "
 	f := cmd.Flags()
 	f.Int64Var(&s.DatasetVersion, "dataset-version", 0, unread+"its version")
-	f.StringVar(&s.StoredIndexName, "stored-index-name", "", unread+"the index's name as it is stored, to replace or drop it")
+	f.StringVar(&s.StoredIndexName, "stored-index-name", "", unread+"the exact name of the index to replace or drop")
 }
 
 // prepare checks the flags, and completes the request but for its table.
@@ -169,5 +169,5 @@ func (f readerFlag) Set(text string) error {
 // readerFlag adds --oldest-reader to a command that writes indexes.
 func (s *submission) readerFlag(cmd *cobra.Command) {
 	cmd.Flags().Var(readerFlag{&s.OldestReader}, "oldest-reader",
-		"the oldest library that uses the table, as lancedb-0.30.0, node-0.26.2 or lance-3.0; default: its oldest recent writer, or what its rule says")
+		"the oldest library that uses the table, such as lancedb-0.30.0, node-0.26.2 or lance-3.0; default: from the table's writers and its rule")
 }

@@ -59,8 +59,8 @@ func TestDefaultOutputHasNoJargon(t *testing.T) {
 func TestEachCommandBelongsToATask(t *testing.T) {
 	for _, cmd := range Command().Commands() {
 		grouped := slices.ContainsFunc(tasks, func(g helpGroup) bool { return slices.Contains(g.names, cmd.Name()) })
-		if name := cmd.Name(); !grouped && !cmd.Hidden && name != "help" && name != "version" && name != "completion" {
-			t.Errorf("%s is in no group of the help: add it to tasks", name)
+		if !grouped && !cmd.Hidden {
+			t.Errorf("%s is in no group of the help: add it to tasks", cmd.Name())
 		}
 	}
 }

@@ -4,72 +4,11 @@
 package clidocs
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
-
-// Notice stands in each page.
-const Notice = "<!-- Made from the commands by make docs-generate; change those. -->\n\n"
-
-// Overview is the page of a whole program: its help, its global flags and its commands. The commands link to the pages
-// of the topmost ones, which are named NAME.md.
-func Overview(root *cobra.Command) string {
-	var out strings.Builder
-	fmt.Fprintf(&out, "# %s: command reference\n\n%s", root.Name(), Notice)
-	describe(&out, root)
-	if flags := visible(root.PersistentFlags()); flags.HasFlags() {
-		fmt.Fprintf(&out, "## Flags of every command\n\n```text\n%s```\n\n", flags.FlagUsages())
-	}
-	out.WriteString("## Commands\n\n| command | |\n|---|---|\n")
-	for _, top := range children(root) {
-		walk(top, func(cmd *cobra.Command) {
-			if acts(cmd) {
-				fmt.Fprintf(&out, "| [`%s`](%s.md#%s) | %s |\n", cmd.CommandPath(), top.Name(), anchor(cmd), escapeCell(cmd.Short))
-			}
-		})
-	}
-	return out.String()
-}
-
-// Page is the page of a command and all below it.
-func Page(top *cobra.Command) string {
-	var out strings.Builder
-	fmt.Fprintf(&out, "# %s\n\n%s", top.CommandPath(), Notice)
-	walk(top, func(cmd *cobra.Command) {
-		if cmd != top || acts(cmd) {
-			fmt.Fprintf(&out, "## %s\n\n", cmd.CommandPath())
-		}
-		describe(&out, cmd)
-		if cmd.Runnable() && acts(cmd) {
-			fmt.Fprintf(&out, "```text\n%s\n```\n\n", cmd.UseLine())
-		}
-		if flags := visible(cmd.NonInheritedFlags()); flags.HasFlags() && acts(cmd) {
-			fmt.Fprintf(&out, "```text\n%s```\n\n", flags.FlagUsages())
-		}
-		if cmd.HasExample() {
-			fmt.Fprintf(&out, "<!-- example -->\n```sh\n%s\n```\n\n", unindent(cmd.Example))
-		}
-	})
-	return strings.TrimSuffix(out.String(), "\n")
-}
-
-// describe writes a command's description: paragraphs as they are, lists and tables literally.
-func describe(out *strings.Builder, cmd *cobra.Command) {
-	text := cmd.Long
-	if text == "" {
-		text = cmd.Short + "."
-	}
-	for _, p := range paragraphs(text) {
-		if p.literal {
-			fmt.Fprintf(out, "```text\n%s\n```\n\n", p.text)
-			continue
-		}
-		out.WriteString(escapeText(p.text) + "\n\n")
-	}
-}
 
 type paragraph struct {
 	text    string
@@ -103,11 +42,11 @@ func walk(cmd *cobra.Command, visit func(*cobra.Command)) {
 	}
 }
 
-// visible are the flags that help shows, but help itself.
+// visible are the flags that help shows, without cobra's own --help and --version.
 func visible(flags *pflag.FlagSet) *pflag.FlagSet {
 	out := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden && f.Name != "help" && f.Name != "version" {
+		if !f.Hidden && f.Annotations[cobra.FlagSetByCobraAnnotation] == nil {
 			out.AddFlag(f)
 		}
 	})
@@ -117,14 +56,6 @@ func visible(flags *pflag.FlagSet) *pflag.FlagSet {
 // acts reports whether a command does something itself. One with subcommands does if it has flags of its own.
 func acts(cmd *cobra.Command) bool {
 	return !cmd.HasAvailableSubCommands() || visible(cmd.LocalNonPersistentFlags()).HasFlags()
-}
-
-func anchor(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
-
-func escapeCell(text string) string { return strings.ReplaceAll(escapeText(text), "|", `\|`) }
-
-func escapeText(text string) string {
-	return strings.NewReplacer("<", "&lt;", "*", `\*`, "_", `\_`).Replace(text)
 }
 
 // unindent takes the indentation of the first line from all.

@@ -13,7 +13,7 @@ var rewrite = flag.Bool("rewrite", false, "write the reference page from what th
 
 func TestTheReferenceIsCurrent(t *testing.T) {
 	const path = "../../../docs/reference/cli/lanceworker-stub.md"
-	want := clidocs.Page(Command(io.Discard, io.Discard))
+	want := clidocs.Reference{}.Page(Command(io.Discard, io.Discard))
 	if *rewrite {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)

@@ -25,18 +25,18 @@ import (
 // stopTimeout bounds the stop after a signal.
 const stopTimeout = 5 * time.Second
 
-const help = "A stand-in backend that accepts no work: it answers heartbeats, and every dispatch with\n" +
-	"NOT_IMPLEMENTED_ERROR, so that jobs end NOT_COMMITTED. It stores nothing and stops on SIGTERM.\n\n" +
-	"With --simulate it pretends, for tests and demonstrations: it still builds nothing, and what it reports\n" +
-	"is SIMULATED. Its first line of output, its log, the version it tells in heartbeats and the messages of\n" +
-	"its answers and reports all say so. Register it with --label simulated=true, and never beside a backend\n" +
-	"that works. Reports go out as real backends send them: again after a failed call only, three times in all.\n" +
-	"SIGHUP makes it look restarted: a new process epoch, and nothing is left of its jobs.\n\n" +
-	"With --tls-cert and --tls-key it speaks TLS only, on both ports and to report, as masters with backend.tls\n" +
-	"and report.tls do. With --tls-ca it takes calls only from a certificate of role master (backend.tls: mutual),\n" +
-	"and reports only to one; without, from anybody, and the machine's own CAs vouch for where it reports. Its\n" +
-	"certificate has the role backend and the host under which it is registered: lancemaster tls cert makes one.\n" +
-	"The files are read again when they change.\n\n" + stub.RulesHelp
+const help = `Run a stand-in backend that accepts no work. The stub answers heartbeats, and refuses every job with
+NOT_IMPLEMENTED_ERROR, so that jobs end NOT_COMMITTED. It stores nothing, and stops on SIGTERM.
+
+With --tls-cert and --tls-key, the stub uses only TLS, and reloads the files when they change. The certificate needs
+the role backend, and the host under which the stub is registered. With --tls-ca, the stub talks only to masters
+whose certificate has the role master. Without --tls-ca, the stub accepts any caller, and verifies masters against
+the system's CAs.
+
+With --simulate, the stub fakes outcomes for tests and demonstrations. It still builds nothing, and marks its
+output, log, version and reports as SIMULATED. Register it with --label simulated=true, and never beside a real
+backend. Like a real backend, the stub tries to send a report up to three times. SIGHUP simulates a restart, which
+loses all its jobs.` + "\n\n" + stub.RulesHelp
 
 // Command is the program's only command.
 func Command(out, errOut io.Writer) *cobra.Command {
@@ -87,12 +87,12 @@ func Command(out, errOut io.Writer) *cobra.Command {
 	}
 	cmd.SetOut(out)
 	cmd.SetErr(errOut)
-	cmd.Flags().StringVar(&listen, "listen", stub.DefaultListen, "where dispatches are taken, host:port (port 0 picks one)")
-	cmd.Flags().StringVar(&heartbeat, "heartbeat-listen", stub.DefaultHeartbeatListen, "where heartbeats are answered, host:port (port 0 picks one)")
-	cmd.Flags().StringVar(&files.Cert, "tls-cert", "", "speak TLS; PEM file of its certificate, of role backend")
+	cmd.Flags().StringVar(&listen, "listen", stub.DefaultListen, "host:port for jobs; port 0 picks a free port")
+	cmd.Flags().StringVar(&heartbeat, "heartbeat-listen", stub.DefaultHeartbeatListen, "host:port for heartbeats; port 0 picks a free port")
+	cmd.Flags().StringVar(&files.Cert, "tls-cert", "", "use TLS, with the certificate from this PEM file")
 	cmd.Flags().StringVar(&files.Key, "tls-key", "", "PEM file of the certificate's key, mode 0600")
-	cmd.Flags().StringVar(&files.CA, "tls-ca", "", "PEM file of the CAs that masters are known by")
-	cmd.Flags().BoolVar(&trusted, "trusted-network", false, "without TLS, serve a master of any user of this machine, not only of this one")
+	cmd.Flags().StringVar(&files.CA, "tls-ca", "", "PEM file of the CAs that sign the masters' certificates")
+	cmd.Flags().BoolVar(&trusted, "trusted-network", false, "without TLS, also serve masters that run as other users")
 	cmd.Flags().StringVar(&format, "log-format", "text", "text or json, on standard error")
 	cmd.Flags().StringArrayVar(&rules, "simulate", nil, "SIMULATE an outcome: a `RULE` as above; may be repeated, the first that matches decides")
 	repeats.Guard(cmd)

@@ -20,9 +20,8 @@ const Simulated = "simulated: no index was built"
 const maxTimes = 100
 
 // RulesHelp says how rules are written, for a program's help.
-const RulesHelp = `A RULE is [PATTERN:]BEHAVIOUR, and may be given several times. The first rule whose PATTERN (with * and
-?) matches the name of a job's index decides; one without a PATTERN matches every name. A job that no rule
-is for is refused as without any. A BEHAVIOUR is one of
+const RulesHelp = `A RULE is [PATTERN:]BEHAVIOUR. The first rule whose PATTERN (with * and ?) matches the name of a job's index
+applies. A rule without a PATTERN matches every job. If no rule matches, the job is refused. BEHAVIOUR is one of:
 
   status=STATUS    answer with a status, a name or a number; OK accepts and never reports
   report=CODE      accept, then report a result code, a name or a number; with, after commas,
