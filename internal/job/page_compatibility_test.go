@@ -19,21 +19,15 @@ func TestCompatibilityPage(t *testing.T) {
 	var b strings.Builder
 	table := readers.Measured()
 	fmt.Fprintf(&b, compatibilityIntroduction, table.Pylance)
-	for _, section := range []struct{ job, title string }{
-		{"build", "Builds"},
-		{"optimize", "Optimize"},
-		{"compact", "Compaction"},
-		{"compact_unindexed", "Compaction of unindexed fragments"},
-		{"cleanup", "Cleanup"},
-	} {
-		fmt.Fprintf(&b, "\n## %s\n\n", section.title)
-		writeFindings(&b, slices.DeleteFunc(slices.Clone(table.Findings), func(f readers.Finding) bool { return f.Job != section.job }))
-	}
+	writeFindings(t, &b, table.Findings)
 	b.WriteString(compatibilityFlags)
 	for _, r := range table.Releases {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s | %s |\n", r.Lance.Version().Number(), r.LanceDB, r.Node,
-			cmp.Or(strings.Join(r.FailsAfterCompaction, ", "), "none"),
-			map[bool]string{true: "bypasses it", false: "gets its distances"}[r.ChecksMetric], bitRanges(r.Flags.Reader), bitRanges(r.Flags.Writer))
+		flags := bitRanges(r.Flags.Reader)
+		if r.Flags.Writer != r.Flags.Reader {
+			flags += "; to append, " + bitRanges(r.Flags.Writer)
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", r.Lance.Version().Number(), r.LanceDB, r.Node,
+			cmp.Or(strings.Join(r.FailsAfterCompaction, ", "), "none"), map[bool]string{true: "yes", false: "no"}[r.ChecksMetric], flags)
 	}
 	b.WriteString(compatibilityBetween)
 	writePlanLogs(t, &b)
@@ -48,24 +42,72 @@ func TestCompatibilityPage(t *testing.T) {
 	}
 }
 
-// writeFindings leaves out those that a more general one makes redundant.
-func writeFindings(b *strings.Builder, findings []readers.Finding) {
-	if len(findings) == 0 {
-		b.WriteString("No release is worse off.\n")
-		return
-	}
-	b.WriteString("| index | only with | oldest Lance | faults before that | shared from Lance |\n|---|---|---|---|---|\n")
+// findingJobs are the columns of the table of findings. No cleanup has a finding.
+var findingJobs = []string{"build", "optimize", "compact", "compact_unindexed"}
+
+// findingRow has the findings of one index type on one kind of table, by job.
+type findingRow struct {
+	index, features string
+	cells           [4]string
+}
+
+// writeFindings writes a row for each index type and kind of table.
+func writeFindings(t *testing.T, b *strings.Builder, findings []readers.Finding) {
+	t.Helper()
+	var rows []findingRow
+	var order []string
 	for i, f := range findings {
-		lacks := func(feature string) bool { return !slices.Contains(f.Features, feature) }
-		covers := func(g readers.Finding) bool {
-			return (g.Type == "" || g.Type == f.Type) && g.Since() >= f.Since() && (g.SharedFrom == "" || g.SharedFrom == f.SharedFrom) && !slices.ContainsFunc(g.Features, lacks)
+		column := slices.Index(findingJobs, f.Job)
+		if column < 0 {
+			t.Fatalf("the page has no column for the job %s", f.Job)
 		}
-		if !slices.ContainsFunc(findings[:i], covers) {
-			since := strings.TrimPrefix(f.Since().String(), "Lance ")
-			shared := strings.TrimPrefix(string(f.SharedFrom), "lance-")
-			fmt.Fprintf(b, "| %s | %s | %s | %s | %s |\n", cmp.Or(string(f.Type), "any table"), f.Features, since, strings.Join(f.Symptoms, ", "), shared)
+		if slices.ContainsFunc(findings[:i], func(g readers.Finding) bool { return covers(g, f) }) {
+			continue
 		}
+		row := findingRow{index: cmp.Or(string(f.Type), "any or none"), features: f.Features.String()}
+		at := slices.IndexFunc(rows, func(r findingRow) bool { return r.index == row.index && r.features == row.features })
+		if at < 0 {
+			at = len(rows)
+			rows = append(rows, row)
+			order = append(order, row.index)
+		}
+		cell := &rows[at].cells[column]
+		*cell = strings.TrimPrefix(*cell+"; "+findingText(f), "; ")
 	}
+	slices.SortStableFunc(rows, func(x, y findingRow) int {
+		return cmp.Or(slices.Index(order, x.index)-slices.Index(order, y.index), min(len(x.features), 1)-min(len(y.features), 1))
+	})
+	for _, row := range rows {
+		fmt.Fprintf(b, "| %s | %s | %s |\n", row.index, row.features, strings.Join(row.cells[:], " | "))
+	}
+}
+
+// covers reports whether the more general finding g makes f redundant.
+func covers(g, f readers.Finding) bool {
+	lacks := func(feature string) bool { return !slices.Contains(f.Features, feature) }
+	return g.Job == f.Job && (g.Type == "" || g.Type == f.Type) && g.Since() >= f.Since() &&
+		(g.SharedFrom == "" || g.SharedFrom == f.SharedFrom) && !slices.ContainsFunc(g.Features, lacks)
+}
+
+// faultNames are the names that the page's introduction gives to lists of faults.
+var faultNames = strings.NewReplacer(
+	"append, delete, optimize, partial upsert, update, upsert", "all writes",
+	"filter with limit, filter with offset", "paging",
+	"_distance, distance range", "distances",
+)
+
+func findingText(f readers.Finding) string {
+	text := "**" + f.Since().Number() + "**"
+	if f.Since() == readers.Unreleased {
+		text = "**never**"
+	}
+	if faults := strings.Join(f.Symptoms, ", "); !strings.HasPrefix(faults, "it does not support") {
+		text += " " + faultNames.Replace(faults)
+	}
+	if f.SharedFrom != "" {
+		text += " (shared from " + f.SharedFrom.Version().Number() + ")"
+	}
+	return text
 }
 
 // bitRanges spells the set bits, as in "0-5, 7".
@@ -86,108 +128,89 @@ func bitRanges(mask uint64) string {
 
 const compatibilityIntroduction = `# Older applications
 
-This page is generated by ` + "`make compatibility`" + `, with the table that masters and workers obey. It was [measured](#method) with
-pylance %s in the worker.
+<!-- Generated by make compatibility. -->
 
-A job is refused if the table's [oldest reader](../maintenance.md#older-applications) is older than a row below says. A row holds for
-all older releases, since an application may run any Lance from its oldest reader on. It refuses only what it names:
+Some jobs would harm an application that has an older Lance. lancemaster refuses such a job if the table's
+[oldest reader](../maintenance.md#older-applications) is older than the [table below](#oldest-safe-lance) allows. The limits were [measured](#method) with
+pylance %s in the worker. A cleanup harms no release.
 
-- Without ` + "`--type`" + `, the worker chooses among the types that are left.
-- An optimize skips the affected index. Where only several segments are at fault, it merges them instead.
-- A compaction leaves out the fragments in the affected index, and merges the others, unless
-  [that is at fault, too](#compaction-of-unindexed-fragments).
-- A rule rebuilds a vector index that it cannot optimize as a safe type, if it has a recall target and names no type.
-- A full-text index gets format 1 where format 2 is at fault.
-- Only a [recognized application](rules.md#recognized-applications) is known to send no distance ranges.
-- NULLs and partial upserts count as the table shows them at the time of the job. If later writes could make a row apply, the build
-  warns of it. Only workers of this release look for them. A column also comes "before" the key if a partial upsert
-  lists it first. For such NULLs in a later column, a worker with a choice avoids the type, and one that you name gets a warning.
-- Such rows can make a scalar index harmful after its build, whether it covers them or not: before Lance 11, an upsert by an indexed key
-  can skip rows whose first column is NULL. Each optimize looks for them in the new rows, and a check in all. A rule orders that check, at
-  most daily, after the application has optimized such an index of ours. The table then needs attention (INDEX_UNSAFE) until you drop the
-  index, upgrade the application, or rebuild the index by its type to accept the fault. The application's own index gets a warning.
-- Before lancedb 0.42, an upsert through an index drops rows whose key is NULL, and two can insert the same primary key. So a
-  BTREE or BITMAP on a primary key, or on a key with NULLs, is refused or reported in the same way. One whose type nobody has named is
-  [not built on any column that can be a key](learn.md#keys-before-lancedb-042).
-- Where the fault is "recall", the application searches in another way than a worker. No recall is reported, and a new index with a
-  target is refused, whoever asks. One that exists can be rebuilt, and counts as harmful in the same way.
+## What is refused
 
-"Faults" are the probes that were right on the untouched twin, and failed or gave wrong results after the job. They are "shared" if
-the application's own ` + "`create_index` or `optimize()`" + ` has them, too. A rule still refuses such a job. **One that you submit goes
-ahead with a warning.**
+### Builds
+
+Without ` + "`--type`" + `, the worker chooses among the safe types. A full-text index gets format 1 if format 2 is unsafe.
+
+A limit for NULLs or partial upserts applies if the table has them at the time of the job. If later writes could make the index unsafe, the build warns you.
+
+- Before Lance 11, an upsert by an indexed key can skip rows that have a NULL in a column before the key. The order of the columns in a partial upsert counts too.
+  If only a later column has NULLs, the worker avoids the affected types, and warns if you name such a type.
+- Before lancedb 0.42, an upsert through an index drops rows whose key is NULL, and two upserts can insert the same primary key. So a
+  BTREE or BITMAP is refused on a primary key, and on a key with NULLs. Unless you name the type, neither is
+  built on [any column that can be a key](learn.md#keys-before-lancedb-042).
+- Where the fault is "recall", the worker cannot measure the recall that the application gets. No recall is reported, and a new index with a
+  recall target is refused, even if you submit the job yourself. An existing index can still be rebuilt, but counts as unsafe.
+
+An index can become unsafe after its build, as when NULLs arrive. Optimizes and checks look for such rows. A rule also starts a check, at most daily, after the application has
+optimized an index that lancemaster built. With an unsafe index, the table needs attention (` + "`INDEX_UNSAFE`" + `). Drop the index, upgrade the application, or accept the
+fault by rebuilding the index with ` + "`--type`" + `. An index that the application built only gets a warning.
+
+### Optimize
+
+An optimize skips an index that it cannot update safely. If the limit applies only to several segments, the optimize merges the segments instead.
+If a rule cannot optimize a vector index, and has a recall target but names no type, it rebuilds the index as a safe type.
+
+### Compaction
+
+A compaction leaves out the fragments that an affected index covers. The unindexed fragments are still merged, unless the last column of the table below rules that out.
+
+## Oldest safe Lance
+
+Each cell gives the oldest Lance for which the job is safe, and then the operations that fail or return wrong results in older versions.
+[Releases](#releases) maps Lance versions to LanceDB's.
+
+- A version alone means that older versions do not support such an index or table at all.
+- A row with nothing under "only with" applies to every table. Any other empty cell adds no further limit.
+- "All writes" are append, delete, update, upsert, partial upsert and ` + "`optimize()`" + `. "Paging" is a filter with a limit or an offset. "Distances" are ` + "`_distance`" + ` and distance ranges.
+- "Shared from" gives the Lance from which the application's own ` + "`create_index`" + ` or ` + "`optimize()`" + ` has the same faults. A rule still refuses the job.
+  **If you submit such a job yourself, it runs with a warning.**
+- Every application may send distance ranges, unless it is a [recognized application](rules.md#recognized-applications) that is known not to.
+
+| index | only with | build | optimize | compaction | compaction of unindexed fragments |
+|---|---|---|---|---|---|
 `
 
 const compatibilityFlags = `
 ## Releases
 
-No commit may add a feature flag that the oldest reader or a later release rejects. The worker tries each on a private clone first.
-The last columns have the bits that each release accepts; where all are, it does not check them. The Node client is
-` + "`@lancedb/lancedb`, or `vectordb`" + `, which has the same version numbers.
+The Node client is ` + "`@lancedb/lancedb`" + ` or ` + "`vectordb`" + `. A release between two rows counts as the older row. If an application is older than the first row, its tables get only cleanups.
 
-| Lance | lancedb for Python | Node client | writes that fail if a compaction commits first | a cosine query on an l2 index | flags to read | flags to append |
-|---|---|---|---|---|---|---|
+| Lance | lancedb for Python | Node client | writes that fail if a compaction commits first | checks the metric | feature flags that it accepts |
+|---|---|---|---|---|---|
 `
 
 const compatibilityBetween = `
-A release between two rows counts as the one before it. The tables of one before the first row only get cleanup.
-A compaction carries deletes over only for applications in which no write fails.
+- A compaction carries concurrent deletes over only if the application's release has no failing writes.
+- A release that checks the metric answers a cosine query without an l2 index. The other releases use that index, and return its l2 distances.
+- lancemaster commits no feature flag that the oldest reader or a later release would reject.
 `
 
 const compatibilityMethod = `
 ## The worker's own Lance
 
-A worker refuses every job on a table with an index segment that its pylance ignores, such as one in a newer format.
+A worker refuses every job on a table that has an index segment which its pylance cannot read, such as a segment in a newer format.
 
-Workers change tables only with the measured major version of pylance. With another, ` + "`run` and `up`" + ` install a private one, and
+Workers change tables only with the major version of pylance that was measured. If another version is installed, ` + "`run`" + ` and ` + "`up`" + ` install a private copy, and
 ` + "`worker`" + ` warns and only checks indexes.
 
 ## Method
 
-` + "`internal/test/compatibility`" + ` runs each of these releases for Python as an application, and the Node clients whose Lance none of
-those has. Of the other Node clients it finds out only the row above. The tables are local, and have about 500 rows in
-three fragments with deleted rows. Its probes filter (AND, OR, NOT, IN, ranges and NULLs, with limits and offsets, on up to three
-indexes), count, search vectors and text with prefilters, compare distances and distance ranges, append, update, delete, upsert
-whole and partial rows, and optimize. Each answer is judged by the rows of a plain scan.
+` + "`make compatibility`" + ` runs each release as an application on local tables of about 500 rows. The application filters, counts, searches, writes and optimizes, and
+each answer is compared with a scan. An operation counts as a fault if it works on an untouched copy of the table, but not after the job.
+The package ` + "`internal/test/compatibility`" + ` describes the details.
 
-| job | untouched twin | second twin |
-|---|---|---|
-| build | the table without the index; for text search, with the application's own | with the application's own index |
-| optimize, compaction, cleanup | the table with the application's own index and unindexed rows, before the job | the same after its own ` + "`optimize()`" + ` |
-
-Two kinds of faults of maintenance do not count if the second twin has them, too: right rows with distances of another scale, and
-what happens only after the application has called ` + "`optimize()`" + ` itself.
-
-Compaction by binary copy is tried on tables without indexes and deleted rows. That of unindexed fragments is tried where a whole
-compaction is unsafe.
-
-If a release cannot build a type itself, our index stands in. If that is unsafe, so is every job that rewrites such an index.
-
-To save time, several features are first tried on one table, and one by one only if that fails. Maintenance is tried with other
-column types and parameters only if their build fails. What a newer release already rules out is not tried on older ones, except the
-plain build and shared faults. ` + "`ONLY=regexp`" + ` measures some cases again, such as ` + "`ONLY='0.36.0 BTREE'`" + `, and keeps the rest.
-Whether a vector search misses rows depends on the training, so such a finding stays until pylance changes, or until it is removed
-from the release's file in ` + "`measured/`" + `.
-
-Recall and scores are measured for each vector type on float16, float32, float64, uint8 and multivectors: 400 random rows, with 8
-vectors in a multivector and 4 in its queries. The release and the worker's Lance search the same index, and each is graded by its own
-scan. It is a fault if the release's recall is over 0.15 lower, or its mean error of a distance is higher by over a quarter of the tenth
-exact distance. The release's file has the figures; ` + "`ONLY=searches`" + ` runs only this.
-
-With the finished table, the worker then maintains each release's own BTREE, BITMAP, LABEL_LIST, full-text and IVF_PQ indexes. Any
-harm fails the run; ` + "`ONLY=guards`" + ` runs only this.
-
-Every client appends, deletes, updates and upserts through a handle that was opened before a compaction, with and without a BTREE
-and stable row ids. Those that retry also write during a compaction, and then run the probes, with their own BTREE, BITMAP, full-text
-and IVF_FLAT indexes. Any harm fails the run; ` + "`ONLY=races`" + ` runs only these.
-
-Repair and undo are tried with the Python clients, and with their guards on, so they add no findings: a refusal is printed, and any harm fails the run. The
-table has the application's BTREE, BITMAP, full-text and vector indexes, with and without stable row ids. The cases drop a fragment,
-roll back an upsert, recover a compaction, replace a manifest with and without its transaction, rebuild the indexes, and undo a drop,
-a build and a repair. ` + "`ONLY='repair|undo'`" + ` runs only these.
-
-Not measured:
+These were not measured:
 
 - clients in languages other than Python and JavaScript, and Lance versions that no LanceDB release contains;
-- searches of MINHASHLSH, which no LanceDB client can send; the other probes do run on its table;
+- searches on MINHASHLSH, which no LanceDB client can send;
 - faults that need a large table, and the recall on your data, for which each [build is tested](builds.md#how-an-index-is-tested).
 `

@@ -71,12 +71,9 @@ func releaseNumbers(name string) []int {
 const planLogIntroduction = `
 ## The plan log
 
-` + "`lancemaster learn`" + ` reads the plans that a client logs. **Of the measured releases, that works from lancedb %s and the Node client
-%s on.** Each sends the same queries to a table without indexes, with them, and with new rows. A wrong table, metric, limit, filter
-or index fails the run, and so does a filter's value in the reader's output. ` + "`ONLY=plans`" + ` runs only this.
+` + "`lancemaster learn`" + ` reads the query plans that a client logs. **That works from lancedb %s and the Node client %s on.**
+If an index answers a query and no row is unindexed, the plan may lack the table's name.
 
-A plan may name no table once an index answers the query, and no row is unindexed.
-
-| client | logs plans | may name no table in |
+| client | logs plans | queries whose plan may lack the table |
 |---|---|---|
 `
