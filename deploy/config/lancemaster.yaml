@@ -9,19 +9,18 @@
 #
 # What all masters must agree on is not here but in the settings: lancemaster settings list.
 
-## name of this member in the cluster; it never changes once the node has data.
+## this master's name in the cluster; it cannot change once the master has data.
 # node_id: master-1
 
 ## directory of the journal and the state; created with mode 0700.
 # data_dir: lancemaster-data
 
-## absolute path of a Unix socket on which `lancemaster cluster init` and `lancemaster cluster
-## prepare-stop` reach this node; only its user may connect; empty: none.
+## absolute path of a Unix socket for `cluster init` and `cluster prepare-stop`; only the master's
+## user may connect.
 # control_socket: ""
 
-## true: you trust every machine that can reach this one, and every user of this one; masters and
-## workers may then talk to them without TLS, and http.listen may be open without it. Whoever
-## reaches raft.listen can write to the journal.
+## allows all connections without TLS, and so trusts every local user and every machine that can
+## connect. Whoever reaches raft.listen can then write to the journal.
 # trusted_network: false
 
 # report:
@@ -39,24 +38,22 @@
 #   tls: off
 
 # http:
-## host:port of the API, which commands and programs call, and of /livez, /readyz and /metrics; or
-## unix:/absolute/path, which only this node's user may connect to.
+## host:port of the API, /livez, /readyz and /metrics; or unix:/absolute/path, to which only the
+## master's user may connect.
 #   listen: 127.0.0.1:8030
 
-## TLS of the API: off, or server; then callers may show a certificate that names their role, if
-## tls.ca_file is set.
+## TLS of the API: off or server. With tls.ca_file, a caller's certificate can name its role.
 #   tls: off
 
-## who is an admin without a token or a certificate, if only this machine can reach http.listen:
-## owner, this node's user and root; none, every user; required, nobody. Where others can reach it,
-## all callers need one.
+## who is an admin without credentials: owner (the master's user and root), none (every local user)
+## or required (nobody). If other machines can reach http.listen, every caller needs credentials.
 #   auth: owner
 
-## absolute path of a file with this node's own tokens, NAME ROLE SHA256HEX a line, for the first
-## steps and for a cluster without a leader; empty: none.
+## absolute path of a file of tokens that work even without a leader; each line is NAME ROLE
+## SHA256HEX.
 #   tokens_file: ""
 
-## host:port of this machine's own on which profiles are served under /debug/pprof/; empty: nowhere.
+## loopback host:port that serves profiles under /debug/pprof/.
 #   debug_listen: ""
 
 # raft:
@@ -66,12 +63,12 @@
 ## host:port of this member as other members reach it; default: the bound address.
 #   advertise: ""
 
-## TLS between masters: off, or mutual, for which each needs a certificate of role master that names
-## its node.
+## TLS between masters: off or mutual. Each master then needs a certificate with the role master and
+## its node_id.
 #   tls: off
 
-## how long a follower waits for its leader before it stands for election; heartbeats queue behind
-## disk writes, so it must exceed a slow write.
+## how long a follower waits for the leader before it starts an election; must exceed the time of a
+## slow disk write.
 #   heartbeat_timeout: 1s
 
 ## how long a candidate waits for votes; at least raft.heartbeat_timeout.
@@ -80,59 +77,57 @@
 ## how long a leader that reaches no quorum stays the leader; at most raft.heartbeat_timeout.
 #   leader_lease: 500ms
 
-## how often the node checks whether a snapshot is due.
+## how often the master checks whether a snapshot is due.
 #   snapshot_interval: 2m
 
 ## journal entries after which a snapshot is taken.
 #   snapshot_threshold: 8192
 
-## journal entries kept behind a snapshot, so that a slow member need not be sent one.
+## journal entries kept after a snapshot, so that a slow member can catch up from the log.
 #   trailing_logs: 10240
 
-## a disk write that takes longer ends the process, so that a stuck leader is replaced.
+## the master exits if a disk write takes longer than this, so that a stuck leader is replaced.
 #   disk_stall_limit: 8s
 
 # cluster:
-## positive 31-bit id of the cluster, told to backends; 0 chooses one at formation.
+## positive 31-bit id of the cluster; with 0, a new cluster chooses its id.
 #   id: 0
 
-## the founding members as id=host:port,id=host:port (or a mapping in the file), the same on each of
-## them; it forms the cluster on empty disks, and later says where members are reached; empty: a
-## cluster of one. (reload)
+## the founding members and their addresses, as id=host:port,id=host:port; the same on every master;
+## empty for a single master. (reload)
 #   members: ""
 
-## true: this node has an empty disk and waits to be added to the cluster named by cluster.id with
-## `lancemaster cluster add`.
+## with an empty disk, wait for `cluster add` to add this master to the cluster of cluster.id.
 #   join: false
 
-## true: members with empty disks do not form a cluster until `lancemaster cluster init` founds or
-## restores one, so that the loss of all disks cannot pass for a first start.
+## with empty disks, wait for `cluster init`, so that the loss of all disks is not mistaken for a
+## first start.
 #   await_init: false
 
 # backend:
-## the token shared with backends, by reference: file:/absolute/path or env:NAME; empty: none.
+## the token shared with backends, as file:/absolute/path or env:NAME.
 #   token: ""
 
 ## Thrift protocol towards backends: binary, compact, binary-framed or compact-framed.
 #   protocol: binary
 
-## TLS towards backends: off, server (they are verified), or mutual (this master shows its
-## certificate too).
+## TLS towards backends: off, server (verify their certificates), or mutual (also present this
+## master's).
 #   tls: off
 
 # refresh:
-## off, or mutual: refreshers reached over TLS that ask for a certificate are shown this node's;
-## each catalog says whether TLS is used and which CAs are trusted.
+## off, or mutual to present this master's certificate to refreshers; each catalog sets whether its
+## refresher uses TLS.
 #   tls: off
 
 # tls:
-## this node's certificate, PEM; read again when it changes.
+## this master's certificate, PEM; reloaded when it changes.
 #   cert_file: ""
 
 ## the certificate's private key, PEM, mode 0600.
 #   key_file: ""
 
-## the CAs that others' certificates are verified against, PEM.
+## the trusted CAs, PEM.
 #   ca_file: ""
 
 # log:
@@ -142,5 +137,5 @@
 ## text or json.
 #   format: text
 
-## how long a stopping node may take to settle what is under way. (reload)
+## how long a stopping master may take to finish its current work. (reload)
 # shutdown_timeout: 10s

@@ -59,10 +59,10 @@ func reference() string {
 	var out strings.Builder
 	out.WriteString(`# Configuration
 
-These are the keys of one master. What all masters share is in the [settings](jobs.md#settings).
+These keys configure one master. The [settings](jobs.md#settings) are shared by all masters.
 
-A key can be set in four places. A later one wins: the default, a YAML file (` + "`--config`" + `), the environment, a flag. The key
-` + "`a.b_c`" + ` is the variable ` + "`LANCEMASTER_A_B_C`" + ` and the flag ` + "`--a-b-c`" + `. ` + "`deploy/config/lancemaster.yaml`" + ` is a file with all keys.
+A flag overrides an environment variable, which overrides the YAML file that ` + "`--config`" + ` or ` + "`LANCEMASTER_CONFIG`" + ` names. The key ` + "`a.b_c`" + ` is the flag
+` + "`--a-b-c`" + ` and the variable ` + "`LANCEMASTER_A_B_C`" + `. ` + "`deploy/config/lancemaster.yaml`" + ` has all keys.
 
 <!-- example -->
 ` + "```" + `sh
@@ -71,12 +71,10 @@ lancemaster config show --config /etc/lancemaster/lancemaster.yaml     # every v
 systemctl reload lancemaster                                           # reads the file again
 ` + "```" + `
 
-A reload (SIGHUP) applies the keys marked "reload" and new certificates. The other keys take effect at the next start. An
-invalid file changes nothing.
+A reload (SIGHUP) applies new certificates and the keys marked "reload". The other keys need a restart. A reload of an invalid file changes nothing.
 
-A misspelt variable is an error. Other unknown variables with our prefix get a warning.
-
-Secrets are given as references, ` + "`file:/absolute/path`" + ` or ` + "`env:NAME`" + `. [Values](values.md) says how durations and numbers are written.
+A variable that looks like a misspelt key is an error. Any other unknown ` + "`LANCEMASTER_`" + ` variable gets a warning.
+[Values](values.md) says how to write durations and numbers.
 
 | key | default | reload | meaning |
 |---|---|---|---|
@@ -92,7 +90,7 @@ Secrets are given as references, ` + "`file:/absolute/path`" + ` or ` + "`env:NA
 		fmt.Fprintf(&out, "| `%s` | %s | %s | %s |\n", f.Key, value, reload, strings.ReplaceAll(f.Usage, "|", "\\|"))
 	}
 	out.WriteString(`
-Members can be written like this in the file:
+In the file, the members can also be a mapping:
 
 ` + "```yaml" + `
 cluster:

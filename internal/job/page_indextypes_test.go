@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -18,31 +19,15 @@ import (
 func TestIndexTypesPage(t *testing.T) {
 	const file = "../../docs/reference/index-types.md"
 	var b strings.Builder
-	b.WriteString("# Index types\n\nThis page is generated from `internal/job/indextype/types.go`, against which requests are validated.\n\n" +
-		"| type | use | columns | minimum rows | oldest Lance | built by |\n|---|---|---|---|---|---|\n")
+	b.WriteString(pageStart)
 	for _, d := range indextype.All() {
-		name, builders, columns := string(d.Name), "every backend", []string{}
-		for _, alias := range d.Aliases {
-			name += ", also " + alias
-		}
-		if d.Announced {
-			builders = "workers that support it"
-		}
-		for _, kind := range d.Columns {
-			columns = append(columns, kind.Name)
-		}
-		for _, kind := range d.MoreColumns {
-			columns = append(columns, kind.Name+"†")
-		}
+		name := strings.Join(append([]string{string(d.Name)}, d.Aliases...), ", also ")
 		if d.Extended {
 			name += "†"
 		}
-		if d.Multiple > 0 {
-			columns = append(columns, fmt.Sprintf("with a multiple of %d dimensions", d.Multiple))
-		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %d | %s | %s |\n", name, d.Help, strings.Join(columns, ", "), d.MinRows, readers.Since(d.Name, mutation.Create).Number(), builders)
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", name, d.Help, columnsOf(d), readers.Since(d.Name, mutation.Create).Number())
 	}
-	b.WriteString(pageNotes)
+	fmt.Fprintf(&b, pageNotes, typesThat(func(d indextype.Def) bool { return !d.Announced }))
 	writeProperties(&b)
 	b.WriteString(pageEnd)
 	unsupported := readPylance(t).Unsupported
@@ -59,13 +44,52 @@ func TestIndexTypesPage(t *testing.T) {
 	}
 }
 
+// floatVectors are the columns that every vector index takes.
+var floatVectors = regexp.MustCompile(`vectors of float16 or float32, vectors of float64†?, multivectors of floats†?`)
+
+func columnsOf(d indextype.Def) string {
+	var columns []string
+	for _, kind := range d.Columns {
+		columns = append(columns, kind.Name)
+	}
+	for _, kind := range d.MoreColumns {
+		columns = append(columns, kind.Name+"†")
+	}
+	if d.Multiple > 0 {
+		columns = append(columns, fmt.Sprintf("with a multiple of %d dimensions", d.Multiple))
+	}
+	if d.MinRows > 1 {
+		columns = append(columns, fmt.Sprintf("with at least %d rows", d.MinRows))
+	}
+	return floatVectors.ReplaceAllString(strings.Join(columns, ", "), "float vectors")
+}
+
+func typesThat(match func(indextype.Def) bool) string {
+	var names []string
+	for _, d := range indextype.All() {
+		if match(d) {
+			names = append(names, string(d.Name))
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+const pageStart = `# Index types
+
+<!-- Generated from internal/job/indextype by TestIndexTypesPage. -->
+
+| type | use | columns | oldest Lance |
+|---|---|---|---|
+`
+
 const pageNotes = `
-† requires a lancemaster worker. Other backends never receive such a job.
+"Float vectors" are vectors of float16, float32 or float64†, and multivectors† of floats. A type is built only if the table's oldest reader has
+at least the Lance in the last column. Some tables, columns and parameters need a [newer Lance](older-applications.md).
 
-Without ` + "`--type`" + `, the worker [chooses one](builds.md#how-the-type-is-chosen). Other backends get the first that fits the column.
+Without ` + "`--type`" + `, the worker [chooses the type](builds.md#how-the-type-is-chosen). Set parameters with ` + "`--set NAME=VALUE`" + `.
 
-"Oldest Lance" is the oldest version for which the type is built. Some tables, columns and parameters need a
-[newer one](older-applications.md).
+Only lancemaster's workers build what is marked †. A third-party backend builds %s, and any other type that it announces.
+Without ` + "`--type`" + `, such a backend gets the first type that fits the column.
 `
 
 const pageEnd = `
@@ -82,10 +106,10 @@ const pageEnd = `
 | code | into identifiers | source code |
 | auto | as the worker chooses, also in a rebuild | text whose language has changed; it may turn remove_stop_words off |
 
-By default, a rebuild keeps the old tokenizer, and for a new index the worker samples the column. It chooses simple, unless
-over 2 % of the texts are in a script without spaces between words. Then it chooses icu and keeps stop words. If most texts are,
-and the table's oldest reader predates Lance 8, it chooses ngram with 1 to 2 characters. The job's result reports the choice,
-and warns if words of the sample would not be found.
+By default, a rebuild keeps the old tokenizer. For a new index, the worker samples the column, and normally chooses simple. If over 2 % of the
+texts are in a script without spaces between words, the worker chooses icu and keeps stop words. If most texts are in such a script,
+and the table's oldest reader predates Lance 8, the worker chooses ngram with 1 to 2 characters. The job's result names the tokenizer,
+and warns if a search would miss words of the sample.
 
 ## Unsupported features of pylance
 
@@ -116,11 +140,14 @@ func writeProperties(b *strings.Builder) {
 			title = "vector"
 			slices.Sort(rows)
 		}
-		fmt.Fprintf(b, "\n## Parameters of %s indexes\n\nSet them with `--set NAME=VALUE`.\n\n| parameter | types | meaning | values | default |\n|---|---|---|---|---|\n", title)
+		fmt.Fprintf(b, "\n## Parameters of %s indexes\n\n| parameter | types | meaning | values | default |\n|---|---|---|---|---|\n", title)
 		for _, row := range rows {
 			of := strings.Join(types[row], ", ")
-			if len(types[row]) == count {
+			switch {
+			case len(types[row]) == count:
 				of = "all"
+			case of == typesThat(func(d indextype.Def) bool { return strings.Contains(string(d.Name), "HNSW") }):
+				of = "all with HNSW"
 			}
 			b.WriteString(strings.Replace(row, "%s", of, 1))
 		}

@@ -101,7 +101,7 @@ const (
 // partitionsOf is the number of groups, each of about so many rows.
 func partitionsOf(rows int64) Param {
 	return Param{
-		Name: "num_partitions", Help: "IVF partitions, of which a query probes some",
+		Name: "num_partitions", Help: "number of IVF partitions",
 		Min: 1, Setting: "admission.max_num_partitions", Default: fmt.Sprintf("rows / %d, at most 4096", rows),
 		derive: func(c Column, most int64) int64 { return partitionsFor(c, rows, most) },
 	}
