@@ -9,9 +9,9 @@ import (
 
 var (
 	tokenExpiryDesc = prometheus.NewDesc("lancemaster_token_expiry_timestamp_seconds",
-		"When the first token of a role expires, as seconds since 1970. Only tokens that are near their end and still needed count.", []string{"role"}, nil)
+		"When the first token of a role expires. Only tokens that expire soon and are still needed count.", []string{"role"}, nil)
 	backupDesc = prometheus.NewDesc("lancemaster_backup_timestamp_seconds",
-		"When this process last sent a whole snapshot to a caller with the role backup, as seconds since 1970. No series before that.", nil, nil)
+		"When this process last sent a complete snapshot to a caller with the role backup. Absent until then.", nil, nil)
 )
 
 // Collector exports the API's metrics; the owner registers it once.

@@ -19,7 +19,7 @@ func TestCallsAreCounted(t *testing.T) {
 		s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+api.Prefix+path, http.NoBody))
 	}
 	const want = `
-		# HELP lancemaster_api_calls_total Calls of the API that this node has served, by operation and by result: ok, or the code of the problem.
+		# HELP lancemaster_api_calls_total API calls that this master has served. The result is ok or an error code.
 		# TYPE lancemaster_api_calls_total counter
 		lancemaster_api_calls_total{operation="get-job",result="NOT_FOUND"} 1
 		lancemaster_api_calls_total{operation="list-jobs",result="ok"} 2

@@ -141,7 +141,7 @@ type Server struct {
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, mux: http.NewServeMux(), calls: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "lancemaster_api_calls_total",
-		Help: "Calls of the API that this node has served, by operation and by result: ok, or the code of the problem.",
+		Help: "API calls that this master has served. The result is ok or an error code.",
 	}, []string{"operation", "result"})}
 	s.walking = semaphore.NewWeighted(maxWalks)
 	s.bodies = bodies.NewBudget()

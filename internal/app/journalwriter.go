@@ -41,7 +41,7 @@ type journalWriter struct {
 func newJournalWriter(node proposer, log *slog.Logger, r prometheus.Registerer, observe func(*fsm.Result)) *journalWriter {
 	j := &journalWriter{node: node, level: func() int32 { return 1 }, log: log, observe: observe, duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "lancemaster_journal_apply_duration_seconds",
-		Help:    "Time from proposing a command on this leader to its being applied, by how it ended.",
+		Help:    "Time from proposing a journal entry until it is applied.",
 		Buckets: prometheus.ExponentialBuckets(0.0005, 2, 15),
 	}, []string{"result"})}
 	for _, result := range []string{"applied", "refused", "not_appended", "unknown"} {

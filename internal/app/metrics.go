@@ -54,7 +54,7 @@ type timedFSM struct {
 func newTimedFSM(below raft.BatchingFSM, r prometheus.Registerer) timedFSM {
 	duration := prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "lancemaster_state_apply_duration_seconds",
-		Help:    "Time to apply one batch of committed commands to the state, with a flush if one is due.",
+		Help:    "Time to apply a batch of journal entries to the state, including any flush.",
 		Buckets: prometheus.ExponentialBuckets(0.0005, 2, 15),
 	})
 	r.MustRegister(duration)

@@ -141,11 +141,12 @@ func read(t *testing.T, path string) string {
 func TestMetricsPageIsCurrent(t *testing.T) {
 	t.Parallel()
 	all := families(t)
+	cell := strings.NewReplacer("|", `\|`, " Only on the leader.", "†")
 	var table strings.Builder
 	table.WriteString("| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n")
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		f := all[name]
-		fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", f.name, f.kind, f.labels, strings.ReplaceAll(f.help, "|", `\|`))
+		fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", f.name, f.kind, f.labels, cell.Replace(f.help))
 	}
 	page := read(t, "docs/reference/metrics.md")
 	before, rest, ok := strings.Cut(page, begin)

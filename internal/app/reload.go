@@ -21,11 +21,11 @@ func newReloads(r prometheus.Registerer, now time.Time) reloads {
 	m := reloads{
 		ok: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "lancemaster_config_last_reload_successful",
-			Help: "1 while the configuration read last was valid, else 0: the node then runs on with the one before.",
+			Help: "0 if the last reload failed, so that the previous configuration stays in use.",
 		}),
 		at: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "lancemaster_config_last_reload_success_timestamp_seconds",
-			Help: "Unix time at which the configuration was last read and valid.",
+			Help: "When a valid configuration was last loaded.",
 		}),
 	}
 	r.MustRegister(m.ok, m.at)

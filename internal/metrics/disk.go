@@ -20,9 +20,9 @@ func NewDisk(dir, stateFile string) prometheus.Collector {
 	}
 	return disk{
 		dir: dir, stateFile: stateFile,
-		size:  d("data_filesystem_size_bytes", "Size of the file system that the data directory is on."),
-		avail: d("data_filesystem_avail_bytes", "Space that this process may still use of the file system that the data directory is on."),
-		state: d("state_size_bytes", "Size of the file of the replicated state; free pages inside it are used again."),
+		size:  d("data_filesystem_size_bytes", "Size of the data directory's file system."),
+		avail: d("data_filesystem_avail_bytes", "Free space on the data directory's file system."),
+		state: d("state_size_bytes", "Size of the replicated state's file, including free pages."),
 	}
 }
 

@@ -18,7 +18,7 @@ func TestDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := metrics.NewDisk(dir, file)
-	want := `# HELP lancemaster_state_size_bytes Size of the file of the replicated state; free pages inside it are used again.
+	want := `# HELP lancemaster_state_size_bytes Size of the replicated state's file, including free pages.
 # TYPE lancemaster_state_size_bytes gauge
 lancemaster_state_size_bytes 12345
 `

@@ -40,24 +40,24 @@ func NewJobs(r prometheus.Registerer) *Jobs {
 	j := &Jobs{
 		transitions: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "lancemaster_job_transitions_total",
-			Help: "Transitions of jobs that this leader has journaled, by kind.",
+			Help: "State transitions of jobs.",
 		}, []string{"kind"}),
 		outcomes: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "lancemaster_job_outcomes_total",
-			Help: "Jobs that came to an outcome under this leader, by the outcome and the result code it rests on; NONE where the job was never sent.",
+			Help: "Jobs that have ended. The result code is NONE if the job was never sent.",
 		}, []string{"state", "code"}),
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "lancemaster_job_failures_total",
-			Help: "Jobs that failed or were refused by their worker under this leader, by reason code.",
+			Help: "Jobs that failed, or that their worker refused.",
 		}, []string{"reason"}),
 		pending: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "lancemaster_job_pending_duration_seconds",
-			Help:    "Time from a job's admission to its being marked RUNNING.",
+			Help:    "Time that jobs spend PENDING.",
 			Buckets: []float64{.1, .5, 1, 5, 15, 60, 300, 900, 3600, 14400, 86400},
 		}),
 		running: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "lancemaster_job_running_duration_seconds",
-			Help:    "Time from a job's being marked RUNNING to its outcome, by the outcome.",
+			Help:    "Time that jobs spend RUNNING, by their final state.",
 			Buckets: []float64{.1, 1, 5, 15, 60, 300, 900, 1800, 3600, 7200, 14400, 43200, 86400},
 		}, []string{"state"}),
 	}

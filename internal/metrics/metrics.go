@@ -30,7 +30,7 @@ func New(b config.Build) *prometheus.Registry {
 func BuildInfo(b config.Build) prometheus.Collector {
 	g := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name:        "lancemaster_build_info",
-		Help:        "What this process was built from; the value is always 1.",
+		Help:        "Always 1. The labels describe this program's build.",
 		ConstLabels: prometheus.Labels{"version": b.Version, "revision": b.Revision, "goversion": b.Go},
 	})
 	g.Set(1)

@@ -14,7 +14,7 @@ import (
 )
 
 func TestBuildInfo(t *testing.T) {
-	want := `# HELP lancemaster_build_info What this process was built from; the value is always 1.
+	want := `# HELP lancemaster_build_info Always 1. The labels describe this program's build.
 # TYPE lancemaster_build_info gauge
 lancemaster_build_info{goversion="go1.26",revision="abc",version="v1.2.3"} 1
 `

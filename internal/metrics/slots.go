@@ -20,10 +20,8 @@ type slots struct {
 func NewSlots(from StateReader, heartbeats func(job.BackendID) (backends.Status, bool)) prometheus.Collector {
 	return slots{
 		from: from, heartbeats: heartbeats,
-		each: prometheus.NewDesc("lancemaster_backend_slots", "Slots of a backend, for builds and for short jobs: those that a worker announces,"+
-			" else the setting dispatch.max_inflight_per_backend. Workers only on the leader.", []string{"backend_id", "kind"}, nil),
-		most: prometheus.NewDesc("lancemaster_backend_slots_limit", "Build slots of the backend that has the most; without backends, the setting"+
-			" dispatch.max_inflight_per_backend. Workers count only on the leader.", nil, nil),
+		each: prometheus.NewDesc("lancemaster_backend_slots", "A backend's slots for builds and for short jobs. Only the leader reports the slots of workers.", []string{"backend_id", "kind"}, nil),
+		most: prometheus.NewDesc("lancemaster_backend_slots_limit", "Build slots of the largest backend, or dispatch.max_inflight_per_backend if there is none. Only the leader counts workers.", nil, nil),
 	}
 }
 

@@ -137,33 +137,33 @@ func TestState(t *testing.T) {
 	w.at += 5_000
 	w.set("dispatch.paused", "true")
 
-	const want = `# HELP lancemaster_admission_enabled 1 while setting admission.enabled is true, else 0.
+	const want = `# HELP lancemaster_admission_enabled 1 while the setting admission.enabled is true.
 # TYPE lancemaster_admission_enabled gauge
 lancemaster_admission_enabled 1
-# HELP lancemaster_backend_slots_held Slots that jobs hold on a backend. Backends after the first 64 share the series of the backend_id other.
+# HELP lancemaster_backend_slots_held Slots that jobs occupy on a backend.
 # TYPE lancemaster_backend_slots_held gauge
 lancemaster_backend_slots_held{backend_id="1"} 3
 lancemaster_backend_slots_held{backend_id="2"} 0
-# HELP lancemaster_backends Registered backends, by what an operator wants of them.
+# HELP lancemaster_backends Registered backends, by whether they are active or draining.
 # TYPE lancemaster_backends gauge
 lancemaster_backends{state="active"} 1
 lancemaster_backends{state="draining"} 1
-# HELP lancemaster_catalogs Catalogs on record.
+# HELP lancemaster_catalogs Registered catalogs.
 # TYPE lancemaster_catalogs gauge
 lancemaster_catalogs 1
-# HELP lancemaster_deletions_held 1 after a restore or a recovery until an operator confirms the rules, else 0.
+# HELP lancemaster_deletions_held 1 after a restore or a recovery, until an operator confirms the rules.
 # TYPE lancemaster_deletions_held gauge
 lancemaster_deletions_held 0
-# HELP lancemaster_dispatch_paused 1 while setting dispatch.paused is true, else 0.
+# HELP lancemaster_dispatch_paused 1 while the setting dispatch.paused is true.
 # TYPE lancemaster_dispatch_paused gauge
 lancemaster_dispatch_paused 1
-# HELP lancemaster_feature_level Feature level of the cluster's commands and records; 0 before the formation.
+# HELP lancemaster_feature_level The cluster's feature level; 0 until the cluster is formed.
 # TYPE lancemaster_feature_level gauge
 lancemaster_feature_level 9
-# HELP lancemaster_incarnation Incarnation of the cluster: 1 at the formation, one more with each restore or recovery; 0 before the formation.
+# HELP lancemaster_incarnation 1 once the cluster is formed, and one more after each restore or recovery.
 # TYPE lancemaster_incarnation gauge
 lancemaster_incarnation 1
-# HELP lancemaster_jobs Jobs on record, by mutation state and refresh state.
+# HELP lancemaster_jobs Jobs in the journal.
 # TYPE lancemaster_jobs gauge
 lancemaster_jobs{refresh_state="NOT_REQUIRED",state="COMMITTED"} 0
 lancemaster_jobs{refresh_state="NOT_REQUIRED",state="NOT_COMMITTED"} 0
@@ -171,33 +171,33 @@ lancemaster_jobs{refresh_state="NOT_REQUIRED",state="PENDING"} 1
 lancemaster_jobs{refresh_state="NOT_REQUIRED",state="RUNNING"} 1
 lancemaster_jobs{refresh_state="NOT_REQUIRED",state="UNKNOWN"} 1
 lancemaster_jobs{refresh_state="REQUIRED",state="COMMITTED"} 1
-# HELP lancemaster_jobs_past_deadline RUNNING jobs whose deadline has passed by the cluster's time.
+# HELP lancemaster_jobs_past_deadline RUNNING jobs whose deadline has passed.
 # TYPE lancemaster_jobs_past_deadline gauge
 lancemaster_jobs_past_deadline 0
-# HELP lancemaster_jobs_unresolved Jobs that lock their index or table and count against the quotas, by mutation state.
+# HELP lancemaster_jobs_unresolved Jobs that lock their index or table, and count against the quotas.
 # TYPE lancemaster_jobs_unresolved gauge
 lancemaster_jobs_unresolved{state="COMMITTED"} 1
 lancemaster_jobs_unresolved{state="NOT_COMMITTED"} 0
 lancemaster_jobs_unresolved{state="PENDING"} 1
 lancemaster_jobs_unresolved{state="RUNNING"} 1
 lancemaster_jobs_unresolved{state="UNKNOWN"} 1
-# HELP lancemaster_oldest_job_age_seconds How long the job that has waited longest is in a state: PENDING since its admission, RUNNING since it was marked so, UNKNOWN and not released since it became so. 0 if there is none.
+# HELP lancemaster_oldest_job_age_seconds The longest time for which a job has been PENDING, RUNNING, or UNKNOWN and not released; 0 without such a job.
 # TYPE lancemaster_oldest_job_age_seconds gauge
 lancemaster_oldest_job_age_seconds{state="PENDING"} 5
 lancemaster_oldest_job_age_seconds{state="RUNNING"} 25
 lancemaster_oldest_job_age_seconds{state="UNKNOWN"} 45
-# HELP lancemaster_oldest_refresh_age_seconds How long the job that has waited longest for its metadata refresh has had its outcome; 0 if none waits.
+# HELP lancemaster_oldest_refresh_age_seconds The longest time for which an ended job has waited for its metadata refresh; 0 without such a job.
 # TYPE lancemaster_oldest_refresh_age_seconds gauge
 lancemaster_oldest_refresh_age_seconds 15
-# HELP lancemaster_quarantined 1 after a restore or a recovery until an operator reopens the cluster, else 0.
+# HELP lancemaster_quarantined 1 after a restore or a recovery, until an operator reopens the cluster.
 # TYPE lancemaster_quarantined gauge
 lancemaster_quarantined 0
-# HELP lancemaster_quota_limit Unresolved jobs that the settings allow: in the cluster, in one catalog, at one table.
+# HELP lancemaster_quota_limit The quota of unresolved jobs for the cluster, a catalog or a table.
 # TYPE lancemaster_quota_limit gauge
 lancemaster_quota_limit{scope="catalog"} 64
 lancemaster_quota_limit{scope="global"} 256
 lancemaster_quota_limit{scope="table"} 8
-# HELP lancemaster_quota_usage_ratio Unresolved jobs by their limit: of the cluster, of its fullest catalog, of its fullest table.
+# HELP lancemaster_quota_usage_ratio The used share of the quota, for the cluster, its fullest catalog and its fullest table.
 # TYPE lancemaster_quota_usage_ratio gauge
 lancemaster_quota_usage_ratio{scope="catalog"} 0.0625
 lancemaster_quota_usage_ratio{scope="global"} 0.015625

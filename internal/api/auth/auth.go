@@ -111,7 +111,7 @@ func New(cfg Config) *Authenticator {
 		cfg.CheckAnonymous = func(*http.Request) error { return nil }
 	}
 	a := &Authenticator{cfg: cfg, used: map[job.Hash]time.Time{}, refused: prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "lancemaster_auth_failures_total", Help: "Requests whose caller was not let in, by reason.",
+		Name: "lancemaster_auth_failures_total", Help: "Requests that failed authentication.",
 	}, []string{"reason"})}
 	for _, reason := range []string{badToken, badCert, foreignHost, foreignUser} {
 		a.refused.WithLabelValues(reason)

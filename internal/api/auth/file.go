@@ -55,7 +55,7 @@ type FileMetrics struct{ success prometheus.Gauge }
 func NewFileMetrics(registerer prometheus.Registerer) (*FileMetrics, error) {
 	m := &FileMetrics{prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "lancemaster_tokens_file_reload_success",
-		Help: "1 when the file of http.tokens_file was last read it could be used, else 0: the tokens of before stay valid, those taken out of it since too.",
+		Help: "0 if the last reload of http.tokens_file failed, so that all previous tokens stay valid.",
 	})}
 	if registerer == nil {
 		return m, nil

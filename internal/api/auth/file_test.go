@@ -130,7 +130,7 @@ func TestTheFileIsWatched(t *testing.T) {
 		succeeded := func(want int) {
 			t.Helper()
 			text := fmt.Sprintf(`
-# HELP lancemaster_tokens_file_reload_success 1 when the file of http.tokens_file was last read it could be used, else 0: the tokens of before stay valid, those taken out of it since too.
+# HELP lancemaster_tokens_file_reload_success 0 if the last reload of http.tokens_file failed, so that all previous tokens stay valid.
 # TYPE lancemaster_tokens_file_reload_success gauge
 lancemaster_tokens_file_reload_success %d
 `, want)

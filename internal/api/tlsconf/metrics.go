@@ -35,11 +35,11 @@ func NewMetrics(registerer prometheus.Registerer) (*Metrics, error) {
 	}
 	m := &Metrics{
 		expiry: gauge("certificate_expiry_timestamp_seconds",
-			"When this node's certificate expires, or its CA or one between them if that is sooner, as seconds since 1970."),
+			"When the first certificate in this master's chain expires."),
 		success: gauge("reload_success",
-			"1 when the certificate files were last read they could be used, else 0: what was loaded before stays in use."),
+			"0 if the last reload of the certificates failed, so that the previous certificates stay in use."),
 		loaded: gauge("reload_timestamp_seconds",
-			"When the certificate files in use were loaded, as seconds since 1970."),
+			"When the certificates in use were loaded."),
 	}
 	if registerer == nil {
 		return m, nil

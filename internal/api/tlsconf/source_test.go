@@ -165,10 +165,10 @@ func TestMetrics(t *testing.T) {
 	}
 	open(t, newPlace(t, pair, ca), func(c *tlsconf.Config) { c.Metrics, c.Uses = metrics, []tlsconf.Use{tlsconf.UseRaft} })
 	want := fmt.Sprintf(`
-# HELP lancemaster_tls_certificate_expiry_timestamp_seconds When this node's certificate expires, or its CA or one between them if that is sooner, as seconds since 1970.
+# HELP lancemaster_tls_certificate_expiry_timestamp_seconds When the first certificate in this master's chain expires.
 # TYPE lancemaster_tls_certificate_expiry_timestamp_seconds gauge
 lancemaster_tls_certificate_expiry_timestamp_seconds{use="raft"} %v
-# HELP lancemaster_tls_reload_success 1 when the certificate files were last read they could be used, else 0: what was loaded before stays in use.
+# HELP lancemaster_tls_reload_success 0 if the last reload of the certificates failed, so that the previous certificates stay in use.
 # TYPE lancemaster_tls_reload_success gauge
 lancemaster_tls_reload_success{use="raft"} 1
 `, float64(leaf.NotAfter.Unix()))

@@ -244,20 +244,20 @@ func TestMetrics(t *testing.T) {
 		registry := prometheus.NewPedanticRegistry()
 		registry.MustRegister(collector{a.Cluster})
 		const want = `
-# HELP lancemaster_clock_agrees 1 while this master's wall clock agrees with a majority of the masters within a minute, else 0.
+# HELP lancemaster_clock_agrees 1 while this master's clock is within a minute of a majority of the masters.
 # TYPE lancemaster_clock_agrees gauge
 lancemaster_clock_agrees 0
-# HELP lancemaster_cluster_waiting 1 while this master waits to form or join a cluster, else 0.
+# HELP lancemaster_cluster_waiting 1 while this master waits to form or join a cluster.
 # TYPE lancemaster_cluster_waiting gauge
 lancemaster_cluster_waiting 0
-# HELP lancemaster_member_applied_index Raft index of the newest entry that another member had applied when it last answered.
+# HELP lancemaster_member_applied_index The last applied Raft index that another member has reported.
 # TYPE lancemaster_member_applied_index gauge
 lancemaster_member_applied_index{member="b"} 42
 lancemaster_member_applied_index{member="c"} 7
 # HELP lancemaster_member_clock_offset_seconds How far this master's wall clock is ahead of another member's.
 # TYPE lancemaster_member_clock_offset_seconds gauge
 lancemaster_member_clock_offset_seconds{member="b"} -90
-# HELP lancemaster_member_up 1 while another member answers this one with its registered disk, else 0.
+# HELP lancemaster_member_up 1 while another member answers, and has its registered data directory.
 # TYPE lancemaster_member_up gauge
 lancemaster_member_up{member="b"} 1
 lancemaster_member_up{member="c"} 0
@@ -281,7 +281,7 @@ lancemaster_members{voter="true"} 3
 			t.Errorf("%d metrics while it waits", got)
 		}
 		const want = `
-# HELP lancemaster_cluster_waiting 1 while this master waits to form or join a cluster, else 0.
+# HELP lancemaster_cluster_waiting 1 while this master waits to form or join a cluster.
 # TYPE lancemaster_cluster_waiting gauge
 lancemaster_cluster_waiting 1
 `

@@ -263,11 +263,11 @@ func TestMetrics(t *testing.T) {
 	_, err = a.RaftStream().Dial(at(b, "m9"), patience)
 	refusedAs(t, err, CodeWrongNode, true)
 	pair(t, a, b)
-	const want = `# HELP lancemaster_peer_calls_total Calls between masters, by method, direction and result.
+	const want = `# HELP lancemaster_peer_calls_total Calls between masters.
 # TYPE lancemaster_peer_calls_total counter
 lancemaster_peer_calls_total{direction="in",method="POST /echo",result="ok"} 1
 lancemaster_peer_calls_total{direction="in",method="other",result="refused"} 1
-# HELP lancemaster_peer_connections Open connections between masters, by kind and direction.
+# HELP lancemaster_peer_connections Open connections between masters.
 # TYPE lancemaster_peer_connections gauge
 lancemaster_peer_connections{direction="in",kind="call"} 2
 lancemaster_peer_connections{direction="in",kind="raft"} 1
@@ -277,7 +277,7 @@ lancemaster_peer_connections{direction="out",kind="call"} 0
 lancemaster_peer_connections{direction="out",kind="raft"} 0
 lancemaster_peer_connections{direction="out",kind="untrusted"} 0
 lancemaster_peer_connections{direction="out",kind="unidentified"} 0
-# HELP lancemaster_peer_refusals_total Connections and calls between masters that were refused, by code and by whom.
+# HELP lancemaster_peer_refusals_total Refused connections and calls between masters.
 # TYPE lancemaster_peer_refusals_total counter
 lancemaster_peer_refusals_total{by="self",code="UNKNOWN_METHOD"} 1
 lancemaster_peer_refusals_total{by="self",code="WRONG_NODE"} 1

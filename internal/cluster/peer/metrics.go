@@ -18,26 +18,26 @@ type metrics struct {
 }
 
 var connectionsDesc = prometheus.NewDesc("lancemaster_peer_connections",
-	"Open connections between masters, by kind and direction.", []string{"kind", "direction"}, nil)
+	"Open connections between masters.", []string{"kind", "direction"}, nil)
 
 func newMetrics(e *Endpoint, registerer prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		e: e, registerer: registerer,
 		handshakeFailures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "lancemaster_peer_handshake_failures_total",
-			Help: "Connections between masters that ended before both sides knew each other, by reason.",
+			Help: "Failed handshakes between masters.",
 		}, []string{"reason"}),
 		refusals: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "lancemaster_peer_refusals_total",
-			Help: "Connections and calls between masters that were refused, by code and by whom.",
+			Help: "Refused connections and calls between masters.",
 		}, []string{"code", "by"}),
 		evicted: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "lancemaster_peer_evictions_total",
-			Help: "Connections from other masters that were closed to make room for newer ones, by kind.",
+			Help: "Connections from other masters that were closed to make room for new connections.",
 		}, []string{"kind"}),
 		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "lancemaster_peer_calls_total",
-			Help: "Calls between masters, by method, direction and result.",
+			Help: "Calls between masters.",
 		}, []string{"method", "direction", "result"}),
 		acceptErrors: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "lancemaster_peer_accept_errors_total",

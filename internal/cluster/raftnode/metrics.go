@@ -26,15 +26,15 @@ func newEvents() *events {
 	e := &events{
 		leaderChanges: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "lancemaster_raft_leader_changes_total",
-			Help: "Leaders that this node has learned of since its start, itself among them.",
+			Help: "Changes of the leader that this master has seen.",
 		}),
 		snapshots: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "lancemaster_raft_snapshots_total",
-			Help: "Snapshots that this node has written, its own and those received from a leader, by result.",
+			Help: "Snapshots that this master has taken or received.",
 		}, []string{"result"}),
 		appends: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "lancemaster_raft_log_append_duration_seconds",
-			Help:    "Duration of one durable write of entries to this node's log.",
+			Help:    "Duration of a durable write to the Raft log.",
 			Buckets: prometheus.ExponentialBuckets(0.0005, 2, 15),
 		}),
 		silent: make(map[raft.ServerID]bool),
@@ -128,18 +128,18 @@ func (n *Node) Collector() prometheus.Collector {
 	}
 	return &collector{
 		n:       n,
-		role:    d("role", "1 for the role this node has in Raft, 0 for the others.", "role"),
-		term:    d("term", "Newest Raft term this node knows."),
-		known:   d("leader_known", "1 while this node knows who leads, else 0."),
-		contact: d("last_contact_seconds", "Time since this node last heard from the leader; 0 on the leader. Missing if it never has."),
-		silent:  d("voters_unreachable", "On the leader: voters that do not answer its heartbeats. 0 elsewhere."),
-		last:    d("last_log_index", "Raft index of the newest entry in this node's log, committed or not."),
-		commit:  d("commit_index", "Raft index of the newest entry that this node knows to be committed."),
-		logSize: d("log_size_bytes", "Size of the file of the log; free pages inside it are used again."),
+		role:    d("role", "1 for this master's Raft role, and 0 for the other roles.", "role"),
+		term:    d("term", "The current Raft term."),
+		known:   d("leader_known", "1 while this master knows the leader."),
+		contact: d("last_contact_seconds", "Time since this master last heard from the leader; 0 on the leader. Absent before the first contact."),
+		silent:  d("voters_unreachable", "Voters that do not answer the leader's heartbeats; 0 on followers."),
+		last:    d("last_log_index", "Raft index of the newest log entry, committed or not."),
+		commit:  d("commit_index", "Raft index of the newest committed entry."),
+		logSize: d("log_size_bytes", "Size of the Raft log's file, including free pages."),
 
-		snapshotIndex: d("snapshot_index", "Raft index that the newest snapshot on this node reaches; 0 if there is none."),
-		snapshotTime:  d("snapshot_timestamp_seconds", "Unix time at which the newest snapshot on this node was begun; 0 if there is none."),
-		snapshotBytes: d("snapshot_size_bytes", "Size of the newest snapshot on this node; 0 if there is none."),
+		snapshotIndex: d("snapshot_index", "Raft index of this master's newest snapshot, or 0."),
+		snapshotTime:  d("snapshot_timestamp_seconds", "When this master's newest snapshot was started, or 0."),
+		snapshotBytes: d("snapshot_size_bytes", "Size of this master's newest snapshot, or 0."),
 	}
 }
 

@@ -18,35 +18,35 @@ func TestMetricsOfOneNode(t *testing.T) {
 	ok(t, n.raft.Snapshot().Error())
 	term, _ := n.Term()
 
-	want := fmt.Sprintf(`# HELP lancemaster_raft_commit_index Raft index of the newest entry that this node knows to be committed.
+	want := fmt.Sprintf(`# HELP lancemaster_raft_commit_index Raft index of the newest committed entry.
 # TYPE lancemaster_raft_commit_index gauge
 lancemaster_raft_commit_index %[1]d
-# HELP lancemaster_raft_last_contact_seconds Time since this node last heard from the leader; 0 on the leader. Missing if it never has.
+# HELP lancemaster_raft_last_contact_seconds Time since this master last heard from the leader; 0 on the leader. Absent before the first contact.
 # TYPE lancemaster_raft_last_contact_seconds gauge
 lancemaster_raft_last_contact_seconds 0
-# HELP lancemaster_raft_last_log_index Raft index of the newest entry in this node's log, committed or not.
+# HELP lancemaster_raft_last_log_index Raft index of the newest log entry, committed or not.
 # TYPE lancemaster_raft_last_log_index gauge
 lancemaster_raft_last_log_index %[1]d
-# HELP lancemaster_raft_leader_known 1 while this node knows who leads, else 0.
+# HELP lancemaster_raft_leader_known 1 while this master knows the leader.
 # TYPE lancemaster_raft_leader_known gauge
 lancemaster_raft_leader_known 1
-# HELP lancemaster_raft_role 1 for the role this node has in Raft, 0 for the others.
+# HELP lancemaster_raft_role 1 for this master's Raft role, and 0 for the other roles.
 # TYPE lancemaster_raft_role gauge
 lancemaster_raft_role{role="candidate"} 0
 lancemaster_raft_role{role="follower"} 0
 lancemaster_raft_role{role="leader"} 1
 lancemaster_raft_role{role="shutdown"} 0
-# HELP lancemaster_raft_snapshot_index Raft index that the newest snapshot on this node reaches; 0 if there is none.
+# HELP lancemaster_raft_snapshot_index Raft index of this master's newest snapshot, or 0.
 # TYPE lancemaster_raft_snapshot_index gauge
 lancemaster_raft_snapshot_index %[1]d
-# HELP lancemaster_raft_snapshots_total Snapshots that this node has written, its own and those received from a leader, by result.
+# HELP lancemaster_raft_snapshots_total Snapshots that this master has taken or received.
 # TYPE lancemaster_raft_snapshots_total counter
 lancemaster_raft_snapshots_total{result="failed"} 0
 lancemaster_raft_snapshots_total{result="written"} 1
-# HELP lancemaster_raft_term Newest Raft term this node knows.
+# HELP lancemaster_raft_term The current Raft term.
 # TYPE lancemaster_raft_term gauge
 lancemaster_raft_term %[2]d
-# HELP lancemaster_raft_voters_unreachable On the leader: voters that do not answer its heartbeats. 0 elsewhere.
+# HELP lancemaster_raft_voters_unreachable Voters that do not answer the leader's heartbeats; 0 on followers.
 # TYPE lancemaster_raft_voters_unreachable gauge
 lancemaster_raft_voters_unreachable 0
 `, index, term)

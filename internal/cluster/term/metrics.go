@@ -11,15 +11,15 @@ func newMetrics() *metrics {
 	return &metrics{
 		won: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "lancemaster_leader_terms_won_total",
-			Help: "Terms that this node has won since its start.",
+			Help: "Elections that this master has won.",
 		}),
 		failures: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "lancemaster_leader_start_failures_total",
-			Help: "Starts of the leader's services that failed while the term went on.",
+			Help: "Failed starts of the leader's services.",
 		}),
 		starts: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "lancemaster_leader_start_duration_seconds",
-			Help:    "Time from winning a term to serving in it: the barrier, the term's first entries and the start of the services.",
+			Help:    "Time from winning an election until this master serves.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 2.5, 13),
 		}),
 	}
@@ -36,7 +36,7 @@ type collector struct {
 func (m *Manager) Collector() prometheus.Collector {
 	return &collector{
 		m: m.metrics, is: m.Ready,
-		ready: prometheus.NewDesc("lancemaster_leader", "1 while this node leads and serves, else 0.", nil, nil),
+		ready: prometheus.NewDesc("lancemaster_leader", "1 while this master leads and serves.", nil, nil),
 	}
 }
 

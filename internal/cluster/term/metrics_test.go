@@ -21,13 +21,13 @@ func TestMetrics(t *testing.T) {
 		registry.MustRegister(x.Collector())
 		expect := func(leads, won, failures string, started uint64, took float64) {
 			t.Helper()
-			want := `# HELP lancemaster_leader 1 while this node leads and serves, else 0.
+			want := `# HELP lancemaster_leader 1 while this master leads and serves.
 # TYPE lancemaster_leader gauge
 lancemaster_leader ` + leads + `
-# HELP lancemaster_leader_start_failures_total Starts of the leader's services that failed while the term went on.
+# HELP lancemaster_leader_start_failures_total Failed starts of the leader's services.
 # TYPE lancemaster_leader_start_failures_total counter
 lancemaster_leader_start_failures_total ` + failures + `
-# HELP lancemaster_leader_terms_won_total Terms that this node has won since its start.
+# HELP lancemaster_leader_terms_won_total Elections that this master has won.
 # TYPE lancemaster_leader_terms_won_total counter
 lancemaster_leader_terms_won_total ` + won + `
 `

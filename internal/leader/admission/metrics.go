@@ -39,15 +39,15 @@ func newMetrics() *metrics {
 	m := &metrics{
 		submissions: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "lancemaster_submissions_total",
-			Help: "Submissions of index jobs that this node has decided, by what they came to.",
+			Help: "Submissions of jobs.",
 		}, []string{"result"}),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "lancemaster_submission_refusals_total",
-			Help: "Submissions of index jobs that this node has refused, by the code of the refusal.",
+			Help: "Submissions of jobs that were refused.",
 		}, []string{"code"}),
 		duration: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "lancemaster_submission_duration_seconds",
-			Help:    "Time to decide a submission, the reading of its table and the journal's answer included.",
+			Help:    "Time to admit or refuse a job, including the read of its table.",
 			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
 		}),
 	}

@@ -40,7 +40,7 @@ func TestMetrics(t *testing.T) {
 	submit(nil)
 	submit(nil)
 
-	want := `# HELP lancemaster_submission_refusals_total Submissions of index jobs that this node has refused, by the code of the refusal.
+	want := `# HELP lancemaster_submission_refusals_total Submissions of jobs that were refused.
 # TYPE lancemaster_submission_refusals_total counter
 lancemaster_submission_refusals_total{code="COLUMN"} 1
 lancemaster_submission_refusals_total{code="DATASET_DAMAGED"} 0
@@ -59,7 +59,7 @@ lancemaster_submission_refusals_total{code="QUOTA_CATALOG"} 0
 lancemaster_submission_refusals_total{code="QUOTA_GLOBAL"} 0
 lancemaster_submission_refusals_total{code="QUOTA_TABLE"} 0
 lancemaster_submission_refusals_total{code="REQUEST_CONFLICT"} 0
-# HELP lancemaster_submissions_total Submissions of index jobs that this node has decided, by what they came to.
+# HELP lancemaster_submissions_total Submissions of jobs.
 # TYPE lancemaster_submissions_total counter
 lancemaster_submissions_total{result="admitted"} 1
 lancemaster_submissions_total{result="dry_run"} 1

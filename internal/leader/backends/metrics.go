@@ -50,7 +50,7 @@ type metrics struct{ heartbeats *prometheus.CounterVec }
 func newMetrics() *metrics {
 	m := &metrics{heartbeats: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "lancemaster_backend_heartbeats_total",
-		Help: "Heartbeats asked of backends while leading, by result.",
+		Help: "Heartbeats that this master has sent as the leader.",
 	}, []string{"result"})}
 	for _, r := range results {
 		m.heartbeats.WithLabelValues(string(r))
@@ -88,16 +88,13 @@ func newCollector(m *Monitor) *collector {
 		return prometheus.NewDesc("lancemaster_backend_"+name, help, []string{"backend_id"}, nil)
 	}
 	return &collector{
-		m:      m,
-		info:   prometheus.NewDesc("lancemaster_backend_info", "1, with the address of a worker or backend. Only on the leader.", []string{"backend_id", "address"}, nil),
-		online: prometheus.NewDesc("lancemaster_backends_online", "Workers and backends that answer the leader's heartbeats. Only on the leader.", nil, nil),
-		up: d("up", "1 while the backend answers the leader's heartbeats, else 0. A worker that was stopped on purpose has no series. Only on the leader."+
-			" In the series of all others: 1 while all of them do."),
-		age: d("heartbeat_age_seconds", "Time since the backend last answered a heartbeat of this term with OK; if it never has, since"+
-			" it was first asked. Only on the leader. In the series of all others: the longest."),
-		expiry: d("certificate_expiry_timestamp_seconds", "When the certificate that the backend showed at its newest heartbeat expires, or its CA if that is"+
-			" sooner, as seconds since 1970. Only on the leader. In the series of all others: the first."),
-		failures: d("heartbeat_failures_total", "Heartbeats of this term that the backend did not answer with OK. Only on the leader."),
+		m:        m,
+		info:     prometheus.NewDesc("lancemaster_backend_info", "Always 1. The labels give each backend's address. Only on the leader.", []string{"backend_id", "address"}, nil),
+		online:   prometheus.NewDesc("lancemaster_backends_online", "Workers and backends that answer the leader's heartbeats. Only on the leader.", nil, nil),
+		up:       d("up", "1 while the backend answers heartbeats. A worker that was stopped on purpose has no series. Only on the leader."),
+		age:      d("heartbeat_age_seconds", "Time since the backend's last successful heartbeat in this term, or else since the first attempt. Only on the leader."),
+		expiry:   d("certificate_expiry_timestamp_seconds", "When the backend's certificate or its CA expires. Only on the leader."),
+		failures: d("heartbeat_failures_total", "The backend's failed heartbeats in this term. Only on the leader."),
 	}
 }
 

@@ -389,21 +389,21 @@ func TestMetrics(t *testing.T) {
 		}
 		f.start(1)
 		advance(5500 * time.Millisecond)
-		want := `# HELP lancemaster_backend_heartbeat_age_seconds Time since the backend last answered a heartbeat of this term with OK; if it never has, since it was first asked. Only on the leader. In the series of all others: the longest.
+		want := `# HELP lancemaster_backend_heartbeat_age_seconds Time since the backend's last successful heartbeat in this term, or else since the first attempt. Only on the leader.
 # TYPE lancemaster_backend_heartbeat_age_seconds gauge
 lancemaster_backend_heartbeat_age_seconds{backend_id="1"} 0.5
 lancemaster_backend_heartbeat_age_seconds{backend_id="2"} 5.5
 lancemaster_backend_heartbeat_age_seconds{backend_id="3"} 5.5
 lancemaster_backend_heartbeat_age_seconds{backend_id="4"} 5.5
 lancemaster_backend_heartbeat_age_seconds{backend_id="5"} 5.5
-# HELP lancemaster_backend_heartbeat_failures_total Heartbeats of this term that the backend did not answer with OK. Only on the leader.
+# HELP lancemaster_backend_heartbeat_failures_total The backend's failed heartbeats in this term. Only on the leader.
 # TYPE lancemaster_backend_heartbeat_failures_total counter
 lancemaster_backend_heartbeat_failures_total{backend_id="1"} 0
 lancemaster_backend_heartbeat_failures_total{backend_id="2"} 2
 lancemaster_backend_heartbeat_failures_total{backend_id="3"} 2
 lancemaster_backend_heartbeat_failures_total{backend_id="4"} 2
 lancemaster_backend_heartbeat_failures_total{backend_id="5"} 1
-# HELP lancemaster_backend_heartbeats_total Heartbeats asked of backends while leading, by result.
+# HELP lancemaster_backend_heartbeats_total Heartbeats that this master has sent as the leader.
 # TYPE lancemaster_backend_heartbeats_total counter
 lancemaster_backend_heartbeats_total{result="error"} 2
 lancemaster_backend_heartbeats_total{result="no_start_time"} 2
@@ -413,14 +413,14 @@ lancemaster_backend_heartbeats_total{result="timeout"} 1
 # HELP lancemaster_backends_online Workers and backends that answer the leader's heartbeats. Only on the leader.
 # TYPE lancemaster_backends_online gauge
 lancemaster_backends_online 1
-# HELP lancemaster_backend_info 1, with the address of a worker or backend. Only on the leader.
+# HELP lancemaster_backend_info Always 1. The labels give each backend's address. Only on the leader.
 # TYPE lancemaster_backend_info gauge
 lancemaster_backend_info{address="be1:9060",backend_id="1"} 1
 lancemaster_backend_info{address="be2:9060",backend_id="2"} 1
 lancemaster_backend_info{address="be3:9060",backend_id="3"} 1
 lancemaster_backend_info{address="be4:9060",backend_id="4"} 1
 lancemaster_backend_info{address="be5:9060",backend_id="5"} 1
-# HELP lancemaster_backend_up 1 while the backend answers the leader's heartbeats, else 0. A worker that was stopped on purpose has no series. Only on the leader. In the series of all others: 1 while all of them do.
+# HELP lancemaster_backend_up 1 while the backend answers heartbeats. A worker that was stopped on purpose has no series. Only on the leader.
 # TYPE lancemaster_backend_up gauge
 lancemaster_backend_up{backend_id="1"} 1
 lancemaster_backend_up{backend_id="2"} 0

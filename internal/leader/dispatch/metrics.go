@@ -58,26 +58,26 @@ func newMetrics(kinds []string) *metrics {
 		}, []string{"class"}),
 		callDuration: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "lancemaster_dispatch_call_duration_seconds",
-			Help:    "Time from writing a job's call to a backend to its answer, or to giving up waiting for one.",
+			Help:    "Time from sending a job to a backend until the answer or a timeout.",
 			Buckets: []float64{.001, .005, .01, .05, .1, .5, 1, 5, 10, 30, 60, 120},
 		}),
 		roundDuration: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "lancemaster_dispatch_round_duration_seconds",
-			Help:    "Duration of the dispatcher's rounds; sends and refreshes run outside them.",
+			Help:    "Duration of the dispatcher's rounds, without sends and refreshes.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 9),
 		}),
 		roundLag: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "lancemaster_dispatch_round_lag_seconds",
-			Help:    "Time from when a round of the dispatcher was due, or asked for, to its begin.",
+			Help:    "How late the dispatcher's rounds start.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 9),
 		}),
 		refreshes: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "lancemaster_refresh_attempts_total",
-			Help: "Attempts at the metadata refresh that a job owes, by refresher and result.",
+			Help: "Attempts at the metadata refresh that follows a job.",
 		}, []string{"refresher", "result"}),
 		refreshDuration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "lancemaster_refresh_duration_seconds",
-			Help:    "Duration of attempts at the metadata refresh that a job owes, by refresher.",
+			Help:    "Duration of the metadata refreshes that follow jobs.",
 			Buckets: []float64{.01, .05, .1, .5, 1, 5, 10, 30, 60, 120, 300},
 		}, []string{"refresher"}),
 	}
@@ -99,11 +99,11 @@ func (d *Dispatcher) register(r prometheus.Registerer) error {
 		m.dispatches, m.callDuration, m.roundDuration, m.roundLag, m.refreshes, m.refreshDuration,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "lancemaster_dispatch_last_round_age_seconds",
-			Help: "Time since the dispatcher's newest round of this term ended; 0 on a master that does not lead.",
+			Help: "Time since the dispatcher finished its last round; 0 on followers.",
 		}, func() float64 { return d.sinceLastRound().Seconds() }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "lancemaster_dispatch_sends_in_flight",
-			Help: "Attempts to send a job that are under way in this process.",
+			Help: "Jobs that this master is sending right now.",
 		}, func() float64 { return float64(d.cfg.Sends.activeCount()) }),
 	} {
 		err = errors.Join(err, r.Register(c))

@@ -120,7 +120,7 @@ lancemaster_dispatches_total{class="rejected"} 0
 lancemaster_dispatches_total{class="unknown_method"} 1
 lancemaster_dispatches_total{class="unprepared"} 0
 lancemaster_dispatches_total{class="untrusted"} 1
-# HELP lancemaster_refresh_attempts_total Attempts at the metadata refresh that a job owes, by refresher and result.
+# HELP lancemaster_refresh_attempts_total Attempts at the metadata refresh that follows a job.
 # TYPE lancemaster_refresh_attempts_total counter
 lancemaster_refresh_attempts_total{refresher="http",result="done"} 0
 lancemaster_refresh_attempts_total{refresher="http",result="failed"} 1
@@ -162,10 +162,10 @@ func TestMetricsOfARoundThatHangs(t *testing.T) {
 		r.wakeUp()
 		pass(2 * time.Second)
 		r.wakeUp()
-		want := `# HELP lancemaster_dispatch_last_round_age_seconds Time since the dispatcher's newest round of this term ended; 0 on a master that does not lead.
+		want := `# HELP lancemaster_dispatch_last_round_age_seconds Time since the dispatcher finished its last round; 0 on followers.
 # TYPE lancemaster_dispatch_last_round_age_seconds gauge
 lancemaster_dispatch_last_round_age_seconds 5
-# HELP lancemaster_dispatch_sends_in_flight Attempts to send a job that are under way in this process.
+# HELP lancemaster_dispatch_sends_in_flight Jobs that this master is sending right now.
 # TYPE lancemaster_dispatch_sends_in_flight gauge
 lancemaster_dispatch_sends_in_flight 1
 `

@@ -21,11 +21,11 @@ func newMetrics() *metrics {
 	m := &metrics{
 		removed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "lancemaster_retention_removed_jobs_total",
-			Help: "Jobs that this leader removed because retention.keep had passed since they were closed.",
+			Help: "Ended jobs that were removed after retention.keep.",
 		}),
 		sweeps: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "lancemaster_retention_sweeps_total",
-			Help: "Searches of this leader for jobs to remove, by result; one that found nothing is done.",
+			Help: "Searches for old jobs to remove.",
 		}, []string{"result"}),
 	}
 	m.sweeps.WithLabelValues(sweepDone)

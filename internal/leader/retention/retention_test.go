@@ -311,10 +311,10 @@ func TestMetricsText(t *testing.T) {
 		w.fails = nil
 		w.mu.Unlock()
 		pass(2*time.Hour + time.Minute)
-		want := `# HELP lancemaster_retention_removed_jobs_total Jobs that this leader removed because retention.keep had passed since they were closed.
+		want := `# HELP lancemaster_retention_removed_jobs_total Ended jobs that were removed after retention.keep.
 # TYPE lancemaster_retention_removed_jobs_total counter
 lancemaster_retention_removed_jobs_total 3
-# HELP lancemaster_retention_sweeps_total Searches of this leader for jobs to remove, by result; one that found nothing is done.
+# HELP lancemaster_retention_sweeps_total Searches for old jobs to remove.
 # TYPE lancemaster_retention_sweeps_total counter
 lancemaster_retention_sweeps_total{result="done"} 2
 lancemaster_retention_sweeps_total{result="failed"} 1

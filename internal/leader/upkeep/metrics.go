@@ -24,16 +24,16 @@ type metrics struct {
 func newMetrics() *metrics {
 	m := &metrics{
 		requests: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "lancemaster_upkeep_requests_total", Help: "Requests to stores and disks that this leader has made to poll tables.",
+			Name: "lancemaster_upkeep_requests_total", Help: "Requests to stores and disks for polling tables.",
 		}),
 		storeRequests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "lancemaster_upkeep_store_requests_total", Help: "Requests to object stores that this leader has made to poll tables, by their kind, which decides their price.",
+			Name: "lancemaster_upkeep_store_requests_total", Help: "Requests to object stores for polling tables, by the kind that determines their price.",
 		}, []string{"kind"}),
 		freed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "lancemaster_upkeep_freed_bytes_total", Help: "Bytes that cleanups have freed while this master led.",
+			Name: "lancemaster_upkeep_freed_bytes_total", Help: "Bytes that cleanups have freed.",
 		}),
 		jobs: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "lancemaster_upkeep_jobs_total", Help: "Maintenance jobs that ended while this master led, by kind and result.",
+			Name: "lancemaster_upkeep_jobs_total", Help: "Maintenance jobs that have ended.",
 		}, []string{"mutation", "result"}),
 	}
 	for _, kind := range mutation.All() {
@@ -71,33 +71,33 @@ func gauge(name, help string, labels ...string) *prometheus.Desc {
 
 var (
 	tablesDesc  = gauge("tables", "Tables under a rule. Only on the leader.")
-	lateDesc    = gauge("late_tables", "Tables of which an index lags longer than its rule allows. Only on the leader.")
+	lateDesc    = gauge("late_tables", "Tables with an index that lags longer than the rule allows. Only on the leader.")
 	failedDesc  = gauge("unreadable_tables", "Tables that could not be read at their last poll. Only on the leader.")
-	wrongDesc   = gauge("wrong_tables", "Tables that need attention: they cannot be maintained as their rule says until somebody acts. Only on the leader.")
+	wrongDesc   = gauge("wrong_tables", "Tables that need attention: their rule cannot maintain them until somebody acts. Only on the leader.")
 	rowsDesc    = gauge("unindexed_rows", "Unindexed rows of all tables under a rule. Only on the leader.")
-	overdueDesc = gauge("overdue_seconds", "The longest time by which an index lags longer than its rule allows. Only on the leader.")
+	overdueDesc = gauge("overdue_seconds", "The longest time by which an index exceeds its rule's lag. Only on the leader.")
 	waitingDesc = gauge("waiting_tables", "Tables with work that is due and waits for a worker, or for another job. Only on the leader.")
-	stalledDesc = gauge("stalled_seconds", "How long maintenance has stalled: tables are due for a poll, or work waits and nothing is done. Only on the leader.")
+	stalledDesc = gauge("stalled_seconds", "How long polls or jobs have been due without any progress. Only on the leader.")
 	worstRows   = gauge("table_unindexed_rows", "Unindexed rows of the 20 worst tables. Only on the leader.", "table")
-	worstLag    = gauge("table_overdue_seconds", "The time by which an index lags longer than its rule allows, of the 20 worst tables. Only on the leader.", "table")
+	worstLag    = gauge("table_overdue_seconds", "The time by which an index exceeds its rule's lag, for the 20 worst tables. Only on the leader.", "table")
 
-	unreadDesc   = gauge("unread_tables", "Tables under a rule that are new, or were busy at a failover, and that the leader has not read yet. They are reported as the journal remembers them. Only on the leader.")
-	troubledDesc = gauge("troubled_tables", "Tables that need attention, are behind or have refused work, by reason code. Only on the leader.", "reason")
+	unreadDesc   = gauge("unread_tables", "Tables under a rule that this leader has yet to read, because they are new or were busy at a failover. Only on the leader.")
+	troubledDesc = gauge("troubled_tables", "Tables that need attention, are behind or have refused work. Only on the leader.", "reason")
 	troubleDesc  = gauge("table_trouble", "1 for each of the 20 worst tables of each reason code. Only on the leader.", "catalog", "table", "reason", "condition")
-	catalogDesc  = gauge("catalog_trouble", "1 for a catalog whose tables cannot be listed; at most 20 for each reason code. Only on the leader.", "catalog", "reason")
-	delayedDesc  = gauge("delayed_tasks", "Maintenance tasks that are put off or refused, by reason code. Only on the leader.", "reason")
-	holdDesc     = gauge("hold_age_seconds", "For how long a batch job has held tables, of the 20 oldest holds. Only on the leader.", "hold", "holder", "tables")
+	catalogDesc  = gauge("catalog_trouble", "1 for a catalog whose tables cannot be listed, up to 20 catalogs per reason. Only on the leader.", "catalog", "reason")
+	delayedDesc  = gauge("delayed_tasks", "Maintenance tasks that are deferred or refused. Only on the leader.", "reason")
+	holdDesc     = gauge("hold_age_seconds", "Age of each of the 20 oldest holds. Only on the leader.", "hold", "holder", "tables")
 
-	observedDesc = gauge("observed_tables", "Tables under a rule of whose application lancemaster learn has seen a log. Only on the leader.")
-	callsDesc    = gauge("observed_calls", "Calls that lancemaster learn has seen, by kind and by whether they used an index. Only on the leader.", "kind", "indexed")
-	worstCalls   = gauge("table_observed_calls", "Observed calls of the 20 tables with the most that used no index. Only on the leader.", "table", "kind", "indexed")
-	lastCallDesc = gauge("table_last_call_timestamp_seconds", "When a kind of call was last seen, of the same 20 tables. Only on the leader.", "table", "kind")
-	builtDesc    = gauge("table_last_build_timestamp_seconds", "When the newest index was built, of the same 20 tables. Only on the leader.", "table")
+	observedDesc = gauge("observed_tables", "Tables under a rule whose calls lancemaster learn has observed. Only on the leader.")
+	callsDesc    = gauge("observed_calls", "Calls that lancemaster learn has observed. Only on the leader.", "kind", "indexed")
+	worstCalls   = gauge("table_observed_calls", "Observed calls of the 20 tables with the most unindexed calls. Only on the leader.", "table", "kind", "indexed")
+	lastCallDesc = gauge("table_last_call_timestamp_seconds", "When a kind of call was last observed, for the 20 tables with the most unindexed calls. Only on the leader.", "table", "kind")
+	builtDesc    = gauge("table_last_build_timestamp_seconds", "When the newest index was built, for the 20 tables with the most unindexed calls. Only on the leader.", "table")
 
-	lowDesc    = gauge("low_recall_indexes", "Indexes whose recall is below their target or clearly below what they had, or that give wrong rows or distances. Only on the leader.")
-	recallDesc = gauge("index_recall", "The last measured recall@10, of the 20 worst indexes. Only on the leader.", "table", "index")
-	filterDesc = gauge("index_filtered_recall", "The last measured recall@10 under the worst filter, of the same indexes as the plain recall. Only on the leader.", "table", "index")
-	targetDesc = gauge("index_recall_target", "The recall to keep, of those of the 20 worst indexes that have a target. Only on the leader.", "table", "index")
+	lowDesc    = gauge("low_recall_indexes", "Indexes whose recall is below target or has clearly dropped, or that return wrong rows or distances. Only on the leader.")
+	recallDesc = gauge("index_recall", "The last measured recall@10 of the 20 worst indexes. Only on the leader.", "table", "index")
+	filterDesc = gauge("index_filtered_recall", "The last measured recall@10 under the worst filter, for the 20 indexes with the worst recall. Only on the leader.", "table", "index")
+	targetDesc = gauge("index_recall_target", "The recall target, if any, of the 20 worst indexes. Only on the leader.", "table", "index")
 )
 
 // collector exports what the present term knows of the tables.

@@ -17,7 +17,7 @@ type metrics struct {
 func newMetrics(s *Service) *metrics {
 	m := &metrics{
 		posts: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "lancemaster_webhook_posts_total", Help: "Messages that this leader has posted to the webhook, by result.",
+			Name: "lancemaster_webhook_posts_total", Help: "Messages posted to the webhook.",
 		}, []string{"result"}),
 		failing: prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "lancemaster_webhook_failing_seconds", Help: "How long the webhook has not accepted a notification; 0 if it is healthy.",
@@ -28,10 +28,10 @@ func newMetrics(s *Service) *metrics {
 			return 0
 		}),
 		refused: prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "lancemaster_webhook_refused_events", Help: "Events that the webhook has refused, and that this leader retries beside the later ones.",
+			Name: "lancemaster_webhook_refused_events", Help: "Events that the webhook has refused, and that are being retried.",
 		}, func() float64 { return float64(s.currentHealth().retries) }),
 		dropped: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "lancemaster_webhook_dropped_events_total", Help: "Events that this leader gave up, because the webhook kept refusing them.",
+			Name: "lancemaster_webhook_dropped_events_total", Help: "Events that were dropped because the webhook kept refusing them.",
 		}),
 	}
 	m.posts.WithLabelValues("accepted")

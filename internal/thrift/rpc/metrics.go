@@ -34,19 +34,19 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	}
 	buckets := []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30}
 	m := &Metrics{
-		reports: counter(all, "lancemaster_reports_total", "Reports from backends, by kind (result, termination) and by what became of them.", "kind", "result"),
+		reports: counter(all, "lancemaster_reports_total", "Result and termination reports from backends.", "kind", "result"),
 		reportIncidents: counter(all, "lancemaster_report_incidents_total",
-			"What went wrong on the report port outside of any handler: refused connections, unreadable requests, panics.", "kind"),
-		requests: counter(service, "lancemaster_rpc_requests_total", "Thrift requests that reached a handler, by the code they were answered with.", "method", "code"),
+			"Refused connections, unreadable requests and panics on the report port.", "kind"),
+		requests: counter(service, "lancemaster_rpc_requests_total", "Thrift requests that were handled.", "method", "code"),
 		incidents: counter(service, "lancemaster_rpc_incidents_total",
-			"What went wrong on a Thrift port outside of any handler: refused connections, unreadable requests, panics.", "kind"),
+			"Refused connections, unreadable requests and panics on a Thrift port.", "kind"),
 		forwards: counter(service, "lancemaster_rpc_forwarded_total",
-			"Thrift requests that this node forwarded to the leader, by whether they were answered, certainly not sent, or lost.", "result"),
+			"Thrift requests that were forwarded to the leader.", "result"),
 		reportSeconds: all.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "lancemaster_report_duration_seconds", Help: "Time from a report's arrival to its answer.", Buckets: buckets,
+			Name: "lancemaster_report_duration_seconds", Help: "Time to answer a backend's report.", Buckets: buckets,
 		}, []string{"kind"}),
 		seconds: service.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "lancemaster_rpc_request_duration_seconds", Help: "Time from a Thrift request's arrival at its handler to the handler's answer.", Buckets: append(buckets, 60),
+			Name: "lancemaster_rpc_request_duration_seconds", Help: "Time to handle a Thrift request.", Buckets: append(buckets, 60),
 		}, []string{"method"}),
 	}
 	for _, method := range []string{methodOf[kindResult], methodOf[kindTermination], methodPermit, methodClones, methodKey} {

@@ -27,9 +27,9 @@ func (s *Server) Collector() prometheus.Collector {
 	return &collector{
 		s: s,
 		connections: prometheus.NewDesc("lancemaster_rpc_connections",
-			"Open connections to a Thrift service, by what they do: idle between requests, reading one, handling one.", []string{"state"}, service),
+			"Open connections to a Thrift service.", []string{"state"}, service),
 		limit: prometheus.NewDesc("lancemaster_rpc_connections_limit",
-			"Connections that a Thrift service holds at once; a further one costs an idle one its place, or is refused.", nil, service),
+			"A Thrift service's connection limit. Beyond it, a new connection replaces an idle connection or is refused.", nil, service),
 	}
 }
 

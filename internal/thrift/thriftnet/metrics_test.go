@@ -31,12 +31,12 @@ func TestMetrics(t *testing.T) {
 	raw(t, s)                        // idle
 	write(t, raw(t, s), request[:5]) // reading
 	write(t, raw(t, s), request)     // handling
-	want := strings.NewReader(`# HELP lancemaster_rpc_connections Open connections to a Thrift service, by what they do: idle between requests, reading one, handling one.
+	want := strings.NewReader(`# HELP lancemaster_rpc_connections Open connections to a Thrift service.
 # TYPE lancemaster_rpc_connections gauge
 lancemaster_rpc_connections{service="report",state="handling"} 1
 lancemaster_rpc_connections{service="report",state="idle"} 2
 lancemaster_rpc_connections{service="report",state="reading"} 1
-# HELP lancemaster_rpc_connections_limit Connections that a Thrift service holds at once; a further one costs an idle one its place, or is refused.
+# HELP lancemaster_rpc_connections_limit A Thrift service's connection limit. Beyond it, a new connection replaces an idle connection or is refused.
 # TYPE lancemaster_rpc_connections_limit gauge
 lancemaster_rpc_connections_limit{service="report"} 9
 `)
