@@ -223,6 +223,8 @@ func (s *session) happen(t *testing.T, what string) {
 		for _, fixture := range all {
 			copyWhole(t, filepath.Base(fixture), filepath.Join(s.dir, "lance", filepath.Base(fixture)))
 		}
+	case "grown":
+		s.growTyped(t)
 	case "tables":
 		for name := range strings.FieldsSeq(rest) {
 			copyWhole(t, "indexed.lance", filepath.Join(s.dir, "db", name+".lance"))
@@ -241,6 +243,16 @@ func (s *session) happen(t *testing.T, what string) {
 	default:
 		s.onJob(t, verb, id, second)
 	}
+}
+
+// growTyped has the manifest of the fixture typed claim 2,560 rows for its 256, which is enough for a rule's vector index.
+func (s *session) growTyped(t *testing.T) {
+	t.Helper()
+	const rows, moreRows = "\x20\x80\x02", "\x20\x80\x14" // a fragment's physical_rows in protobuf
+	path := filepath.Join(s.dir, "lance/typed.lance/_versions/18446744073709551614.manifest")
+	content, err := os.ReadFile(path)
+	ok(t, err)
+	ok(t, os.WriteFile(path, []byte(strings.ReplaceAll(string(content), rows, moreRows)), 0o600))
 }
 
 func (s *session) onJob(t *testing.T, verb string, id job.ID, how string) {

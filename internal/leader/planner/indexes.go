@@ -134,7 +134,7 @@ const enoughRows = 1 << 20
 func (t *table) define(m *missing, earlier []rule.Index) {
 	was, remembered := t.remembered(m.index, earlier)
 	m.index.Name = m.index.IndexName()
-	m.stop(Suspended, t.notYet(m))
+	m.stop(Suspended, t.notYet(m.index))
 	if m.state.Stopped() {
 		return
 	}
@@ -160,6 +160,8 @@ func (t *table) define(m *missing, earlier []rule.Index) {
 	}
 	if _, permanent := choose(m.index, enoughRows); permanent != nil {
 		m.escalate(m.waits.Or(reason.Of(permanent)))
+	} else if m.instead == "" && m.index.Type == "" && hasVectors(t.Manifest, m.index.Column) && t.hasFewVectors() {
+		m.stop(Suspended, paysFrom(rule.VectorRows))
 	} else if kind, refusal := choose(m.index, t.Manifest.Rows); refusal != nil {
 		m.stop(Suspended, reason.TooFewRows.With(refusal.Message).Then(remedy.Step{}))
 	} else {

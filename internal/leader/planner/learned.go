@@ -162,12 +162,15 @@ func paysFrom(rows int64) reason.Reason {
 	return reason.TooFewRows.Withf("an index is not worth maintaining until the table has %s", counted(rows, "row")).Then(remedy.Step{})
 }
 
-// notYet says why a learned index, or a vector index without a type, has to wait; or nothing.
-func (t *table) notYet(m *missing) reason.Reason {
-	x := m.index
+// hasFewVectors reports whether a scan of the table is as fast as a search through an index.
+func (t *table) hasFewVectors() bool {
+	return t.report.Rows != indextype.RowsUnknown && t.report.Rows < rule.VectorRows
+}
+
+// notYet says why a learned index has to wait, or nothing.
+func (t *table) notYet(x rule.Index) reason.Reason {
 	if !t.optional(x) {
-		isOpen := m.instead == "" && x.Type == "" && hasVectors(t.Manifest, x.Column)
-		if (isOpen || t.onlyLearned(x.Column)) && t.report.Rows != indextype.RowsUnknown && t.report.Rows < rule.VectorRows {
+		if t.onlyLearned(x.Column) && t.hasFewVectors() {
 			return paysFrom(rule.VectorRows)
 		}
 		return reason.Reason{}
