@@ -46,9 +46,15 @@ def run(table: Table) -> None:
     forbidden = table.model.rule.get("never", "").upper()
     note_protected(table)
     for result in table.driver.run(table):
-        if result["outcome"] != "stopped" and "may not go on" not in result["message"]:  # as when its hours end
+        is_stopped = result["outcome"] == "stopped" or "may not go on" in result["message"]  # as when its hours end
+        if not is_stopped and not waits_for_a_backfill(table, result["message"]):
             jobs.orderly(table, result)
         require(result["mutation"] not in forbidden, "a job runs that the rule forbids", result["mutation"])
     gone = table.missing(table.model.protected)
     require(not gone, "files are gone that the rule in force protects", gone)
     roots.indexes(table, set(table.model.indexed))
+
+
+def waits_for_a_backfill(table: Table, message: str) -> bool:
+    """A rule takes an added column for the start of a job that cannot retry, and waits for its pause."""
+    return "a commit could fail its next statement" in message and any("add-column" in line for line in table.log)
