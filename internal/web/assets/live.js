@@ -48,4 +48,6 @@ async function again() {
 }
 
 setTimeout(again, Number(main.dataset.refresh) * 1000);
+// After Back, a preview from the browser's memory would not know that its rule was saved.
+addEventListener("pageshow", (event) => event.persisted && main.querySelector(".preview") && location.reload());
 document.addEventListener("visibilitychange", () => Number(main.dataset.refresh) && !busy() && refresh());
