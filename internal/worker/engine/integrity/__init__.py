@@ -1,5 +1,8 @@
 """Verifies and repairs tables, and takes jobs back.
 
+A repair records each change before it makes it, so a retry needs no other state. A plan's id stands for its losses, and
+no stage may add a loss. The newest version number never goes down, since an open handle may hold it.
+
 verify.py, repair.py, undo.py   the three jobs
 survey.py                       looks for damage in all versions; probes.py queries indexes, lockout.py checks flags
 harms.py, miscopies.py          find what an unread optimize or compaction has done, with comparison.py and backfills.py
