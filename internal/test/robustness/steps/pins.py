@@ -48,13 +48,13 @@ def pin(table: Table, back: int = 1, by: str = "uri", accept: bool = True) -> No
     flags = [f"--as={name}", "--for=90d", f"--version={number}", f"--accept-client-bugs={accept}"]
     flags += ["--timeout=5s"] if table.raced else []
     answer = lancemaster("pin", *target(table, by), *flags, statuses=(0, REFUSED, TIMED_OUT) if table.raced else (0,))
+    if target(table, by) == [table.uri]:  # lapsed pins go before the new one is made
+        swept(table, at_least=not table.raced)
     if "error" in answer:
         require(table.missing([tag_file(name)]), "a pin that has failed leaves its tag", answer)
         table.outcomes.append("pin failed in a race")
     else:
         add(table, name, number, Pin())
-    if target(table, by) == [table.uri]:
-        swept(table, at_least=not table.raced)
 
 
 @step(Trait.OURS)
@@ -77,8 +77,8 @@ def start_loader(table: Table, days: int = 0) -> None:
     table.loader = Loader(table.running.enter_context(client), name)
     opened = client.call("check_out_pin", table.uri, handle="loader")
     require(opened == version, "a loader gets another version", (opened, version))
-    add(table, name, version, Pin(lasts=bool(days)))
     swept(table)
+    add(table, name, version, Pin(lasts=bool(days)))
     perform(table, "load")
 
 
@@ -178,9 +178,10 @@ def expire_pins(table: Table) -> None:
             if result["outcome"] not in ("stopped", "refused") or result["mutation"] == "UNPIN":
                 jobs.orderly(table, result)
     else:
-        lancemaster("pin", table.uri, "--as=zz-brief", "--accept-client-bugs", "--", "true")
-        table.model.tags["zz-brief"] = table.record_version().version
-        table.model.pins["zz-brief"] = Pin(lapsed=True)
+        name = f"zz-brief{table.model.next_write()}"  # an earlier one may have stayed for a fork
+        lancemaster("pin", table.uri, f"--as={name}", "--accept-client-bugs", "--", "true")
+        table.model.tags[name] = table.record_version().version
+        table.model.pins[name] = Pin(lapsed=True)
     swept(table)
 
 
