@@ -180,7 +180,7 @@ func (v *visit) filledForm() (string, any, error) {
 			e.Problem = problemOf(err)
 		}
 	}
-	return "rule.html", &e, nil
+	return "rule.html", &e, nil //nolint:nilerr // the form shows the problem
 }
 
 // readEditor returns the editor with what was typed, and the rule that it makes. What is wrong with that is the editor's problem.
@@ -217,7 +217,7 @@ func keep(v *visit) (string, any, error) {
 		return v.filledForm()
 	}
 	if e.Problem != nil {
-		return "rule.html", &e, nil
+		return "rule.html", &e, nil //nolint:nilerr // the form shows the problem
 	}
 	changes := wholeRule(r)
 	changes.IfUpdatedAt = &e.Seen

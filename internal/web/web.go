@@ -285,7 +285,7 @@ func (s *site) render(w http.ResponseWriter, r *http.Request, status int, name s
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = w.Write(withAddress(out.Bytes(), r)) // the browser may be gone
+	_, _ = w.Write(withAddress(out.Bytes(), r)) //nolint:gosec // a template has escaped the page, and withAddress its part; the browser may be gone
 }
 
 // back is the page of ours from which a form was sent.

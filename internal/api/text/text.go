@@ -187,8 +187,8 @@ func Bytes(n int64) string { return value.ShortSize(n) }
 // Expiry says what a cleanup would remove.
 func Expiry(e liveness.Expiry) string {
 	text := Counted(e.Versions, "version") + " and " + Bytes(e.Bytes)
-	if e.Spared.Count > 0 {
-		text += ", sparing " + Counted(e.Spared.Count, "version") + " for " + e.Spared.For
+	if spared := e.Spared; spared.Count > 0 {
+		text += ", sparing " + Counted(spared.Count, "version") + " for " + spared.For
 	}
 	return text
 }

@@ -64,7 +64,7 @@ late.cleanup_old_versions(retain_versions=1)
 			var dry api.Submitted // the tag, the branch and the clones keep four versions, and the last overwrite stays with them
 			programs.Eventually(t, patience, func() string {
 				out := tb.says("removes", append(cleanup, "--dry-run", "-o", "json")...)
-				if json.Unmarshal([]byte(out), &dry) != nil || dry.Removes.Versions != 10 || dry.Removes.Spared.Count != 5 {
+				if json.Unmarshal([]byte(out), &dry) != nil || dry.Removes.Versions != 10 || dry.Removes.Count != 5 {
 					return out
 				}
 				return ""
