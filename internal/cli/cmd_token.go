@@ -23,7 +23,7 @@ func (a *cli) tokenCmd() *cobra.Command {
 		Short: "Create, list and revoke access tokens",
 		Long: `Manage access tokens. Each token has a name, which appears in the history, and one of these roles:
 
-  read      sees everything
+  read      sees everything but tokens and snapshots
   notify    only sends change notices
   maintain  reads, notifies, builds and maintains, but cannot lose rows or override a protection
   submit    also repairs, undoes jobs, and overrides rules, which can destroy data
