@@ -61,8 +61,8 @@ def lent_versions(table: Table) -> list[int] | None:
 def waits_for_a_write(table: Table, message: str) -> bool:
     """The new file of a failed write looks like that of a running one, which our commit could make fail.
 
-    So does the index file of a killed job, to any worker but its own. The deletion file of a stale handle's first try may
-    yet be committed, as far as a cleanup can tell once a compaction has followed it.
+    So does the index file of a killed job, to any worker but its own. The deletion file of a stale handle's first try
+    may yet be committed, as far as a cleanup can tell once a compaction has followed it.
     """
     file = r"\S+/\S+\.lance" + (r"|_indices/\S+" if "kill during a job" in table.outcomes else "")
     named = re.search(rf"somebody is preparing a commit.*? ({file})", message)
