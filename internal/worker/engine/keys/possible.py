@@ -9,9 +9,9 @@ from lance import LanceDataset
 
 from engine.keys import hashes
 from engine.lancelib import fieldpaths
+from engine.safety.features import MANY
 
 NEARLY_ALL = 0.9  # of the values of a unique key are different; upserts that race leave some duplicates
-MANY = 0.1  # of the values of a possible key are, as with the id of a document in its chunks
 STRETCHES = 8  # of neighbouring rows, among which a value is most likely to repeat
 STRETCH = 4096  # rows
 BATCH = 256  # rows; only their hashes are kept, since a column may be wide

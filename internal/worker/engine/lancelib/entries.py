@@ -53,6 +53,16 @@ def row_ids(
         raise UnknownFormatError from error
 
 
+def fragments_named(
+    table: Table, ds: LanceDataset, index: IndexDescription, segment: IndexSegmentDescription
+) -> set[int]:
+    """Return the fragments in the row addresses of a segment, whether they exist or not."""
+    named: set[int] = set()
+    for ids in row_ids(table, ds, type_of(index), segment):
+        named.update(pc.shift_right(ids, pa.scalar(32, pa.uint64())).unique().to_pylist())
+    return named
+
+
 def fragments_in(table: Table, ds: LanceDataset, index: IndexDescription, fragments: list[LanceFragment]) -> set[int]:
     """Return those of some fragments that have a live row which the index has too."""
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import itertools
 import json
 import math
+import sys
 import time
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator
@@ -357,7 +358,7 @@ class Run:
 
     def options(self, ds: LanceDataset, fragments: list[FragmentMetadata]) -> CompactionOptions:
         """Return the options of each plan. They override the table's own lance.compaction settings."""
-        return {
+        options: CompactionOptions = {
             "defer_index_remap": False,
             "compaction_mode": "try_binary_copy" if copying.pays(self.job.table, ds, fragments) else "reencode",
             "max_bytes_per_file": 2 * tiers.LIMITS.full_bytes,
@@ -365,6 +366,9 @@ class Run:
             "io_buffer_size": budget.current().read_ahead,
             "data_cache_bytes": budget.current().write_buffer(sum(map(len, map(leaves, ds.lance_schema.fields())))),
         }
+        if partial_upserts.must_stay_whole(self.job, ds, {f.id for f in fragments}):
+            options |= {"target_rows_per_fragment": fragments[0].physical_rows, "max_bytes_per_file": sys.maxsize}
+        return options
 
     def row_bytes(self, ds: LanceDataset, fragments: list[FragmentMetadata]) -> int:
         """Return the width of the widest rows: in their files, or decoded if that is more."""

@@ -1,7 +1,8 @@
 """Finds the stored rows that match the filter, deleted or not.
 
 A column that is added or rewritten has fillers in the places of deleted rows: nulls, or copies of another row's value.
-So the filter tells nothing about a deleted row unless its columns are in the fragment's first file.
+Nothing shows which of a fragment's files is an original, since the first one may have been dropped or replaced. So the
+filter tells nothing about the deleted rows of a fragment with several files.
 
 Lance's errors quote the filter and the values of rows, so none of them is passed on unless it is about a file.
 """
@@ -16,11 +17,11 @@ from typing import NamedTuple
 from lance import LanceDataset, LanceScanner
 
 from engine.damage.structure import File
-from engine.erasure.commits import parents_of, with_parents
 from engine.lancelib import errors, manifest, pages, private, protobuf
 from engine.lancelib.deletions import OFFSET
 from engine.message import Reason
 from engine.outcome import Refusal
+from engine.redaction import misreadings
 from engine.redaction.versions import Offsets, Version
 
 NO_COLUMN = r"No field named|Column .* does not exist"
@@ -42,7 +43,6 @@ class Found(NamedTuple):
 class Matches:
     def __init__(self, where: str) -> None:
         self._where = where
-        self._words = words(where)
         self._known: dict[object, Offsets] = {}  # by the columns and the files of a fragment
         self._fits: dict[object, str] = {}  # by the columns: why not, or nothing
 
@@ -57,19 +57,12 @@ class Matches:
         if unread := [number for number, key in keys.items() if key not in self._known]:
             found = self._scan(version, unread)
             self._known |= {keys[number]: private.bitmap_of(found[number]) for number in unread}
-        read = self._fields(version)
         results = {}
         for number, key in keys.items():
-            is_backfilled = any(read.intersection(fields) for _, fields in files_of(version, number)[1:])
+            is_backfilled = len(files_of(version, number)) > 1
             undecided = version.deleted(number) if is_backfilled else private.bitmap_of([])
             results[number] = Found(self._known[key] - undecided, undecided)
         return results
-
-    def _fields(self, version: Version) -> set[int]:
-        """Return the fields of the columns that the filter may read, since it has the words of their names."""
-        columns = {c.id() for c in version.described.ds.lance_schema.fields() if words(c.name()) <= self._words}
-        parents = parents_of(version.stored)
-        return {field for field in parents if columns & with_parents({field}, parents)}
 
     def _scanner(self, ds: LanceDataset) -> LanceScanner:
         return ds.scanner([], self._where, with_row_address=True, use_scalar_index=False, **pages.STREAMED)
@@ -83,6 +76,7 @@ class Matches:
         except BaseException as error:  # a panic in Lance is no Exception
             lacks = re.search(NO_COLUMN, str(error))
             return LACKS_COLUMN if lacks else "has columns of types that do not fit the filter"
+        misreadings.check(self._where, empty.schema)
         return ""
 
     def _scan(self, version: Version, fragments: list[int]) -> dict[int, list[int]]:
@@ -103,10 +97,6 @@ class Matches:
                 raise
             why = "the filter fails on a stored row, as a cast or a division can; deleted rows count too"
             raise Refusal(Reason.INVALID, why, "use a filter that any value passes, as with TRY_CAST") from None
-
-
-def words(text: str) -> set[str]:
-    return set(re.findall(r"\w+", text.casefold()))
 
 
 def files_of(version: Version, fragment: int) -> tuple[tuple[File, tuple[int, ...]], ...]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple
 
-from lance import LanceDataset
+from lance import LanceDataset, LanceFragment
 
 from engine.job import Job
 from engine.lancelib import descriptions, entries, fieldpaths, manifest, rowids
@@ -40,7 +40,7 @@ DOUBLE_HITS = "the application's merge_insert of only some columns can make sear
 STALE_TEXT = Bug(DOUBLE_HITS, partial_upserts.evidence, partial_upserts.FIXED_FOR_TEXT_IN)
 STALE_VECTORS = Bug(DOUBLE_HITS, partial_upserts.evidence, partial_upserts.FIXED_IN)
 FAILED_UPSERTS = Bug(
-    "the application's merge_insert of only some columns can make its later ones fail",
+    "the application's merge_insert of only some columns can make its later ones fail or add rows twice",
     partial_upserts.evidence,
     partial_upserts.FIXED_FOR_KEYS_IN,
 )
@@ -183,8 +183,7 @@ def fragments_to_index(job: Job[BuildRequest], ds: LanceDataset, index_type: str
     fragments = ds.get_fragments()
     ids = [f.fragment_id for f in fragments]
     if job.damaged and index_type == "FM":  # through it, a negated filter finds each NULL
-        is_null = f"{fieldpaths.path(ds, job.request.column_name)} IS NULL"
-        return [f.fragment_id for f in fragments if not f.count_rows(is_null)] or ids
+        return [f.fragment_id for f in fragments if with_value(job, ds, [f]) == f.count_rows()] or ids
     kept = kept_coverage(job, ds, job.index, index_type) if job.damaged and len(ids) > 1 else None
     bugs = bugs_of_first_build(job, ds, index_type) if len(ids) > 1 else []
     if bugs:
@@ -192,13 +191,18 @@ def fragments_to_index(job: Job[BuildRequest], ds: LanceDataset, index_type: str
     if kept is None or len(kept) == len(ids):
         return ids
     least = max(KINDS[index_type].rows, settings.get("num_partitions", 0), 1)
-    has_value = f"{fieldpaths.path(ds, job.request.column_name)} IS NOT NULL"
     for choice in ([f for f in fragments if f.fragment_id in kept], [max(fragments, key=lambda f: f.count_rows())]):
-        if sum(f.count_rows(has_value) for f in choice) >= least:
+        if choice and with_value(job, ds, choice) >= least:
             return [f.fragment_id for f in choice]
     if bugs:
         raise Failure(Outcome.REFUSED, refusal(job, job.index, bugs))
     return ids
+
+
+def with_value(job: Job[BuildRequest], ds: LanceDataset, fragments: list[LanceFragment]) -> int:
+    """Count the rows that have a value in the job's column, without an index, which may be the damaged one."""
+    where = f"{fieldpaths.path(ds, job.request.column_name)} IS NOT NULL"
+    return int(ds.scanner([], where, with_row_id=True, fragments=fragments, use_scalar_index=False).count_rows())
 
 
 def bugs_of_first_build(job: Job[BuildRequest], ds: LanceDataset, index_type: str) -> list[Bug]:

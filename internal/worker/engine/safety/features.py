@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
 TEXT_FORMAT = 2  # by default; the one after it comes with parameters that are features of their own
 KEY_SAMPLE = 4096  # rows
+MANY = 0.1  # of the values of a possible key are different, as with the id of a document in its chunks
 OF_ROWS = {"nulls", "leading_nulls", "rewritten_columns"}  # any write can give a table these
 WORDS = {
     "stable_row_ids": "stable row ids",
@@ -109,11 +110,11 @@ class Features:
         scanner = self.ds.scanner(columns={"value": path}, fragments=self.among, **STREAMED)
         return any(batch.column(0).null_count for batch in scanner.to_batches())
 
-    def may_be_key(self) -> bool:
-        """Say whether most of the column's first values differ."""
+    def may_be_key(self, distinct: float = 0.5) -> bool:
+        """Say whether at least some share of the column's first values is distinct."""
         path = fieldpaths.path(self.ds, self.column)
         values = self.ds.to_table(columns={"value": path}, limit=KEY_SAMPLE)["value"].drop_null().to_pylist()
-        return 2 * len(set(values)) >= len(values)
+        return len(set(values)) >= distinct * len(values)
 
 
 def kind_of(field: pa.Field) -> str:

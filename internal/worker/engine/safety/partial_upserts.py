@@ -9,15 +9,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-import pyarrow as pa
-import pyarrow.compute as pc
 from lance import LanceDataset
 
 from engine.job import Job
 from engine.lancelib import entries
 from engine.lancelib.descriptions import type_of
 from engine.safety import compatibility, owner
-from engine.safety.features import Features
+from engine.safety.features import MANY, Features
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription, IndexSegmentDescription
@@ -60,16 +58,27 @@ def is_safe_key_index(job: Job, ds: LanceDataset, name: str) -> bool:
     if not index or not is_harmless(ds, index):
         return False
     features = Features.of(ds, index)
-    if not features.may_be_key():
+    if not features.may_be_key(MANY):
         return False
     covered = {number for segment in index.segments for number in segment.fragment_ids}
-    taken_out = [f for f in ds.get_fragments() if f.fragment_id in features.rewritten_fragments - covered]
-    if not covered or not taken_out:
+    if job.damaged or covered.isdisjoint(f.fragment_id for f in ds.get_fragments()):  # a rebuild drops old entries
         return True
+    taken_out = [f for f in ds.get_fragments() if f.fragment_id in features.rewritten_fragments - covered]
     try:
-        return not entries.fragments_in(job.table, ds, index, taken_out)
+        if ds.has_stable_row_ids:
+            return not (taken_out and entries.fragments_in(job.table, ds, index, taken_out))
+        # The fragment that was taken out may have been rewritten or deleted since.
+        return all(entries.fragments_named(job.table, ds, index, segment) <= covered for segment in index.segments)
     except entries.UnknownFormatError:
+        return not taken_out
+
+
+def must_stay_whole(job: Job, ds: LanceDataset, fragments: set[int]) -> bool:
+    """Say whether a rewrite must not split a fragment, since a segment that has only that one would get more."""
+    if compatibility.reader(job.request) >= FIXED_IN or len(fragments) > 1:
         return False
+    existing = {f.fragment_id for f in ds.get_fragments()}
+    return any(existing & s.fragment_ids == fragments for index in ds.describe_indices() for s in index.segments)
 
 
 def is_stale(ds: LanceDataset, index: IndexDescription) -> bool:
@@ -110,11 +119,8 @@ class OldValues:
 
     def _read(self, ds: LanceDataset, index: IndexDescription, segment: IndexSegmentDescription) -> set[int]:
         """Only the entries prove it, since the data files lose their traces when the other columns are dropped."""
-        named: set[int] = set()
         try:
-            for ids in entries.row_ids(self._job.table, ds, type_of(index), segment):
-                named.update(pc.shift_right(ids, pa.scalar(32, pa.uint64())).unique().to_pylist())
+            return entries.fragments_named(self._job.table, ds, index, segment)
         except entries.UnknownFormatError:  # an empty segment has no such files either
             rewritten = Features.of(ds, index).rewritten_fragments
             return rewritten if rewritten and entries.count(ds, index.name) else set()
-        return named

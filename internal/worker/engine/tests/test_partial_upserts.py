@@ -90,6 +90,7 @@ def test_an_optimize_cures_double_hits(tmp_path):
         ("id", 1, True, OLD, Outcome.REFUSED),  # without fragments it is not used
         ("id", 1, False, "6.0.0", Outcome.DONE),
         ("id", 2, False, OLD, Outcome.DONE),  # the application's own index has the bug
+        ("third", 1, False, OLD, Outcome.REFUSED),  # a key may repeat
         ("half", 1, False, OLD, Outcome.DONE),  # it is no key
     ],
 )
@@ -102,14 +103,28 @@ def test_the_index_of_a_key_keeps_its_one_fragment(tmp_path, kind, column, first
     assert outcome == Outcome.DONE or "can make its later ones fail" in ended["message"]
 
 
-def test_an_optimize_cures_upserts_that_match_twice(tmp_path):
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_an_optimize_cures_upserts_that_match_twice(tmp_path, is_deleted):
     ds = keyed_table(tmp_path, "BTREE", "id", first=2)
     patch_key(ds)
+    if is_deleted:
+        lance.dataset(ds.uri).delete("id < 50")
     assert keep(ds.uri, "OPTIMIZE", oldest_reader=OLD)["outcome"] == Outcome.DONE
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(("reader", "fragments"), [(OLD, 1), (FIXED, 2)])
+def test_a_compaction_does_not_split_the_only_fragment_of_an_index(tmp_path, reader, fragments):
+    ds = lance.write_dataset(pa.table({"id": np.arange(2_700_000)}), tmp_path, max_rows_per_file=2_700_000)
+    ds.create_scalar_index("id", "BTREE")
+    ds.delete("id >= 2150000")
+    assert keep(ds.uri, "COMPACT", oldest_reader=reader)["outcome"] == Outcome.DONE
+    assert (covered(ds.uri), lance.dataset(ds.uri).stats.dataset_stats()["num_deleted_rows"]) == (fragments, 0)
+
+
 def keyed_table(folder: Path, kind: str, column: str, first: int) -> lance.LanceDataset:
-    keyed = pa.table({"id": range(110), "half": [key % 2 for key in range(110)]})
+    keys = np.arange(110)
+    keyed = pa.table({"id": keys, "half": keys % 2, "third": keys // 3})
     ds = lance.write_dataset(keyed[:100], folder, max_rows_per_file=100 // first, data_storage_version="2.0")
     ds.create_scalar_index(column, kind)
     ds.insert(keyed[100:])

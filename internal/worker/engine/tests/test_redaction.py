@@ -389,12 +389,48 @@ def test_a_deleted_row_goes_although_a_backfill_has_overwritten_its_customer(tmp
     erased(uri)
 
 
-def test_a_backfill_of_other_columns_costs_no_copy_of_a_file_without_the_rows(runs):
-    lance.dataset(runs).add_columns({"twice": "id * 2"})
-    first = lance.dataset(runs).get_fragment(0)
-    erased(runs)
-    assert first.num_deletions
-    assert lance.dataset(runs).get_fragment(0).metadata == first.metadata
+def test_a_deleted_row_goes_although_a_backfill_of_its_customer_has_become_the_first_file(tmp_path):
+    uri = str(tmp_path / "train")
+    rows = customers(200)
+    ds = lance.write_dataset(rows.select(["id", "customer"]), uri)
+    ds.merge(rows.select(["id", "text"]), "id")
+    ds.delete(WHERE)
+    ds.add_columns({"owner": "customer", "key": "id"})
+    ds.drop_columns(["id", "customer"])
+    fragment = ds.get_fragment(0).metadata
+    fragment.files.reverse()  # as after a replacement of the whole first file
+    ds = lance.LanceDataset.commit(uri, lance.LanceOperation.Merge([fragment], ds.lance_schema), ds.version)
+    ds.cleanup_old_versions(datetime.timedelta(0))
+    assert decoded(uri, SECRET)
+    assert job(uri, "ERASE", "owner = 'secret-customer'")["outcome"] == Outcome.DONE
+    assert not decoded(uri, SECRET)
+
+
+def test_a_fragment_of_one_file_without_the_rows_is_not_copied(tmp_path):
+    uri = str(tmp_path / "train")
+    ds = lance.write_dataset(customers(200), uri, max_rows_per_file=100)
+    ds.delete("id = 7")
+    first = ds.get_fragment(0).metadata
+    erased(uri)
+    assert lance.dataset(uri).get_fragment(0).metadata == first
+
+
+@pytest.mark.parametrize(
+    ("where", "is_refused"),
+    [
+        ("CAST(label AS INT) = 1", True),
+        ("try_cast(`id` * 2 as SmallInt) != 5", True),
+        ("label::int = 1", True),
+        ("label NOT IN (1, 2) OR `label` NOT IN (3, 4)", True),
+        ("TRY_CAST(customer AS INT) = 5 AND id > 3", False),
+        ("CAST(id AS STRING) = '7' AND label = CAST('1' AS INT)", False),
+        ("id IN (1, 2) AND label IN (1, 2) OR text = 'id IN (3), CAST(id AS INT)'", False),
+    ],
+)
+def test_a_filter_that_lance_can_misread_is_refused(tmp_path, where, is_refused):
+    uri = lance.write_dataset(customers(20), tmp_path).uri
+    ended = job(uri, "FIND", where)
+    assert (ended["outcome"] == Outcome.REFUSED) == is_refused == ("the wrong rows" in ended["message"]), ended
 
 
 def test_the_copies_of_a_row_that_fill_the_places_of_deleted_rows_go(tmp_path):
