@@ -41,7 +41,8 @@ func (s *Server) recentFailures(jobs []*job.Record) []*FailedJob {
 	})
 }
 
-// jobFindings returns what people's jobs have left undone in a table. Its tasks tell of those of its rule.
+// jobFindings returns what people's jobs have left undone in a table, and what its repairs have lost. Its tasks tell of the
+// other jobs of its rule.
 func (s *Server) jobFindings(table job.Target) (list report.Findings, _ error) {
 	jobs, err := s.recentJobs(joblist.Query{Locator: table.Locator})
 	for _, f := range s.recentFailures(jobs) {
@@ -52,6 +53,10 @@ func (s *Server) jobFindings(table job.Target) (list report.Findings, _ error) {
 	}
 	for _, f := range unfinishedErasures(jobs) {
 		list = append(list, f.Finding)
+	}
+	for _, r := range lossyRepairs(jobs) {
+		why := reason.DataLost.With(r.Report().Plan.Loss.Words()).Then(remedy.Run("for the details, run", r.ID.Command("show")))
+		list = append(list, report.Finding{Severity: report.SeverityWarning, Reason: why, SeenAt: r.Result.At, Job: r.ID})
 	}
 	return list, err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/authz"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/joblist"
@@ -244,12 +245,13 @@ func (s *Server) comesBack(t job.Target) string {
 	isDropped := func(x rule.Index) bool {
 		return indextype.NormalizeName(x.IndexName()) == t.IndexKey || x.Name == "" && column.IsOf(x.Column)
 	}
+	learned := slices.IndexFunc(r.Learned, func(u rule.Use) bool { return isDropped(rule.Index{Column: u.Column}) })
 	switch {
 	case slices.ContainsFunc(r.Indexes, isDropped):
 		return fmt.Sprintf("the rule for %s asks for this index, so it will be built again; to prevent that, first take it out of the rule", r.Tables)
-	case slices.ContainsFunc(r.Learned, func(u rule.Use) bool { return isDropped(rule.Index{Column: u.Column}) }):
+	case learned >= 0:
 		return "the application was seen to use this column, so the rule will build its index again, unless a trial shows that it harms a call;" +
-			" to prevent that, stop learn, take the column out of learned, and apply the table's rule"
+			" to prevent that, run the application without learn, and first run: " + hint.UnlearnCommand(rule.OnlyTable(t.DisplayName()), r.Learned[learned].Column).String()
 	}
 	return ""
 }

@@ -11,13 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cli/view"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 func (a *cli) clusterRecoverCmd() *cobra.Command {
@@ -91,7 +91,7 @@ func (a *cli) renew(cmd *cobra.Command, v *offlineFlags, flag string, id int32, 
 	p, err := do(o, func(p backup.Plan, consequences ...string) error {
 		consequences = append(consequences,
 			fmt.Sprintf("It ends at entry %d of term %d. What came after that is lost", p.RaftIndex, p.RaftTerm),
-			fmt.Sprintf("No other master of this cluster may ever run again with the data that it has; %s of %s are ended", text.Counted(p.Unsettled, "job"), text.Counted(p.OpenJobs, "open job")))
+			fmt.Sprintf("No other master of this cluster may ever run again with the data that it has; %s of %s are ended", safetext.Counted(p.Unsettled, "job"), safetext.Counted(p.OpenJobs, "open job")))
 		if p.KeptIn != "" {
 			consequences = append(consequences, "The directory's present content is kept in "+p.KeptIn)
 		}

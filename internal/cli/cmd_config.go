@@ -158,7 +158,11 @@ func (a *cli) warnOfIgnoredVariables(cmd *cobra.Command) {
 	}
 	format, _ := cmd.Flags().GetString("log-format") // text, where there is no such flag
 	for _, name := range config.Unread(a.Env, variables) {
-		a.warningLog(format).Warn(cmd.CommandPath()+" ignores this environment variable", "variable", name)
+		says := cmd.CommandPath() + " ignores this environment variable"
+		if flag := cmd.Flag(strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, config.EnvPrefix)), "_", "-")); flag != nil {
+			says += "; give --" + flag.Name + " instead"
+		}
+		a.warningLog(format).Warn(says, "variable", name)
 	}
 }
 

@@ -39,7 +39,7 @@ var ruleFlagGroups = []helpGroup{
 	{"Common Flags", []string{"index", "dry-run", "quiet", "timeout"}},
 	{"Vector Index Flags", []string{"metric", "recall", "filter", "unfiltered", "max-size"}},
 	{"Protection Flags", []string{"keep-versions", "never", "hours", "oldest-reader", "accept-client-bugs", "fresh-handles", "erase-within", "protect-narrower"}},
-	{"Maintenance Flags", []string{"lag", "rows", "verify", "verify-bytes", "repair"}},
+	{"Maintenance Flags", []string{"lag", "rows", "verify", "verify-bytes", "repair", "unlearn"}},
 	{"Rule Flags", []string{"tables", "rules", "forget"}},
 	{"Machine Flags", []string{"job-memory", "slots", "short-slots", "data", "option", "python", "log-level", "stop-with-stdin"}},
 }

@@ -65,7 +65,8 @@ const rootLong = `lancemaster keeps searches on Lance and LanceDB tables fast an
 default it only builds and updates indexes. With --keep-versions it also
 compacts the tables, and deletes old versions. Each command has a --help.
 
-Commands that take a folder need no running master. The other commands call the master that "up" or "serve" runs.
+Commands that take a folder need no running master, unless --addr or LANCEMASTER_ADDR names one. The other commands
+call the master that "up" or "serve" runs.
 
 Output is a table that fits the terminal. -o wide adds columns and truncates nothing, and -o json is for programs.
 An error goes to stderr as "lancemaster: CODE: message", followed by a line "next: what to do".

@@ -23,6 +23,7 @@ import (
 // ruleFlags are the flags of keep and run that change a rule.
 type ruleFlags struct {
 	indexes []string
+	unlearn []string
 	goal    rule.IndexGoal
 }
 
@@ -30,6 +31,7 @@ func (a *cli) addRuleFlags(cmd *cobra.Command, k *ruleFlags) {
 	a.goalFlags(cmd, &k.goal)
 	flags := cmd.Flags()
 	flags.StringSliceVar(&k.indexes, "index", nil, "COLUMN or COLUMN:TYPE of an index for each table; may be repeated; replaces the rule's whole list")
+	flags.StringArrayVar(&k.unlearn, "unlearn", nil, "forget what learn has seen of a `COLUMN`, so that its index is not built again; may be repeated")
 	for _, f := range rule.Fields() {
 		switch f.Kind {
 		case rule.Text:
@@ -46,7 +48,7 @@ func (a *cli) addRuleFlags(cmd *cobra.Command, k *ruleFlags) {
 
 // read returns the flags that were given as an edit, which still lacks its tables.
 func (k *ruleFlags) read(flags *pflag.FlagSet) (rule.Edit, error) {
-	e := rule.Edit{Vectors: k.goal}
+	e := rule.Edit{Vectors: k.goal, Unlearn: k.unlearn}
 	if flags.Changed("index") {
 		e.Columns = append([]string{}, k.indexes...) // an empty list is given, too
 	}

@@ -22,7 +22,7 @@ var (
 // Hours reads a span of the day, such as 22:00-06:00 or 10pm-6am Europe/Berlin. It returns the canonical spelling:
 // HH:MM-HH:MM, and then the zone, unless that is UTC. The whole day is "".
 func Hours(s string) (string, error) {
-	text := Clean(s)
+	text := strings.Trim(Clean(s), `'"`) // a form gets the quotes that a shell would remove
 	if text == "" || strings.EqualFold(text, "always") {
 		return "", nil
 	}

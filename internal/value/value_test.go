@@ -106,7 +106,7 @@ func TestHours(t *testing.T) {
 		"09:00-05:00":                  "9:00-5:00",
 		"12:30-13:00":                  "12:30pm-1pm",
 		"":                             "|00:00-24:00|always",
-		"22:00-06:00 Europe/Berlin":    "22:00-06:00 Europe/Berlin|22:00-06:00 europe/berlin",
+		"22:00-06:00 Europe/Berlin":    "22:00-06:00 Europe/Berlin|22:00-06:00 europe/berlin|'22:00-06:00 Europe/Berlin'",
 		"22:00-06:00 America/New_York": "22:00-06:00 America/New York|10pm-6am AMERICA/NEW_YORK",
 		"22:00-06:00 +02:00":           "22:00-06:00 +02:00|22:00-06:00+02:00",
 		"22:00-06:00 -05:30":           "22:00-06:00 -05:30",

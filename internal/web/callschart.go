@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/usage"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -140,5 +141,5 @@ func periodName(step time.Duration) string {
 	if step == unit {
 		return name
 	}
-	return text.Counted(int64(step/unit), name)
+	return safetext.Counted(int64(step/unit), name)
 }

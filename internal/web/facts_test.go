@@ -57,7 +57,7 @@ func TestADropIsConfirmedAndSaysWhatTheRuleWillDo(t *testing.T) {
 	}
 }
 
-func TestTheOverviewShowsWhatARepairHasLost(t *testing.T) {
+func TestTheOverviewAndTheTableShowWhatARepairHasLost(t *testing.T) {
 	b := openOnCopy(t)
 	b.put(rule.Rule{Tables: "lake/none*"})
 	found := integrity.Report{
@@ -70,8 +70,9 @@ func TestTheOverviewShowsWhatARepairHasLost(t *testing.T) {
 	found.Repaired = true
 	b.attempt(job.Complete{Code: job.CodeNativeOK, Outcome: job.OutcomeDone, Message: "repaired", Integrity: &found})
 
-	b.see("/", 200, "Lost in the repair of", "300 rows lost", `href="/jobs/2"`)
+	b.see("/", 200, "The repair of", "300 rows lost", `href="/jobs/2"`)
 	b.lacks("nothing needs attention")
+	b.see("/tables/lake/items", 200, "300 rows lost", "DATA_LOST")
 }
 
 func TestAJobsPageNamesTheCause(t *testing.T) {

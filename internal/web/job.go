@@ -58,7 +58,7 @@ func (d oneJob) Proof() string {
 	case d.Job.State == job.StateUnknown:
 		return "neither a worker nor the table can tell"
 	case d.Job.State == job.StateNotCommitted && d.Job.Dispatch.Proof.Proves() && !d.Job.Spec.Mutation.Upkeep(): // which commits in steps
-		return "the process that did the work is gone, and the table has no commit of this job"
+		return "the job has ended in its worker, and the table has no commit of this job"
 	case !d.Job.Dispatch.Dispatched():
 		return "no worker ever had the job"
 	}

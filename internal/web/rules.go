@@ -108,6 +108,9 @@ type editor struct {
 
 	Heir   string   // the pattern of the rule that takes over if this one is removed
 	Losses []string // the protections that are lost then
+
+	isWritten bool // somebody has written the rule, as opposed to learn
+	isStale   bool // and has changed it since the form was opened
 }
 
 func (e *editor) title() string {
@@ -140,6 +143,7 @@ func (v *visit) edit(tables, like, back string) (e editor, r rule.Rule, err erro
 	e = editor{Tables: tables, Back: ownPath(back)}
 	if own := rule.Find(all.Rules, tables); own != nil {
 		e.Seen = own.UpdatedAt
+		e.isWritten = !own.IsImplied()
 		e.Heir, e.Losses = rule.Heir(all.Rules, own)
 		return e, *own, nil
 	}
@@ -178,6 +182,8 @@ func (v *visit) filledForm() (string, any, error) {
 	default:
 		if e.Preview, err = v.preview(wholeRule(r), digest(r)); err != nil {
 			e.Problem = problemOf(err)
+		} else {
+			e.Preview.Overtaken = e.isStale
 		}
 	}
 	return "rule.html", &e, nil //nolint:nilerr // the form shows the problem
@@ -194,6 +200,7 @@ func (v *visit) readEditor() (e editor, r rule.Rule, err error) {
 	}
 	if err != nil || digest(r) != stored { // else the form shows the rule as it is now, as after Back
 		seen, _ := strconv.ParseInt(v.form("seen"), 10, 64) // a form without it is for a new rule
+		e.isStale = e.isWritten && e.Seen != times.Millis(seen)
 		e.Seen = times.Millis(seen)
 	}
 	return e, r, nil
@@ -255,6 +262,7 @@ type preview struct {
 	Forbidden   []job.ForbiddenJob
 	Digest      string
 	Changed     bool // the form was changed after the last preview, and so was not saved
+	Overtaken   bool // the rule was changed after the form was opened, so the form cannot be saved
 	TimedOut    bool
 	Jobs, Stuck int             // that would follow, and that wait for a table or the rule to change
 	Deleted     liveness.Expiry // by all cleanups

@@ -131,7 +131,8 @@ func TestEditingARule(t *testing.T) {
 
 	// A form that is older than the rule does not undo a change.
 	b.page = stale
-	b.press("preview", 200, []string{"lag", "2h"})
+	b.press("preview", 200, []string{"lag", "2h"}, "since you opened this form", "Start again from the rule")
+	b.lacks("Save the rule")
 	b.press("save", 409, nil, "somebody has changed the rule", `value="2h"`)
 	b.wantRule(want)
 

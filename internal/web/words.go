@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -54,7 +55,7 @@ func (s *site) words() template.FuncMap {
 		"choice":    choiceLabel,
 		"limits":    limits,
 		"memWAL":    text.MemWAL, "held": text.KeptForHandles,
-		"firstNames": report.FirstNames, "loss": text.Loss, "expiry": text.Expiry, "part": text.Part,
+		"firstNames": report.FirstNames, "loss": integrity.Loss.Words, "expiry": text.Expiry, "part": text.Part,
 
 		"selfCleaning": text.SelfCleaning,
 		"unprotected":  text.Unprotected, "forbidden": text.Forbidden,

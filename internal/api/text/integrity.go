@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // Integrity says what a VERIFY or a REPAIR has found, and what the repair does. Lines of one kind follow each other and
@@ -17,12 +18,12 @@ func Integrity(r *integrity.Report, o integrity.Options) []Line {
 		return nil
 	}
 	var l lines
-	l.add(r.Version > 0, "checked", "version %d, with %s", r.Version, Counted(r.Rows, "row"))
+	l.add(r.Version > 0, "checked", "version %d, with %s", r.Version, safetext.Counted(r.Rows, "row"))
 	l.add(r.Version == 0, "checked", "no version has a whole manifest")
 	for _, f := range r.Findings {
 		l.add(true, cmp.Or(scopeNames[f.Scope], "damaged"), "%s", finding(f))
 	}
-	l.add(r.MoreFindings > 0, "not listed", "%s", Counted(r.MoreFindings, "more damaged file"))
+	l.add(r.MoreFindings > 0, "not listed", "%s", safetext.Counted(r.MoreFindings, "more damaged file"))
 	if r.Plan != nil {
 		l.addPlan(r, o)
 	}
@@ -62,7 +63,7 @@ func key(k *integrity.Key) string {
 	case *k.Duplicates == 0:
 		return name + ": no duplicates"
 	}
-	return fmt.Sprintf("%s: %s, with %s; lancemaster removes none", name, Counted(*k.Duplicates, "duplicate key"), Counted(*k.ExtraRows, "extra row"))
+	return fmt.Sprintf("%s: %s, with %s; lancemaster removes none", name, safetext.Counted(*k.Duplicates, "duplicate key"), safetext.Counted(*k.ExtraRows, "extra row"))
 }
 
 func keyName(columns []string) string {
@@ -91,7 +92,7 @@ func (l *lines) addPlan(r *integrity.Report, o integrity.Options) {
 	for _, file := range p.Leftovers {
 		l.add(true, "left over", "%s", file)
 	}
-	l.add(p.MoreLeftovers > 0, "left over", "and %s", Counted(p.MoreLeftovers, "more file"))
+	l.add(p.MoreLeftovers > 0, "left over", "and %s", safetext.Counted(p.MoreLeftovers, "more file"))
 	l.add(len(p.Leftovers) > 0, "left over", "the manifests of their commits are lost, so no version has the rows in these files")
 	obstacles := r.Notices().Of(reason.Failure)
 	l.add(p.Obstacle != "" && len(obstacles) == 0, "obstacle", "%s", p.Obstacle)
@@ -118,7 +119,7 @@ const NoLoss = "no row is lost"
 // PlanLoss says what a report's plan costs, or why it is not certain that it costs nothing.
 func PlanLoss(r *integrity.Report, o integrity.Options) string {
 	p := r.Plan
-	counted := Loss(p.Loss)
+	counted := p.Loss.Words()
 	switch {
 	case p.Lossy():
 		return counted
@@ -149,33 +150,6 @@ func BackupHint(r *integrity.Report, o integrity.Options) string {
 		return "this copy does not prevent the loss; try --from with another one"
 	}
 	return "if you have one, repair with --from COPY to take the damaged files from it"
-}
-
-// Loss puts the counted loss of repairs into words.
-func Loss(loss integrity.Loss) string {
-	rows := func(n int64, what string) string {
-		if loss.UnknownCommits > 0 {
-			return "at least " + Counted(n, what)
-		}
-		return Counted(n, what)
-	}
-	var parts []string
-	switch lost := rows(loss.RowsLost, "row") + " lost"; {
-	case loss.ReadableRowsLost > 0:
-		parts = append(parts, fmt.Sprintf("%s, up to %d of them still readable now", lost, loss.ReadableRowsLost))
-	case loss.RowsLost > 0:
-		parts = append(parts, lost+", none of them readable now")
-	case loss.UnknownCommits == 0:
-		parts = append(parts, "no row is known to be lost")
-	}
-	if loss.RowsReturned > 0 {
-		parts = append(parts, rows(loss.RowsReturned, "deleted or replaced row")+" brought back")
-	}
-	if loss.UnknownCommits > 0 {
-		parts = append(parts, "the changes of "+Counted(loss.UnknownCommits, "commit")+
-			" are lost and cannot be counted: rows added there are gone, and rows deleted there come back")
-	}
-	return strings.Join(parts, "; ")
 }
 
 // finding says what is wrong with a file, and which rows and versions that affects.
@@ -210,7 +184,7 @@ func prefixed(what, name string) string {
 }
 
 func affectedRows(f integrity.Finding) string {
-	switch rows := Counted(f.Rows, "row"); {
+	switch rows := safetext.Counted(f.Rows, "row"); {
 	case f.Fragment == nil && f.Rows == 0:
 		return ""
 	case f.Fragment == nil:

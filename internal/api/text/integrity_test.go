@@ -15,12 +15,12 @@ func TestALossWithUnknownCommitsIsALowerBound(t *testing.T) {
 	unknown := integrity.Loss{UnknownCommits: 1}
 	for loss, want := range map[integrity.Loss]string{
 		{}:      "no row is known to be lost",
-		known:   "5 rows lost, up to 2 of them still readable now; 1 deleted or replaced row brought back",
+		known:   "5 rows lost, up to 2 of them readable before the repair; 1 deleted or replaced row brought back",
 		unknown: "the changes of 1 commit" + uncounted,
-		unknown.Plus(known).Plus(unknown): "at least 5 rows lost, up to 2 of them still readable now; at least 1 deleted or replaced row brought back; " +
+		unknown.Plus(known).Plus(unknown): "at least 5 rows lost, up to 2 of them readable before the repair; at least 1 deleted or replaced row brought back; " +
 			"the changes of 2 commits" + uncounted,
 	} {
-		if got := text.Loss(loss); got != want {
+		if got := loss.Words(); got != want {
 			t.Errorf("%+v: %s", loss, got)
 		}
 	}

@@ -99,7 +99,7 @@ func Measured(m job.Measurement, j api.Job) []Line {
 	l.addDistances(m)
 	l.add(m.QueryMillis > 0, "query time", "%s", queryTime(m))
 	l.add(m.ColdBytes > 0, "cold query", "reads %s, as the first one after the table is opened", Bytes(m.ColdBytes))
-	l.add(m.Bytes > 0, "size", "%s for %s", Bytes(m.Bytes), Counted(m.Rows, "row"))
+	l.add(m.Bytes > 0, "size", "%s for %s", Bytes(m.Bytes), safetext.Counted(m.Rows, "row"))
 	l.add(m.BuildSeconds > 0, "build time", "%.1f s, and %.1f s to verify", m.BuildSeconds, m.VerifySeconds)
 	for _, pair := range m.Set {
 		metric, is := strings.CutPrefix(pair, "metric=")

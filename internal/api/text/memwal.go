@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance/inspect"
 )
 
@@ -14,19 +15,19 @@ func MemWAL(m *inspect.MemWAL) string {
 	}
 	var parts []string
 	if m.Entries > 0 {
-		parts = append(parts, fmt.Sprintf("%d in %s (%s)", m.EntryRows, Counted(m.Entries, "unflushed WAL file"), Bytes(m.EntryBytes)))
+		parts = append(parts, fmt.Sprintf("%d in %s (%s)", m.EntryRows, safetext.Counted(m.Entries, "unflushed WAL file"), Bytes(m.EntryBytes)))
 	}
 	if m.Generations > 0 {
-		parts = append(parts, fmt.Sprintf("%d in %s", m.GenerationRows, Counted(m.Generations, "unmerged generation")))
+		parts = append(parts, fmt.Sprintf("%d in %s", m.GenerationRows, safetext.Counted(m.Generations, "unmerged generation")))
 	}
-	rows := Counted(int(m.EntryRows+m.GenerationRows), "row")
+	rows := safetext.Counted(int(m.EntryRows+m.GenerationRows), "row")
 	if m.Partial {
 		rows = "at least " + rows
 	}
 	said := "its backlog is not known"
 	if len(parts) > 0 {
 		said = fmt.Sprintf("a backlog of %s in %s: %s; ordinary queries miss them until the application merges them",
-			rows, Counted(m.Shards, "shard"), strings.Join(parts, ", "))
+			rows, safetext.Counted(m.Shards, "shard"), strings.Join(parts, ", "))
 	}
 	if m.Error != "" {
 		said += "; not all could be read: " + m.Error

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
@@ -170,25 +170,14 @@ func Span(d time.Duration) string {
 	return fmt.Sprintf("%dd", d/(24*time.Hour))
 }
 
-// Counted is a number of things, of which one is called one.
-func Counted[N int | int32 | int64 | uint64](n N, one string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	if strings.HasSuffix(one, "x") {
-		one += "e"
-	}
-	return fmt.Sprintf("%d %ss", n, one)
-}
-
 // Bytes is a size in decimal units, with three digits.
 func Bytes(n int64) string { return value.ShortSize(n) }
 
 // Expiry says what a cleanup would remove.
 func Expiry(e liveness.Expiry) string {
-	text := Counted(e.Versions, "version") + " and " + Bytes(e.Bytes)
+	text := safetext.Counted(e.Versions, "version") + " and " + Bytes(e.Bytes)
 	if spared := e.Spared; spared.Count > 0 {
-		text += ", sparing " + Counted(spared.Count, "version") + " for " + spared.For
+		text += ", sparing " + safetext.Counted(spared.Count, "version") + " for " + spared.For
 	}
 	return text
 }
@@ -199,5 +188,5 @@ func Cluster(k api.Cluster) string {
 	if k.Tolerated > 0 {
 		lost = fmt.Sprint(k.Tolerated)
 	}
-	return fmt.Sprintf("cluster %d, incarnation %d: %s; %s may be lost now", k.Node.ClusterID, k.Node.Incarnation, Counted(k.Voters, "voter"), lost)
+	return fmt.Sprintf("cluster %d, incarnation %d: %s; %s may be lost now", k.Node.ClusterID, k.Node.Incarnation, safetext.Counted(k.Voters, "voter"), lost)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -141,11 +142,11 @@ func (b *Batch) verdict(tables []TableOutcome) error {
 		{exit.Failed, "no job was started", func(t TableOutcome) bool { return t.Outcome == outcomeRefused && t.Code != refuse.CodeLanceTooNew }},
 	} {
 		if found := only(tables, bad.is); len(found) > 0 {
-			return exit.With(bad.status, "%s for %s; %s: %s", bad.what, text.Counted(len(found), "table"), found[0].Table, found[0].Text())
+			return exit.With(bad.status, "%s for %s; %s: %s", bad.what, safetext.Counted(len(found), "table"), found[0].Table, found[0].Text())
 		}
 	}
 	if found := only(tables, func(t TableOutcome) bool { return t.Code == refuse.CodeLanceTooNew }); len(found) > 0 {
-		why := reason.LanceTooNew.Withf("no job was started for %s; %s: %s", text.Counted(len(found), "table"), found[0].Table, found[0].Text())
+		why := reason.LanceTooNew.Withf("no job was started for %s; %s: %s", safetext.Counted(len(found), "table"), found[0].Table, found[0].Text())
 		return &exit.Error{Status: exit.NeedsAttention, Why: why}
 	}
 	return nil

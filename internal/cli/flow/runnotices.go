@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -111,7 +112,7 @@ func (r *runner) advice() (list reason.Notices) {
 		list = append(list, reason.StaleHandles.With("").As(reason.Note))
 	}
 	if res.Unruled > 0 {
-		list = append(list, reason.NoRule.With("no rule matches "+text.Counted(res.Unruled, "table")).As(reason.Note))
+		list = append(list, reason.NoRule.With("no rule matches "+safetext.Counted(res.Unruled, "table")).As(reason.Note))
 	}
 	if space := res.Space; space != nil && space.DiskFull {
 		list = append(list, reason.DiskFull.With("the disk is full").Then(space.Step).As(reason.Failure))
@@ -124,7 +125,7 @@ func (r *runner) advice() (list reason.Notices) {
 // andOthers names the first of some tables.
 func andOthers(first string, count int) string {
 	if count > 1 {
-		return first + " and " + text.Counted(count-1, "other table")
+		return first + " and " + safetext.Counted(count-1, "other table")
 	}
 	return first
 }

@@ -50,6 +50,8 @@ func (s *Session) ByPath(c remedy.Command, table, locator string) remedy.Command
 		return remedy.Lancemaster("rule", "confirm", s.Folder.String()).With(s.Options.dataFlag()...)
 	case c[name] == "keep" && len(c) > operand+1:
 		return s.Command("run").With("--tables").With(c[operand:]...)
+	case c[name] == "rule" && c[operand] == "remove":
+		return s.Command("run").With("--forget").With(c[operand+1:]...)
 	case c[name] == "undo" && len(c) == operand+1:
 		return s.Command("undo", c[operand])
 	case slices.Contains([]string{"repair", "verify", "reclaim"}, c[name]) && c[operand] == table && locator != "":

@@ -324,6 +324,9 @@ func (s *Session) probe(ctx context.Context, address string, connect func() (*cl
 // FindCatalog looks for the master's catalog that has the folder, also by way of a link.
 func (s *Session) FindCatalog(ctx context.Context) (found bool, _ error) {
 	all, err := s.Master.Catalogs(ctx)
+	if down, ok := errors.AsType[*api.Problem](err); ok && down.Cause != nil && s.Remote.Named() {
+		down.Detail += "; " + s.Remote.NamedBy + " has the command call that master"
+	}
 	if s.Folder.IsURL() {
 		s.findRESTCatalog(ctx, all.Catalogs)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job/redaction"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 const rowsChange = `Each tag, pin and branch keeps its name and its version number, and its other rows keep their order and their row ids.
@@ -30,7 +31,7 @@ func rowsCost(res *flow.ReclaimResult) string {
 		versions += t.Before.ExpiredVersions
 	}
 	return fmt.Sprintf("the matching rows of %s, and %s, in %s",
-		text.Counted(names, "named version"), text.Counted(versions, "old version"), text.Counted(len(planned), "table"))
+		safetext.Counted(names, "named version"), safetext.Counted(versions, "old version"), safetext.Counted(len(planned), "table"))
 }
 
 func withRows(losses []redaction.RowLoss) []redaction.RowLoss {
@@ -47,7 +48,7 @@ func erasedTables(out *output.Page, res *flow.ReclaimResult, describe func(*flow
 		out.Printf("%s: %s\n", t.Table, line)
 		shown := output.First(out, mostNames, losses)
 		for _, loss := range shown {
-			out.Item("%s %s: %s", loss.Kind, loss.Name, text.Counted(loss.Rows, "row"))
+			out.Item("%s %s: %s", loss.Kind, loss.Name, safetext.Counted(loss.Rows, "row"))
 		}
 		out.More("  ", len(losses)-len(shown)+int(t.Erasure.Rows.MoreNames))
 		for _, remark := range t.Erasure.Rows.Remarks {
@@ -68,9 +69,9 @@ func rowsWork(t *flow.ReclaimedTable) (string, []redaction.RowLoss) {
 		work = append(work, "finish an earlier erasure")
 	}
 	if rows.Files+rows.Indexes > 0 {
-		rewrites := "rewrite " + text.Counted(rows.Files, "data file")
+		rewrites := "rewrite " + safetext.Counted(rows.Files, "data file")
 		if rows.Indexes > 0 {
-			rewrites += " and rebuild " + text.Counted(rows.Indexes, "index")
+			rewrites += " and rebuild " + safetext.Counted(rows.Indexes, "index")
 		}
 		work = append(work, fmt.Sprintf("%s (about %s to write)", rewrites, text.Bytes(rows.Bytes)))
 	}
@@ -111,7 +112,7 @@ func rowsErased(out *output.Page, res *flow.ReclaimResult) {
 		return fmt.Sprintf("%s, now %s; wrote %s", text.Bytes(t.Before.Stored), text.Bytes(t.Space().Stored), text.Bytes(rows.Written)), rows.Lost
 	})
 	erased := slices.DeleteFunc(slices.Clone(res.Tables), func(t *flow.ReclaimedTable) bool { return t.Erasure == nil || !t.Erasure.Erased })
-	out.Printf("Erased %d of %s in %s", len(erased), text.Counted(len(res.Tables), "table"), seconds(res.Seconds))
+	out.Printf("Erased %d of %s in %s", len(erased), safetext.Counted(len(res.Tables), "table"), seconds(res.Seconds))
 	if len(erased) == len(res.Tables) {
 		out.Line(": no version has the matching rows, and no file has their values.")
 	} else {

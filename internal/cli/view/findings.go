@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -62,7 +62,7 @@ func findingLines(out *output.Page, c *output.Card, all report.Findings) {
 		c.Reason(name, report.OnOwnPage(withEvidence(out, f)))
 	}
 	if hidden := len(all) - len(shown); hidden > 0 {
-		c.Addf("note", "-o wide shows %s for which you need not act", text.Counted(hidden, "finding"))
+		c.Addf("note", "-o wide shows %s for which you need not act", safetext.Counted(hidden, "finding"))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -346,7 +347,7 @@ func History(out *output.Page, h api.History, j api.Job) {
 	}
 	t.End()
 	if h.Dropped > 0 {
-		out.Printf("%s in between are no longer kept.\n", text.Counted(h.Dropped, "step"))
+		out.Printf("%s in between are no longer kept.\n", safetext.Counted(h.Dropped, "step"))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/hint"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -73,10 +74,10 @@ func callsText(out *output.Page, t *learn.Table, ofService bool) {
 		}
 	}
 	if served > 0 {
-		out.Printf("  %s used an index\n", text.Counted(int(served), "call"))
+		out.Printf("  %s used an index\n", safetext.Counted(int(served), "call"))
 	}
 	if past > 0 {
-		out.Printf("  %s scanned before an index was in use\n", text.Counted(int(past), "call"))
+		out.Printf("  %s scanned before an index was in use\n", safetext.Counted(int(past), "call"))
 	}
 	shown := output.First(out, output.Many, listed)
 	for _, c := range shown {

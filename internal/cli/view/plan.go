@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -55,11 +56,11 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 	if p.Sample != nil {
 		which = "in a sample"
 	}
-	out.Printf("%s %s, %s %s\n", text.Counted(p.Tables, "table"), which, text.Counted(jobs, "job"), follow)
+	out.Printf("%s %s, %s %s\n", safetext.Counted(p.Tables, "table"), which, safetext.Counted(jobs, "job"), follow)
 	halted(out, p.HaltedWhy)
 	switch {
 	case p.Others > 0:
-		out.Printf("a more specific rule counts for %s; see: %v\n", text.Counted(p.Others, "table"), remedy.Lancemaster("rule", "list"))
+		out.Printf("a more specific rule counts for %s; see: %v\n", safetext.Counted(p.Others, "table"), remedy.Lancemaster("rule", "list"))
 	case p.Tables == 0 && p.Sample == nil:
 		out.Printf("New tables are found by themselves. See the names of those that exist: %v\n", remedy.Lancemaster("catalog", "tables", "CATALOG"))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // Progress shows on stderr what becomes of jobs. It implements [flow.Observer].
@@ -92,7 +93,7 @@ func Batch(out *output.Page, b *flow.BatchResult, dryRun bool) {
 	for i, state := range states {
 		states[i] = fmt.Sprintf("%d %s", counts[state], state)
 	}
-	out.Printf("%s: %s\n", text.Counted(len(b.Tables), "table"), strings.Join(states, ", "))
+	out.Printf("%s: %s\n", safetext.Counted(len(b.Tables), "table"), strings.Join(states, ", "))
 	if dryRun {
 		out.Line("This is a preview: nothing was started.")
 	}

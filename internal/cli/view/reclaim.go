@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -39,7 +40,7 @@ func cost(res *flow.ReclaimResult) string {
 	for _, t := range planned {
 		versions += t.Before.ExpiredVersions
 	}
-	return fmt.Sprintf("%s and about %s in %s", text.Counted(versions, "old version"), text.Bytes(res.Planned), text.Counted(len(planned), "table"))
+	return fmt.Sprintf("%s and about %s in %s", safetext.Counted(versions, "old version"), text.Bytes(res.Planned), safetext.Counted(len(planned), "table"))
 }
 
 // stays says what holds the dead space that reclaim leaves.
@@ -108,7 +109,7 @@ const largeRewrite = 100e6
 func goes(t *flow.ReclaimedTable) string {
 	var list []string
 	if s := t.Before; s.ExpiredVersions > 0 {
-		list = append(list, fmt.Sprintf("delete %s (%s)", text.Counted(s.ExpiredVersions, "old version"), text.Bytes(s.Expired)))
+		list = append(list, fmt.Sprintf("delete %s (%s)", safetext.Counted(s.ExpiredVersions, "old version"), text.Bytes(s.Expired)))
 	}
 	if t.Before.Orphans > 0 {
 		list = append(list, fmt.Sprintf("delete orphaned files (%s)", text.Bytes(t.Before.Orphans)))
@@ -238,7 +239,7 @@ func protectedTables(out *output.Page, res *flow.ReclaimResult) {
 	if out.Wide {
 		listed = strings.Join(names, ", ")
 	}
-	out.Printf("Rules protect all or part of %s: %s\n", text.Counted(len(names), "table"), listed)
+	out.Printf("Rules protect all or part of %s: %s\n", safetext.Counted(len(names), "table"), listed)
 	out.Line("To override the rules this once, add --ignore-rules.")
 }
 
@@ -257,7 +258,7 @@ func (r *Reclaim) plan(out *output.Page, res *flow.ReclaimResult) {
 	switch {
 	case len(res.InState(flow.ReclaimFailed)) == len(res.Tables):
 	case len(planned) == 0:
-		out.Printf("%s, nothing to free.\n", text.Counted(len(res.Tables), "table"))
+		out.Printf("%s, nothing to free.\n", safetext.Counted(len(res.Tables), "table"))
 	case res.DryRun:
 		out.Printf("It would delete %s. Nothing was changed.\n", cost(res))
 	}
@@ -304,7 +305,7 @@ func (r *Reclaim) freed(out *output.Page, res *flow.ReclaimResult) {
 		return
 	}
 	erased := slices.DeleteFunc(slices.Clone(res.Tables), func(t *flow.ReclaimedTable) bool { return t.Erasure == nil || !t.Erasure.Erased })
-	said := fmt.Sprintf("Erased %d of %s", len(erased), text.Counted(len(res.Tables), "table"))
+	said := fmt.Sprintf("Erased %d of %s", len(erased), safetext.Counted(len(res.Tables), "table"))
 	if len(erased) == len(res.Tables) {
 		said += ": no value that was removed before this command is left in any file."
 	} else {

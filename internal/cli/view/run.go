@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -98,7 +99,7 @@ func failureNotice(j api.Job) output.Notice {
 func (r *Run) repairCost(out *output.Page, j api.Job) {
 	found := j.Report()
 	if found.Repairable() && found.Plan.Lossy() && (!r.repairs || !found.Plan.Automatic) {
-		out.Item("if you repair it: %s", text.Loss(found.Plan.Loss))
+		out.Item("if you repair it: %s", found.Plan.Loss.Words())
 		out.Item("backup: %s", text.BackupHint(found, j.Spec.Integrity))
 	}
 	if found == nil || !found.Repaired {
@@ -211,7 +212,7 @@ func withDetails(list []output.Notice, res *flow.RunResult) []output.Notice {
 }
 
 func lossNotice(subject string, repair api.Job) output.Notice {
-	return output.Notice{Label: output.Loss, Subject: subject, Reason: reason.DataLost.With(text.Loss(repair.Report().Plan.Loss))}
+	return output.Notice{Label: output.Loss, Subject: subject, Reason: reason.DataLost.With(repair.Report().Plan.Loss.Words())}
 }
 
 // laterNotice says why a task was not done.
@@ -243,7 +244,7 @@ func laterNotice(out *output.Page, task report.PlannedJob) output.Notice {
 }
 
 func runSummary(res *flow.RunResult) string {
-	did := text.Counted(len(res.Jobs), "job")
+	did := safetext.Counted(len(res.Jobs), "job")
 	switch {
 	case res.Failed > 0:
 		did += fmt.Sprintf(", of which %d failed", res.Failed)
@@ -257,7 +258,7 @@ func runSummary(res *flow.RunResult) string {
 		did += ", some work refused"
 	}
 	if !res.Finished {
-		did += fmt.Sprintf(", %s not finished", text.Counted(res.Left, "table"))
+		did += fmt.Sprintf(", %s not finished", safetext.Counted(res.Left, "table"))
 	}
-	return text.Counted(res.Tables, "table") + ", " + did
+	return safetext.Counted(res.Tables, "table") + ", " + did
 }

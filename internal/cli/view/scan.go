@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // redrawEvery is the least time between two progress lines.
@@ -93,7 +94,7 @@ func scannedTable(out *output.Page, t flow.ScannedTable) {
 }
 
 func scanSummary(r *flow.ScanResult) string {
-	read := text.Counted(len(r.Tables), "table") + " read, "
+	read := safetext.Counted(len(r.Tables), "table") + " read, "
 	switch {
 	case r.Ailing > 1:
 		return fmt.Sprintf("%s%d need maintenance", read, r.Ailing)

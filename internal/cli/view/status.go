@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -63,7 +64,7 @@ func statusCard(out *output.Page, s *local.Session, status api.Status) {
 		}
 		callLines(out, c, totals)
 		if others := sum.Tables - sum.Calls.Tables; others > 0 && sum.Calls.Tables > 0 {
-			c.Add("calls", "none observed on "+text.Counted(others, "other table"))
+			c.Add("calls", "none observed on "+safetext.Counted(others, "other table"))
 		}
 	}
 	c.Add("size", sizeText(status.Summary))
@@ -83,7 +84,7 @@ func statusCard(out *output.Page, s *local.Session, status api.Status) {
 		}
 		return
 	}
-	c.Addf("jobs", "%d running, %d waiting, %s online", status.RunningAll, status.Waiting, text.Counted(status.Workers, "worker"))
+	c.Addf("jobs", "%d running, %d waiting, %s online", status.RunningAll, status.Waiting, safetext.Counted(status.Workers, "worker"))
 	for _, j := range output.First(out, output.Few, status.Running) {
 		c.Addf(fmt.Sprint("job ", j.ID), "%s: %s%s, for %s", subjectOf(j), text.Happened(j), text.HowFar(j), text.Duration(text.Took(j, out.Now)))
 	}
@@ -167,7 +168,7 @@ func conditionText(out *output.Page, s *local.Session, status api.Status, c repo
 		}
 	}
 	if all := status.Summary.Conditions[c]; all > len(tables) {
-		out.Printf("%s: %s in all\n", severityLabels[report.Severity(c)], text.Counted(all, "table"))
+		out.Printf("%s: %s in all\n", severityLabels[report.Severity(c)], safetext.Counted(all, "table"))
 		out.Step(remedy.Run("", remedy.Lancemaster("table", "list", "--state", string(c))))
 	}
 }

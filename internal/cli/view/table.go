@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance/liveness"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -171,7 +172,7 @@ func tableCounts(s report.Summary) string {
 	if unlisted > 0 {
 		counts = append(counts, text.Grouped(int64(unlisted))+" known only from the journal")
 	}
-	return text.Counted(s.Tables, "table") + " under rules: " + strings.Join(counts, ", ")
+	return safetext.Counted(s.Tables, "table") + " under rules: " + strings.Join(counts, ", ")
 }
 
 func tableRows(out *output.Page, tables []report.TableHealth) {
@@ -205,7 +206,7 @@ func inOneLine(why reason.Reason) string { return why.After(output.Coded(why)) }
 func TableHealth(out *output.Page, v report.TableHealth) {
 	out.Printf("%s\n", v.Name)
 	c := out.Card()
-	c.Addf("rows", "%d in %s, version %d", v.Health.Rows, text.Counted(v.Health.Fragments, "fragment"), v.Health.Version)
+	c.Addf("rows", "%d in %s, version %d", v.Health.Rows, safetext.Counted(v.Health.Fragments, "fragment"), v.Health.Version)
 	if v.Size() > 0 {
 		c.Addf("size", "%s, %s of it reclaimable", text.Bytes(v.Size()), text.Bytes(v.Freeable()))
 	}
@@ -226,7 +227,7 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 		case x.Coverage.UncoveredFragments == 0:
 			c.Addf("index "+x.Name, "has all rows")
 		default:
-			c.Addf("index "+x.Name, "%s, for %s", text.Counted(int(x.Coverage.UncoveredRows), "unindexed row"), out.Age(v.Behind[x.Name]))
+			c.Addf("index "+x.Name, "%s, for %s", safetext.Counted(int(x.Coverage.UncoveredRows), "unindexed row"), out.Age(v.Behind[x.Name]))
 		}
 		qualityLines(out, c, v.QualityOf(x.Name))
 	}

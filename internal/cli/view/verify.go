@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // totalLoss says what the plans of some tables cost together.
@@ -28,7 +29,7 @@ func totalLoss(planned []*flow.CheckedTable) string {
 	if proven {
 		return text.NoLoss
 	}
-	return text.Loss(sum)
+	return sum.Words()
 }
 
 // Verify shows a verify or a repair.
@@ -47,7 +48,7 @@ func (v *Verify) Confirm(ctx context.Context, res *flow.VerifyResult) error {
 		return err
 	}
 	planned := res.Repairable()
-	return v.Console.Confirm(ctx, v.Yes, fmt.Sprintf("This repairs %s: %s", text.Counted(len(planned), "table"), totalLoss(planned)))
+	return v.Console.Confirm(ctx, v.Yes, fmt.Sprintf("This repairs %s: %s", safetext.Counted(len(planned), "table"), totalLoss(planned)))
 }
 
 // Result prints what was found, or what the repairs have left.
@@ -135,7 +136,7 @@ func (v *Verify) summaryText(out *output.Page, res *flow.VerifyResult) {
 			counts = append(counts, fmt.Sprintf("%d %s", n, state))
 		}
 	}
-	out.Printf("%s: %s\n", text.Counted(len(res.Tables), "table"), strings.Join(counts, ", "))
+	out.Printf("%s: %s\n", safetext.Counted(len(res.Tables), "table"), strings.Join(counts, ", "))
 }
 
 // repairedText is the result of the repairs. It repeats their steps, which say what is left to the application.

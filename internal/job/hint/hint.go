@@ -66,6 +66,11 @@ func WithoutColumnCommand(r *rule.Rule, column string) remedy.Command {
 	return remedy.Lancemaster("keep", r.Tables).With(IndexFlags(others)...)
 }
 
+// UnlearnCommand is the command that takes a column out of what was learned of the tables of a pattern.
+func UnlearnCommand(tables, column string) remedy.Command {
+	return remedy.Lancemaster("keep", tables, "--unlearn", column)
+}
+
 // IndexFlags are those that ask for some indexes.
 func IndexFlags(indexes []rule.Index) (flags remedy.Command) {
 	for _, x := range indexes {

@@ -133,7 +133,8 @@ func checkIndex(x *Index, of string) *refuse.Refusal {
 		return refusal
 	}
 	if name := x.IndexName(); len(name) > indextype.MaxIndexName || strings.HasPrefix(safetext.Lower(name), indextype.ReservedPrefix) {
-		return refuse.Invalid("%s cannot have an index called %s: a name has at most %d bytes and does not begin with %s", of, safetext.Printable(name), indextype.MaxIndexName, indextype.ReservedPrefix)
+		return refuse.Invalid("%s cannot have an index called %s: a name has at most %d bytes and does not begin with %s", of, safetext.Printable(name), indextype.MaxIndexName, indextype.ReservedPrefix).
+			Then(remedy.Run("give the index another name in a rule file, see", remedy.Lancemaster("apply", "--help")))
 	}
 	if x.Type != "" {
 		kind, ok := indextype.Parse(string(x.Type))

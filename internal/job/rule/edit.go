@@ -29,6 +29,7 @@ type Edit struct { //nolint:recvcheck // MarshalJSON must also work on a value
 
 	Columns []string  `json:"index_columns,omitzero" doc:"in place of indexes: COLUMN or COLUMN:TYPE; what the rule already says of such an index stays"`
 	Vectors IndexGoal `json:"vector_indexes,omitzero" doc:"for each vector index of the rule; a rule for one table without any begins to ask for the table's"`
+	Unlearn []string  `json:"unlearn,omitzero" doc:"columns to take out of what this rule and the narrower ones have learned, also as filters"`
 
 	Replace         bool          `json:"replace,omitzero" doc:"the given fields are the whole rule: nothing stays, and nothing is inherited"`
 	CopyOf          string        `json:"copy_of,omitzero" doc:"a new rule starts as a copy of the rule with this pattern, and inherits nothing"`

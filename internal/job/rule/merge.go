@@ -49,8 +49,11 @@ type request struct {
 func Merge(stored []Rule, edits []Edit, lookups Lookups) (Merged, *refuse.Refusal) {
 	m := Merged{Rules: []Rule{}, stored: stored}
 	var passedOn []request
-	var aimed []Edit
+	var aimed, spelt []Edit
 	for _, e := range edits {
+		spelt = append(spelt, e.unlearning(stored)...)
+	}
+	for _, e := range spelt {
 		if e.aimsAtLearned(stored) {
 			aimed = append(aimed, e)
 			e.Vectors = IndexGoal{}

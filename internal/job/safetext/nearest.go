@@ -3,6 +3,7 @@ package safetext
 import (
 	"cmp"
 	"slices"
+	"strings"
 )
 
 // Nearest returns the one of some names that is most like a given one, or nothing if there are none.
@@ -16,6 +17,17 @@ func Nearest(name string, names []string) (nearest string) {
 		}
 	}
 	return nearest
+}
+
+// Meant returns the one of some names that a given one may be a slip for, or nothing if none is like it.
+func Meant(name string, names []string) string {
+	const typos = 2
+	nearest := Nearest(name, names)
+	a, b := Lower(name), Lower(nearest)
+	if EditDistance(a, b) <= typos || strings.Contains(a, b) || strings.Contains(b, a) {
+		return nearest
+	}
+	return ""
 }
 
 // EditDistance counts the insertions, deletions and substitutions between two short names.

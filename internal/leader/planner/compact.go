@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -49,14 +50,14 @@ func (p *planner) neededCompaction(builds []Task) []Task {
 	}
 	c := Task{
 		Mutation: mutation.Compact, At: times.MillisOf(p.paced(p.last(mutation.Compact), p.interval())),
-		Text: "compact " + counted(small, "small fragment"), Reason: fmt.Sprintf("the table has %d small fragments, and the limit is %d", small, health.SmallFragments),
+		Text: "compact " + safetext.Counted(small, "small fragment"), Reason: fmt.Sprintf("the table has %d small fragments, and the limit is %d", small, health.SmallFragments),
 	}
 	c.Options.Routine.MergeFloor = p.floor
 	gain := 1.0
 	if small < health.SmallFragments || p.report.Tiered {
 		gain = p.gainOfWorn()
-		c.Text = "compact " + counted(manyDeleted, "fragment") + " with many deleted rows"
-		c.Reason = fmt.Sprintf("over %.0f %% of the rows are deleted in %s", 100*health.DeletedShare, counted(manyDeleted, "fragment"))
+		c.Text = "compact " + safetext.Counted(manyDeleted, "fragment") + " with many deleted rows"
+		c.Reason = fmt.Sprintf("over %.0f %% of the rows are deleted in %s", 100*health.DeletedShare, safetext.Counted(manyDeleted, "fragment"))
 	}
 	p.stopFutile(&c)
 	if c.State.Stopped() {
@@ -117,7 +118,7 @@ func (p *planner) stopFutile(c *Task) {
 	next := remedy.Do("write the table again with larger fragments, or give the rule --never compact")
 	switch last := p.status.Compaction; {
 	case p.report.Rows == indextype.RowsUnknown:
-		c.Text = "compact " + counted(p.report.Fragments, "fragment")
+		c.Text = "compact " + safetext.Counted(p.report.Fragments, "fragment")
 		c.refuse(reason.NotCompactable.With("a very old Lance wrote the fragments without row counts").Then(next))
 	case p.worseThan(last.Settled):
 	case p.keepsPartitionsApart():

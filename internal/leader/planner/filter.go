@@ -99,7 +99,7 @@ func IgnoredFilters(d *lance.Dataset, r *rule.Rule) reason.Reason {
 		}
 	}
 	if ignored := ignoredFilters(d, columns); ignored != "" {
-		return reason.FilterIgnored.With(ignored).Then(remedy.Do(filterChoices(d)))
+		return reason.FilterIgnored.With(ignored).Then(remedy.Do("give the rule another --filter, or --filter '' for none; " + filterChoices(d)))
 	}
 	return reason.Reason{}
 }

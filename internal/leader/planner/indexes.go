@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -203,7 +204,7 @@ func (t *table) kindOf(x rule.Index, column indextype.Column) (indextype.Type, *
 	}
 	choices := indextype.Choices("", x.Properties(), column, t.Settings)
 	if refusal != nil && (len(choices) > 0 || indextype.LacksOnlyRows(x.Properties(), column, t.Settings)) {
-		return "", &refuse.Refusal{Code: refusal.Code, Message: fmt.Sprintf("the table has %s, too few to gain from an index", counted(column.Rows, "row"))}
+		return "", &refuse.Refusal{Code: refusal.Code, Message: fmt.Sprintf("the table has %s, too few to gain from an index", safetext.Counted(column.Rows, "row"))}
 	}
 	if i := slices.IndexFunc(choices, func(kind indextype.Type) bool { return t.mayChoose(kind, column.Features()...) }); i >= 0 {
 		return choices[i], nil

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -159,7 +160,7 @@ func (t *table) changesTextSearches(use rule.Use) reason.Reason {
 }
 
 func paysFrom(rows int64) reason.Reason {
-	return reason.TooFewRows.Withf("an index is not worth maintaining until the table has %s", counted(rows, "row")).Then(remedy.Step{})
+	return reason.TooFewRows.Withf("an index is not worth maintaining until the table has %s", safetext.Counted(rows, "row")).Then(remedy.Step{})
 }
 
 // hasFewVectors reports whether a scan of the table is as fast as a search through an index.
@@ -216,18 +217,8 @@ func (p *planner) ownUses() []rule.Use {
 	return p.Rule.Learned
 }
 
-// droppedColumns notes the learned columns that the table lacks. Their queries are gone with them, so nobody has to act.
-func (p *planner) droppedColumns() reason.Notices {
-	list := UnknownColumns(p.Manifest, p.ownUses())
-	for i, unknown := range list {
-		unknown.Detail += ", so that entry is ignored"
-		list[i] = unknown.Then(remedy.Step{}).As(reason.Note)
-	}
-	return list
-}
-
-// UnknownColumns warns of learned columns that a table lacks. In a rule that is about to be saved, they may be misspelt.
-func UnknownColumns(d *lance.Dataset, uses []rule.Use) (list reason.Notices) {
+// UnknownColumns warns of learned columns that a table lacks. They were dropped, or are misspelt in a rule file.
+func UnknownColumns(tables string, d *lance.Dataset, uses []rule.Use) (list reason.Notices) {
 	var unknown []string
 	for _, use := range uses {
 		for _, path := range append([]string{use.Column}, use.Filters...) {
@@ -237,8 +228,8 @@ func UnknownColumns(d *lance.Dataset, uses []rule.Use) (list reason.Notices) {
 		}
 	}
 	for _, path := range unknown {
-		why := reason.Column.Withf("the table has no column %q, which its rule lists as learned", path)
-		list = append(list, why.Then(remedy.Do("correct that in the rule, or take it out")).As(reason.Warning))
+		why := reason.Column.Withf("the table has no column %q, which its rule lists as learned, so that entry is ignored", path)
+		list = append(list, why.Then(remedy.Run("take it out with", hint.UnlearnCommand(tables, path))).As(reason.Warning))
 	}
 	return list
 }

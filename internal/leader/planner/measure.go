@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -90,7 +91,7 @@ func (p *planner) checkOf(st job.IndexStatus) Task {
 	case st.Quality.IsUnsplit() && p.History.Split > last.Version:
 		c.Reason = "the application's optimize() may have split its partitions, which loses rows under a filter"
 	case float64(changed) >= max(checkShare*float64(p.report.Rows), 1):
-		c.Reason = fmt.Sprintf("%s changed since it was measured, and the table has %d", counted(changed, "row"), p.report.Rows)
+		c.Reason = fmt.Sprintf("%s changed since it was measured, and the table has %d", safetext.Counted(changed, "row"), p.report.Rows)
 	case p.quality(st.Name).Current == nil && last.Built && p.Usage != nil:
 		c.Reason = "the application has replaced it"
 	case p.quality(st.Name).Current == nil:

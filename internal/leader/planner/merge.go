@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -55,7 +56,7 @@ func (p *planner) mergeFragments(builds, optimizes []Task) (c Task, pays bool) {
 	default:
 		return c, false
 	}
-	c.Reason = fmt.Sprintf("queries would read %s fewer", counted(saves, "fragment"))
+	c.Reason = fmt.Sprintf("queries would read %s fewer", safetext.Counted(saves, "fragment"))
 	return c, true
 }
 

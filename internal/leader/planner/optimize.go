@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -81,11 +82,11 @@ func (p *planner) optimizeOf(x health.IndexHealth) (c Task, needed bool) {
 		at, c.Reason = p.last(mutation.Optimize).Add(lag/2), "the table was written, and does not say what "+x.Name+" covers"
 	case p.stale(x):
 		if c.Rows = max(x.Coverage.UncoveredRows, 0); c.Rows > 0 {
-			c.Text = fmt.Sprintf("index %s in %s", counted(c.Rows, "new row"), x.Name)
+			c.Text = fmt.Sprintf("index %s in %s", safetext.Counted(c.Rows, "new row"), x.Name)
 		}
 		if c.Reason = p.excess(x); c.Reason == "" {
 			at = cmp.Or(st.StaleSince.Time(), x.At).Add(lag / 2)
-			c.Reason = fmt.Sprintf("%s has %s, and the rule allows a lag of %s", x.Name, counted(c.Rows, "unindexed row"), times.FormatDuration(lag))
+			c.Reason = fmt.Sprintf("%s has %s, and the rule allows a lag of %s", x.Name, safetext.Counted(c.Rows, "unindexed row"), times.FormatDuration(lag))
 		}
 	case x.Coverage != nil && x.Coverage.Fragments > 0 && x.Segments > health.Segments:
 		c.Text, c.Reason = fmt.Sprintf("merge the %d segments of %s", x.Segments, x.Name), p.excess(x)
@@ -112,7 +113,7 @@ func (p *planner) catchesUp(st job.IndexStatus) bool {
 func (p *planner) excess(x health.IndexHealth) string {
 	switch c, rows, limit := x.Coverage, p.report.Rows, p.Rule.RowLimit(p.report.Rows); {
 	case limit > 0 && c.UncoveredRows >= limit:
-		return fmt.Sprintf("%s has %s, and the rule's limit is %s", x.Name, counted(c.UncoveredRows, "unindexed row"), p.Rule.RowsText())
+		return fmt.Sprintf("%s has %s, and the rule's limit is %s", x.Name, safetext.Counted(c.UncoveredRows, "unindexed row"), p.Rule.RowsText())
 	case limit == 0 && rows > 0 && float64(c.UncoveredRows) >= health.UncoveredShare*float64(rows):
 		return fmt.Sprintf("%d %% of the rows are not in %s", 100*c.UncoveredRows/rows, x.Name)
 	case limit == 0 && c.UncoveredFragments >= health.UncoveredFragments:
@@ -121,11 +122,4 @@ func (p *planner) excess(x health.IndexHealth) string {
 		return fmt.Sprintf("%s has more than %d segments", x.Name, health.Segments)
 	}
 	return ""
-}
-
-func counted[N int | int64](n N, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }

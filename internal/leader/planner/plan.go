@@ -265,8 +265,8 @@ func (p *planner) problems(tasks []Task) []health.Problem {
 
 func (p *planner) warnings() reason.Notices {
 	_, unsafe := p.unsafeIndexes()
-	list := slices.Concat(p.metricWarnings(), p.scaleWarnings(), p.droppedColumns(), p.guessedMetrics(),
-		p.erasureWarnings(), unsafe, p.retentionWarnings(), p.spaceWarnings())
+	list := slices.Concat(p.metricWarnings(), p.scaleWarnings(), UnknownColumns(rule.OnlyTable(p.Table), p.Manifest, p.ownUses()),
+		p.guessedMetrics(), p.erasureWarnings(), unsafe, p.retentionWarnings(), p.spaceWarnings())
 	for i := range list {
 		p.reword(&list[i].Reason)
 	}

@@ -54,7 +54,10 @@ func (u UnknownColumn) Why() reason.Reason {
 	if len(u.Columns) > listedColumns {
 		listed += " and more"
 	}
-	return why.Then(remedy.Do(fmt.Sprintf("the nearest name is %q, and the columns are %s", safetext.Nearest(u.Column, u.Columns), listed)))
+	if meant := safetext.Meant(u.Column, u.Columns); meant != "" {
+		return why.Then(remedy.Do(fmt.Sprintf("the nearest name is %q, and the columns are %s", meant, listed)))
+	}
+	return why.Then(remedy.Do("the columns are " + listed))
 }
 
 // InRule is Why for a stored rule, with the command that ends the warning.

@@ -39,8 +39,8 @@ func (o *Overview) gaps(snap *tracker.Snapshot) (warnings []gap, skipped []repor
 		folder := p.Folder(rule)
 		if columns[rule] == nil && !rule.IsImplied() && !pending[folder.Catalog] {
 			why := reason.RuleUnused.Withf("the rule for %s applies to no table", rule.Tables)
-			see := remedy.Run("see", remedy.Lancemaster("keep", rule.Tables, "--dry-run"))
-			warnings = append(warnings, gap{rule.Tables, folder.Locator, why.Then(see), nil})
+			remove := remedy.Run("unless you expect such a table, remove the rule with", remedy.Lancemaster("rule", "remove", rule.Tables))
+			warnings = append(warnings, gap{rule.Tables, folder.Locator, why.Then(remove), nil})
 		}
 		for _, u := range columns[rule].Unknown(rule) {
 			warnings = append(warnings, gap{rule.Tables, folder.Locator, u.InRule(rule), &u})

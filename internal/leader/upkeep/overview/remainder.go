@@ -74,7 +74,8 @@ func warnOfColumns(out *report.Remainder, snap *tracker.Snapshot, tables []track
 		out.Warn(report.FirstNames(names), ignoredFor[line])
 	}
 	for column, names := range lacking {
-		out.Warn("", reason.Column.Withf("there is no column %q to index in %s", column, report.FirstNames(names)).Then(remedy.Step{}))
+		out.Warn("", reason.Column.Withf("there is no column %q to index in %s", column, report.FirstNames(names)).
+			Then(remedy.Do("no action is needed, since other tables of the rule have that column")))
 	}
 }
 

@@ -66,7 +66,7 @@ func addTo(p *report.Plan, v *visit.Visit, name string, plan planner.Plan) {
 			p.Warn(warning.Reason)
 		}
 	}
-	for _, unknown := range planner.UnknownColumns(v.Input.Manifest, v.Rule.Learned) {
+	for _, unknown := range planner.UnknownColumns(v.Rule.Tables, v.Input.Manifest, v.Rule.Learned) {
 		if unknown.Detail = name + ": " + unknown.Detail; len(p.Warnings) < mostWarnings {
 			p.Warn(unknown.Reason)
 		}

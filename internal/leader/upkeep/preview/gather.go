@@ -161,11 +161,11 @@ func (s *Previews) namesIn(ctx context.Context, p policy.Policy, c *catalog.Cata
 func noTable(rule *rule.Rule, names []string) reason.Reason {
 	why := reason.RuleUnused.Withf("the rule for %s matches no table", rule.Tables)
 	folder := strings.TrimSuffix(rule.Tables, "/*") + "/"
-	switch {
+	switch meant := safetext.Meant(rule.Tables, names); {
 	case slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, folder) }):
 		return why.Then(remedy.Do("for the tables in that folder and below, write " + folder + "**"))
-	case len(names) > 0:
-		return why.Then(remedy.Do("the nearest name is " + safetext.Nearest(rule.Tables, names)))
+	case meant != "":
+		return why.Then(remedy.Do("the nearest name is " + meant))
 	}
 	return why.Then(remedy.Step{}) // it may wait for the first one
 }
