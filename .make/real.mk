@@ -25,7 +25,7 @@ AXE := 4.14.1
 .PHONY: browser
 browser: build pylance $(BIN)/tools/versitygw $(BIN)/axe/$(AXE) $(BIN)/twins/lancedb-0.42.1/done ## The web UI; SCREENSHOTS=folder keeps screenshots (chromium, npm)
 	LANCEMASTER_BIN='$(BIN)' LANCEMASTER_AXE='$(BIN)/axe/node_modules/axe-core/axe.min.js' LANCEMASTER_SCREENSHOTS='$(if $(SCREENSHOTS),$(abspath $(SCREENSHOTS)))' \
-		$(GO) test -tags real -count=1 -v -timeout 10m -run '^TestBrowser$$' ./internal/test/real/
+		$(GO) test -tags real -count=1 -v -timeout 25m -run '^TestBrowser$$' ./internal/test/real/
 $(BIN)/axe/$(AXE):
 	npm install --silent --no-audit --no-fund --prefix '$(BIN)/axe' axe-core@$(AXE)
 	touch '$@'

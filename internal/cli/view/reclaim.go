@@ -87,7 +87,7 @@ func releases(t *flow.ReclaimedTable) (lines []string) {
 	pinsWaste := s.Doubled() > 0 && !s.CompactionSaves && flow.Matters(s.Rewritable(), s.Stored)
 	if s.ColumnChangeVersion > 0 && (flow.Matters(s.ColumnChange, s.Stored) || pinsWaste) {
 		lines = append(lines, fmt.Sprintf("version %d stays with its files for 31 days after the columns changed, since an append with the old ones would break "+
-			"the table; to release it, restart the writers, remove the table's _lancemaster/columns-replaced after a reclaim, and reclaim again", s.ColumnChangeVersion))
+			"the table; to release it, restart the writers, remove the table's folder _lancemaster/columns-replaced after a reclaim, and reclaim again", s.ColumnChangeVersion))
 	}
 	return lines
 }

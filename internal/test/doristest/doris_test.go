@@ -165,23 +165,12 @@ func TestStatementArrivesVerbatim(t *testing.T) {
 	}
 }
 
-// unused returns an address at which nobody listens.
-func unused(t *testing.T) string {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	return listener.Addr().String()
-}
-
 func notMaster() error {
 	return mysql.NewSQLError(5023, "HY000", "Unknown error: this node is not master\nand password %s", password)
 }
 
 func TestFailover(t *testing.T) {
-	down := unused(t)
+	down := "127.0.0.1:1" // nobody listens there, and the kernel gives that port to no socket
 	follower := newFrontend(t, known(), nil)
 	follower.answer = notMaster()
 	stranger := newFrontend(t, map[string]string{"root": "x"}, nil)

@@ -3,9 +3,11 @@
 Every process ends with its test or its class of tests, by its own handle; every wait has a bound.
 """
 
+import contextlib
 import json
 import os
 import pathlib
+import random
 import re
 import signal
 import socket
@@ -259,12 +261,11 @@ class Backend:
 
 
 def free_ports(count):
-    """Ports that are free now, for programs that must be told theirs."""
-    held = [socket.socket() for _ in range(count)]
-    try:
-        for one in held:
-            one.bind(("127.0.0.1", 0))
-        return [one.getsockname()[1] for one in held]
-    finally:
-        for one in held:
-            one.close()
+    """Ports that are free now, for programs that must be told theirs. Linux gives out none of these by itself."""
+    free = []
+    for port in random.sample(range(10_000, 20_000), 100 + count):
+        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
+            free.append(port)
+        if len(free) == count:
+            return free
+    raise OSError("too few ports are free")

@@ -41,9 +41,9 @@ def lake(folder: str) -> None:
 
 
 def long_names(folder: str, name: str) -> None:
-    """Write a table whose column and index have its name."""
-    ds = lance.write_dataset(rows(100).rename_columns([name, "vector"]), Path(folder, f"{name}.lance"))
-    ds.create_scalar_index(name, "BTREE", name=name)
+    """Write a table whose index has its name. That of the column leaves room for a rule's "_idx"."""
+    ds = lance.write_dataset(rows(100).rename_columns([name[:-4], "vector"]), Path(folder, f"{name}.lance"))
+    ds.create_scalar_index(name[:-4], "BTREE", name=name)
     lance.write_dataset(rows(100), Path(folder, "brief.lance"))
 
 

@@ -82,7 +82,7 @@ func browseLongNames(t *testing.T) {
 	}
 	c.up()
 	table := "local/" + name
-	c.run("keep", table, "--index", name)
+	c.run("keep", table, "--index", name[:len(name)-len("_idx")])
 	c.run("index", "check", table, name, "--wait")
 	b := openTab(t, "http://"+c.env[0][len("LANCEMASTER_ADDR="):])
 

@@ -11,7 +11,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -108,16 +110,21 @@ func (s shell) start(program string, args ...string) {
 	})
 }
 
-// freePorts returns different ports of loopback.
+var portsTried atomic.Int64
+
+// freePorts returns different ports of loopback. They lie below those that Linux gives to sockets that name none.
 func freePorts(t *testing.T, n int) (ports []string) {
 	t.Helper()
-	for range n {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		must(t, err)
-		defer listener.Close()
-		ports = append(ports, strings.TrimPrefix(listener.Addr().String(), "127.0.0.1:"))
+	for range 10_000 {
+		port := strconv.Itoa(10_000 + (os.Getpid()*997+int(portsTried.Add(1)))%10_000)
+		if listener, err := net.Listen("tcp", "127.0.0.1:"+port); err == nil && listener.Close() == nil {
+			if ports = append(ports, port); len(ports) == n {
+				return ports
+			}
+		}
 	}
-	return ports
+	t.Fatalf("found only %d of %d free ports", len(ports), n)
+	return nil
 }
 
 func must(t *testing.T, err error) {

@@ -199,7 +199,7 @@ class Remnants:
             yield lasting(keeps("a tag that a repair has set aside", min(tagged)), cure)
         if self.why.for_columns in with_values:
             who = "the protection of clients before Lance 15 after a change of columns"
-            cure = "restart the writers, and remove the table's _lancemaster/columns-replaced"
+            cure = "restart the writers, and remove the table's folder _lancemaster/columns-replaced"
             if min(self.versions) < self.why.for_columns:
                 cure += " once no older version is left, such as that of a tag"
             yield lasting(keeps(who, self.why.for_columns), cure)
