@@ -118,6 +118,7 @@ func TestEditingARule(t *testing.T) {
 	b.press("add", 200, []string{"rows", "100k", "hours", "22:00 - 6:00", "keep_versions", "1 week", "index2_remove", "on"})
 	b.press("preview", 400, []string{"index2_recall", "95%", "index2_max_size", "4G"}, "an index needs a column")
 	b.press("preview", 200, []string{"index2_column", "half", "index2_set", "Metric = cosine, num_partitions=1k"}, "not saved yet")
+	b.lacks("--dry-run") // it would preview another rule
 	b.wantRule(want)
 
 	// Only what was previewed is saved.
