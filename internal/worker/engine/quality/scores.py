@@ -99,4 +99,6 @@ def other_scale(request: Request, space: Space, index: IndexDescription, queries
         return None
     # The distance to a coarse PQ code lacks all that the code leaves out.
     least = -math.inf if type_of(index).endswith("PQ") else 1 / OTHER_SCALE
-    return None if least <= factor <= OTHER_SCALE else round(factor, 2)
+    # A few outliers decide that factor, and a scalar quantizer clips those.
+    typical = statistics.median(estimate / exact for estimate, exact in found if exact)
+    return None if any(least <= one <= OTHER_SCALE for one in (factor, typical)) else round(factor, 2)
