@@ -35,8 +35,8 @@ type History struct {
 	through time.Time            // manifests that were stored earlier have been considered
 }
 
-// heedsPartitionSize is the first Lance whose optimize goes by the target size of an index's partitions.
-var heedsPartitionSize = readers.Lance(12, 0)
+// HeedsPartitionSize is the first Lance whose optimize goes by the target size of an index's partitions.
+var HeedsPartitionSize = readers.Lance(12, 0)
 
 // A ColumnRewrite counts from so many bytes, or rows, since those may have blobs.
 const largeRewriteBytes, largeRewriteRows = 1_000_000, 5000
@@ -176,7 +176,7 @@ func addCommit(o *lance.Outline, h *History) {
 			h.Rewrite.Indexes = append(h.Rewrite.Indexes, s.Name)
 		}
 	}
-	if o.Operation == lance.OpCreateIndex && o.Writer.Before(heedsPartitionSize) {
+	if o.Operation == lance.OpCreateIndex && o.Writer.Before(HeedsPartitionSize) {
 		h.Split = max(h.Split, o.Version)
 	}
 	h.Engine = cmp.Or(o.Engine, h.Engine)

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/intake"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -446,6 +447,24 @@ func TestAnExactIndexIsCheckedOnceAfterAnOldApplicationsOptimize(t *testing.T) {
 		w.edit(func(d *lance.Dataset) { w.history.Split = d.Version })
 
 		w.expect(2*day, "check t", 1)
+	})
+}
+
+func TestAnOldApplicationsOptimizeIsNoticedWithoutOtherWork(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w).set = []string{"num_partitions=1", "target_partition_size=1073741824"}
+		w.write("t", 100_000)
+		w.keep(aiming(0, "vec"))
+		w.wait(day)
+
+		w.edit(func(d *lance.Dataset) { // its segment keeps the version of the one that it replaces
+			d.Writer = readers.Lance(3, 0)
+			d.Indexes = slices.Clone(d.Indexes)
+			d.Indexes[0].UUID = "merged"
+			w.history.Split = d.Version + 1
+		})
+
+		w.expect(hour, "check t", 1)
 	})
 }
 

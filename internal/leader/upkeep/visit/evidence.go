@@ -3,6 +3,7 @@ package visit
 import (
 	"cmp"
 	"context"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"time"
@@ -53,6 +54,23 @@ func (v *Visit) writerDue(plan planner.Plan, audit bool) bool {
 func (v *Visit) upsertsDue(plan planner.Plan) bool {
 	d := v.Input.Manifest
 	return plan.IndexesKey && d.Version != v.History.Version && (v.History.Version == 0 || d.DeadColumns)
+}
+
+// splitDue reports whether to look for an old application's optimize() of an index that must keep its partitions. The versions of
+// its segments do not show that, and a cleanup may remove the evidence.
+func (v *Visit) splitDue(plan planner.Plan, previous Cache) bool {
+	if plan.Status == nil || previous.Version == v.Input.Manifest.Version || previous.indexSum == v.indexSum {
+		return false
+	}
+	isUnsplit := func(x job.IndexStatus) bool { return x.Quality.IsUnsplit() }
+	return v.Input.Manifest.Writer.Before(inspect.HeedsPartitionSize) && slices.ContainsFunc(plan.Status.Indexes, isUnsplit)
+}
+
+func checksumOf(segments []lance.Index) (sum uint32) {
+	for _, x := range segments {
+		sum += crc32.ChecksumIEEE([]byte(x.UUID))
+	}
+	return sum
 }
 
 // rollbackDue reports whether to look for a restore(), which may have discarded the version in which a job has found something wrong.

@@ -39,7 +39,8 @@ func (v *Visit) reconcile() (*planner.Plan, error) {
 	plan := v.weighKept(v.planUnderHolds(v.plan))
 	due := planner.Candidates(plan.Tasks, v.ReadAt)
 	files := v.auditDue(len(due) > 0)
-	history := v.historyDue(plan, due) || v.writerDue(plan, files) || v.upsertsDue(plan) || v.rollbackDue(plan)
+	v.indexSum = checksumOf(v.Input.Manifest.Indexes)
+	history := v.splitDue(plan, previous) || v.historyDue(plan, due) || v.writerDue(plan, files) || v.upsertsDue(plan) || v.rollbackDue(plan)
 	if files || history {
 		v.forJob = v.forJob || len(due) > 0 && v.inspected.IsZero()
 		if err := v.inspect(files, history); err != nil {

@@ -36,7 +36,8 @@ type Cache struct {
 	searched       int64     // the newest version that was read for late deletes
 	weighed        time.Time // when it was last read what its holders keep
 	weighedVersion int64
-	Compacted      bool // only then are they read
+	indexSum       uint32 // of the UUIDs of its index segments
+	Compacted      bool   // only then are they read
 	planner.Evidence
 	spared    time.Time // what the next reading takes for SparedSince at the latest
 	Mismatch  Mismatch
