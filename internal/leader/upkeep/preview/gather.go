@@ -166,6 +166,8 @@ func noTable(rule *rule.Rule, names []string) reason.Reason {
 		return why.Then(remedy.Do("for the tables in that folder and below, write " + folder + "**"))
 	case meant != "":
 		return why.Then(remedy.Do("the nearest name is " + meant))
+	case len(names) > 0:
+		return why.Then(remedy.Do("correct the pattern, unless you expect such a table"))
 	}
 	return why.Then(remedy.Step{}) // it may wait for the first one
 }
