@@ -422,13 +422,18 @@ def test_a_fragment_of_one_file_without_the_rows_is_not_copied(tmp_path):
         ("try_cast(`id` * 2 as SmallInt) != 5", True),
         ("label::int = 1", True),
         ("label NOT IN (1, 2) OR `label` NOT IN (3, 4)", True),
+        ("label = 100 + (100)", True),
+        ("score >= 1e-50", True),
+        ("coalesce(price, 8.05) != 8.05", True),
+        ("score >= 1e-5 AND id - 1 IN (0, -2) AND price = 8.05 AND text != '1 + 1'", False),
         ("TRY_CAST(customer AS INT) = 5 AND id > 3", False),
         ("CAST(id AS STRING) = '7' AND label = CAST('1' AS INT)", False),
         ("id IN (1, 2) AND label IN (1, 2) OR text = 'id IN (3), CAST(id AS INT)'", False),
     ],
 )
 def test_a_filter_that_lance_can_misread_is_refused(tmp_path, where, is_refused):
-    uri = lance.write_dataset(customers(20), tmp_path).uri
+    rows = customers(20).append_column("score", pa.repeat(pa.scalar(0.5, pa.float32()), 20))
+    uri = lance.write_dataset(rows.append_column("price", pa.repeat(decimal.Decimal("8.05"), 20)), tmp_path).uri
     ended = job(uri, "FIND", where)
     assert (ended["outcome"] == Outcome.REFUSED) == is_refused == ("the wrong rows" in ended["message"]), ended
 
