@@ -9,7 +9,7 @@ LANCEDB_NODE := 0.42.1
 $(BIN)/twins/lancedb-%/done:
 	@echo 'Installing lancedb $* into $(@D:$(CURDIR)/%=%) (once)'
 	$(if $(filter 0.15.%,$*),'$(OLDER_PYTHON)',python3) -m venv --clear '$(@D)'
-	'$(@D)/bin/pip' install --quiet --disable-pip-version-check --no-compile lancedb==$* numpy $(if $(filter 0.21.%,$*),pandas) $(if $(filter 0.15.%,$*),pandas "pyarrow<19")
+	'$(@D)/bin/pip' install --quiet --disable-pip-version-check lancedb==$* numpy $(if $(filter 0.21.%,$*),pandas) $(if $(filter 0.15.%,$*),pandas "pyarrow<19")
 	touch '$@'
 
 NPM_INSTALL = npm install --silent --no-audit --no-fund --ignore-scripts --prefix '$(@D)'

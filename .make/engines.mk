@@ -14,7 +14,7 @@ install-engines: $(ENGINES) ## Install Spark, Daft, Ray and DuckDB into bin/engi
 # A new checkout has new dates, which alone are no reason to download gigabytes again.
 $(BIN)/engines/%/done: $(ENGINES_SOURCE)/requirements/%.txt
 	cmp --silent '$<' '$@' || { '$(OLDER_PYTHON)' -m venv --clear '$(@D)' && \
-		'$(@D)/bin/pip' install --quiet --disable-pip-version-check --no-compile --requirement '$<'; }
+		'$(@D)/bin/pip' install --quiet --disable-pip-version-check --requirement '$<'; }
 	cp '$<' '$@'
 
 # Spark has the other libraries that its connector needs, and breaks with the connector's releases of them.
