@@ -6,6 +6,7 @@ import time
 
 from lance import LanceOperation
 
+from engine.safety import rhythm
 from robustness import Failed, batch, present, reading, require, values
 from robustness.checks.rows import compare, rows_differ
 from robustness.client import Client
@@ -21,6 +22,7 @@ VECTOR_SIZE = ("field", "vector.arrow.fixed-size-list.size")  # which a backfill
 LEAST_BATCHES = 5
 MOST_BATCHES = 12
 LEAST_COMPACTIONS = 2
+LONGEST_FIRST_PAUSE = 0.6 * rhythm.STOPPED  # until pauses recur, a longer silence is taken for the writer's end
 
 
 def effect_of(table: Table, kind: str) -> Effect:
@@ -160,7 +162,8 @@ def batches(table: Table, busy: int, pause: int, **flags: object) -> None:
                 rules.rule(table, **flags)
             if number >= LEAST_BATCHES - 1 and compactions(table) >= LEAST_COMPACTIONS:
                 return
-            time.sleep(pause * took / busy)
+            silence = pause * took / busy
+            time.sleep(silence if number >= rhythm.RECURRING else min(silence, LONGEST_FIRST_PAUSE))
     raise Failed("the table is not compacted in the pauses", table.driver.show(table)["next"])
 
 
