@@ -24,10 +24,7 @@ await_leader() {
 
 say "Starting three masters, and the stub in place of a worker"
 # The members must know each other's Raft ports before they start.
-read -ra ports < <(python3 -c '
-import socket
-held = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]
-print(*(s.getsockname()[1] for s in held))')
+read -ra ports < <(python3 deploy/demo/ports.py 3)
 for i in 1 2 3; do
   start "m$i" "$master" serve --node-id "m$i" --data-dir "$work/m$i" --http-listen 127.0.0.1:0 --report-listen 127.0.0.1:0 \
     --raft-listen "127.0.0.1:${ports[i - 1]}" --cluster-members "m1=127.0.0.1:${ports[0]},m2=127.0.0.1:${ports[1]},m3=127.0.0.1:${ports[2]}"

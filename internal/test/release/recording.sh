@@ -3,6 +3,8 @@
 unset "${!LANCEMASTER_@}"
 export PATH=$programs:$PATH AWS_EC2_METADATA_DISABLED=true
 
+ports_script=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../../../deploy/demo/ports.py")
+
 # The state holds this path, so it is the same on every machine.
 scratch=/tmp/lancemaster-release
 mkdir "$scratch"
@@ -37,9 +39,4 @@ while rest := rest.lstrip():
 }
 
 # ports prints some free ones.
-ports() {
-  "$python" -c '
-import socket, sys
-sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(int(sys.argv[1]))]
-print(*(s.getsockname()[1] for s in sockets))' "$1"
-}
+ports() { "$python" "$ports_script" "$1"; }

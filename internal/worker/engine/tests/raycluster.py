@@ -12,7 +12,7 @@ import json
 import os
 import secrets
 import signal
-import socket
+import subprocess
 import sys
 import tempfile
 import threading
@@ -68,8 +68,7 @@ def autoscaling(address: str) -> dict[str, object]:
 
 
 def main(folder: str, single: bool) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    port = int(subprocess.check_output([sys.executable, Path(__file__).parents[4] / "deploy/demo/ports.py", "1"]))
     address = f"127.0.0.1:{port}"
     client = CLIENT | {"RAY_AUTH_TOKEN": secrets.token_hex(32)}
     os.environ.update(client | SERVER | {"RAY_TMPDIR": folder, "PYTHONPATH": str(Path(__file__).parent)})
