@@ -130,6 +130,17 @@ func TestAGoneTableIsNoSilentMaster(t *testing.T) {
 	b.see("/tables/lake/items", 404, `<main id="main"`, "there is no such folder") // which the script shows in place of the table
 }
 
+func TestAGoneTableKeepsItsJobsAndOffersNoNewOne(t *testing.T) {
+	b := openOnCopy(t)
+	b.send("/do/optimize", url.Values{"table": {"lake/items"}}, 200)
+	b.see("/tables/lake/items", 200, "/do/verify")
+	if err := os.RemoveAll(b.root + "/items.lance"); err != nil {
+		t.Fatal(err)
+	}
+	b.see("/tables/lake/items", 200, "there is no such folder", `href="/jobs/1"`)
+	b.lacks("/do/verify")
+}
+
 func TestSuggestedCommandsCallTheSameMaster(t *testing.T) {
 	b := openOnCopy(t)
 	for host, flag := range map[string]string{

@@ -81,6 +81,9 @@ func (t *table) Problems() (list report.Findings) {
 	return list
 }
 
+// IsGone reports whether only the table's jobs are left.
+func (t *table) IsGone() bool { return t.Unread != nil && t.Unread.Status == http.StatusNotFound }
+
 // OwnRule is the pattern of a rule for this table alone.
 func (t *table) OwnRule() string { return rule.OnlyTable(t.Name) }
 

@@ -85,7 +85,7 @@ var defs = []Def{
 		func(s *Settings) *bool { return &s.UpkeepPaused }),
 	number("upkeep.requests_per_second", "50", 1, 10_000, "requests per second to object stores for finding and polling tables, per 10,000 tables up to 100,000",
 		func(s *Settings) *int { return &s.UpkeepRequests }),
-	words("webhook.events", allEvents, webhookEvents, "the events that the webhook gets: "+strings.Join(webhookEvents, ", ")+"; the default stands for all",
+	words("webhook.events", allEvents, webhookEvents, "the events that the webhook gets: "+strings.Join(webhookEvents, ", ")+"; the default value selects all of them, although it lists only four",
 		func(s *Settings) *string { return &s.WebhookEvents }),
 	plain("webhook.secret", "the key that signs the webhook's messages, as file:PATH or env:NAME on each master",
 		reference, func(s *Settings) *string { return &s.WebhookSecret }),
