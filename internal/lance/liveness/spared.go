@@ -45,8 +45,8 @@ func (p *Plan) Spared() (s Spared) {
 			counted = append(counted, fmt.Sprintf("%s (%d)", sparer.words, len(versions)))
 		}
 	}
-	if len(words) > 1 {
-		words = counted
+	if last := len(counted) - 1; last > 0 {
+		words = []string{strings.Join(counted[:last], ", "), counted[last]}
 	}
 	s.For = strings.Join(words, " and ")
 	return s
