@@ -8,7 +8,7 @@ type collector struct{ c *Cluster }
 
 var (
 	descMembers = prometheus.NewDesc("lancemaster_members", "Members of the Raft configuration, by whether they vote.", []string{"voter"}, nil)
-	descUp      = prometheus.NewDesc("lancemaster_member_up", "1 while another member answers, and has its registered data directory.", []string{"member"}, nil)
+	descUp      = prometheus.NewDesc("lancemaster_member_up", "1 while another member answers, and still uses the data directory that it registered with.", []string{"member"}, nil)
 	descClock   = prometheus.NewDesc("lancemaster_member_clock_offset_seconds", "How far this master's wall clock is ahead of another member's.", []string{"member"}, nil)
 	descApplied = prometheus.NewDesc("lancemaster_member_applied_index", "The last applied Raft index that another member has reported.", []string{"member"}, nil)
 	descAgree   = prometheus.NewDesc("lancemaster_clock_agrees", "1 while this master's clock is within a minute of a majority of the masters.", nil, nil)

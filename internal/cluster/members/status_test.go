@@ -257,7 +257,7 @@ lancemaster_member_applied_index{member="c"} 7
 # HELP lancemaster_member_clock_offset_seconds How far this master's wall clock is ahead of another member's.
 # TYPE lancemaster_member_clock_offset_seconds gauge
 lancemaster_member_clock_offset_seconds{member="b"} -90
-# HELP lancemaster_member_up 1 while another member answers, and has its registered data directory.
+# HELP lancemaster_member_up 1 while another member answers, and still uses the data directory that it registered with.
 # TYPE lancemaster_member_up gauge
 lancemaster_member_up{member="b"} 1
 lancemaster_member_up{member="c"} 0

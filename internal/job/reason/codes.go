@@ -30,7 +30,7 @@ var (
 		"upgrade the application, or drop the index")
 	SearchesScan = define("SEARCHES_SCAN", "the application's searches scan the table, although it has an index",
 		"restart your application, or see the cause with", "table", "show", remedy.Table)
-	RecallLow = define("RECALL_LOW", "an index is below its recall target or has lost recall, or would with its new rows",
+	RecallLow = define("RECALL_LOW", "an index's recall is below target or has dropped, or indexing the new rows would cause that",
 		"see why it is not rebuilt with", "table", "show", remedy.Table)
 	RecallPoor = define("RECALL_POOR", "an index without a target has a recall below 0.9",
 		"name its column in the rule with --index, and add --recall 0.95")
@@ -52,9 +52,9 @@ var (
 		"upgrade the worker, with the pylance that it asks for")
 	UnsupportedLevel = define("UNSUPPORTED_LEVEL", "the cluster's feature level is too low",
 		"upgrade every master")
-	Invalid = define("INVALID", "a parameter does not fit",
+	Invalid = define("INVALID", "a parameter is invalid",
 		"correct the request or the rule")
-	Column = define("COLUMN", "the column is missing, or does not take this index",
+	Column = define("COLUMN", "the column is missing, or cannot have this index type",
 		"see the columns with", "table", "inspect", remedy.Table)
 	TooFewRows = define("TOO_FEW_ROWS", "the column has too few values for this index",
 		"add rows, or choose another index type")
@@ -68,25 +68,25 @@ var (
 		"stop or upgrade that program, then create the index again")
 	IndexOfApplication = define("INDEX_OF_APPLICATION", "the application keeps replacing this index",
 		"take it out of the rule, or have the application build it only once")
-	RebuildNeeded = define("REBUILD_NEEDED", "the index needs a rebuild that nobody has asked for",
+	RebuildNeeded = define("REBUILD_NEEDED", "the index needs a rebuild, which the rule does not ask for",
 		"rebuild it with --replace, or give the rule --recall")
 	OpenHandles = define("OPEN_HANDLES", "the work would break the application's open handles",
-		"once it refreshes its handles, give the rule --fresh-handles")
+		"once the application refreshes its handles, give the rule --fresh-handles")
 	NotCompactable = define("NOT_COMPACTABLE", "a compaction cannot improve the fragments",
 		"write the table again, or give the rule --never compact")
 	DeferredRemap = define("DEFERRED_REMAP", "a compaction with defer_index_remap cannot be finished",
 		"compact with the program that began it, and give the rule --never compact")
-	AutoCleanup = define("AUTO_CLEANUP", "a commit would have the table delete versions that must stay",
+	AutoCleanup = define("AUTO_CLEANUP", "a commit would trigger the table's auto-cleanup, which would delete versions that must stay",
 		"switch lance.auto_cleanup off")
 	MemWAL = define("MEM_WAL", "the change would break the writers of the table's MemWAL",
 		"keep the MemWAL and the indexes that it maintains as they are")
-	ForeignFiles = define("FOREIGN_FILES", "the job would break files that are not the table's own",
+	ForeignFiles = define("FOREIGN_FILES", "the job would break files that Lance does not manage, or that another table may share",
 		"give the table folders that nothing else uses")
 	FileOwner = define("FILE_OWNER", "the table belongs to another user",
 		"run the worker as that user")
 	ManagedVersions = define("MANAGED_VERSIONS", "a REST catalog manages the table's versions",
 		"maintain the table through that catalog")
-	PreviewFailed = define("PREVIEW_FAILED", "the change failed its test in a clone",
+	PreviewFailed = define("PREVIEW_FAILED", "the change failed a test before its commit",
 		"", "verify", remedy.Table, "--read-data")
 	NotErased = define("NOT_ERASED", "something may still hold deleted or overwritten values",
 		"remove what the message names, and erase again")
@@ -105,11 +105,11 @@ var (
 	DeadlineExceeded = define("DEADLINE_EXCEEDED", "the job did not end in time",
 		"give it a longer deadline, or raise the setting dispatch.execute_deadline")
 	CommitConflict = define("COMMIT_CONFLICT", "other writers committed first",
-		"try again when the table is quieter, as a rule does by itself")
+		"retry when the table has fewer writes; a rule retries automatically")
 	TableChanged = define("TABLE_CHANGED", "the table, column or index has changed since the job was planned",
-		"submit a new job, as a rule does by itself")
+		"submit a new job; a rule does so automatically")
 	WorkerLost = define("WORKER_LOST", "the worker stopped or fell silent",
-		"see its log, and", "worker", "list")
+		"read the worker's log, and check", "worker", "list")
 	NotAccepted = define("NOT_ACCEPTED", "no backend accepted the job",
 		"start a worker that can do it, and retry the job")
 	OutcomeUnknown = define("OUTCOME_UNKNOWN", "it is not known whether the job changed the table",
@@ -117,7 +117,7 @@ var (
 	Cancelled = define("CANCELLED", "somebody cancelled the job", "")
 	Failed    = define("FAILED", "the job failed",
 		"remove the cause that the error names, and retry the job")
-	LastingError = define("LASTING_ERROR", "the same error came twice on the same version, so a retry will not help",
+	LastingError = define("LASTING_ERROR", "the same error occurred twice on the same table version, so a retry will not help",
 		"remove the cause that the error names, or look for a damaged file with", "verify", remedy.Table, "--read-data")
 )
 
@@ -125,7 +125,7 @@ var (
 var (
 	NoWorker = define("NO_WORKER", "no worker takes jobs",
 		"start one with", "worker")
-	Paused = define("PAUSED", "an operator has halted all work",
+	Paused = define("PAUSED", "maintenance or dispatch is paused",
 		"see how to resume with", "doctor")
 	RuleForbids = define("RULE_FORBIDS", "the rule forbids this work",
 		"to allow it, change the rule's --never")
@@ -133,16 +133,16 @@ var (
 		"wait, or change the rule's --hours")
 	SpaceBudget = define("SPACE_BUDGET", "maintenance has spent the table's space budget",
 		"wait for the next cleanup")
-	ReadBudget    = define("READ_BUDGET", "checks have spent the table's budget of reads", "")
-	DeletionsHeld = define("DELETIONS_HELD", "the journal was restored or is behind, so its rules delete nothing until they are confirmed",
+	ReadBudget    = define("READ_BUDGET", "checks have used up the table's read budget", "")
+	DeletionsHeld = define("DELETIONS_HELD", "the journal was restored or is outdated, so rules delete nothing until you confirm them",
 		"repeat the lost changes of rules, then see what would be deleted", "rule", "confirm")
-	Interval       = define("INTERVAL", "the same work was done a short while ago", "")
+	Interval       = define("INTERVAL", "the minimum interval since the last job of this kind has not passed", "")
 	TableBusy      = define("TABLE_BUSY", "the work waits until the table is quiet", "")
-	TableHeld      = define("TABLE_HELD", "a batch job holds the table, and the work waits until that has ended", "")
+	TableHeld      = define("TABLE_HELD", "the work waits until a batch job's hold on the table ends", "")
 	OtherWorkFirst = define("OTHER_WORK_FIRST", "other work on the table comes first", "")
-	NotWorthwhile  = define("NOT_WORTHWHILE", "the work does not pay yet", "")
-	JobUndone      = define("JOB_UNDONE", "somebody has undone this work",
+	NotWorthwhile  = define("NOT_WORTHWHILE", "the work would still gain too little", "")
+	JobUndone      = define("JOB_UNDONE", "a user undid this work, so the rule does not repeat it",
 		"do it again yourself, or change the rule")
-	RunEnded = define("RUN_ENDED", "the run ended first",
+	RunEnded = define("RUN_ENDED", "the run ended before this work was done",
 		"run it again, or give it a longer --timeout")
 )

@@ -92,9 +92,9 @@ func newCollector(m *Monitor) *collector {
 		info:     prometheus.NewDesc("lancemaster_backend_info", "Always 1. The labels give each backend's address. Only on the leader.", []string{"backend_id", "address"}, nil),
 		online:   prometheus.NewDesc("lancemaster_backends_online", "Workers and backends that answer the leader's heartbeats. Only on the leader.", nil, nil),
 		up:       d("up", "1 while the backend answers heartbeats. A worker that was stopped on purpose has no series. Only on the leader."),
-		age:      d("heartbeat_age_seconds", "Time since the backend's last successful heartbeat in this term, or else since the first attempt. Only on the leader."),
+		age:      d("heartbeat_age_seconds", "Time since the backend's last successful heartbeat under this leader, or else since the first attempt. Only on the leader."),
 		expiry:   d("certificate_expiry_timestamp_seconds", "When the backend's certificate or its CA expires. Only on the leader."),
-		failures: d("heartbeat_failures_total", "The backend's failed heartbeats in this term. Only on the leader."),
+		failures: d("heartbeat_failures_total", "The backend's failed heartbeats under this leader. Only on the leader."),
 	}
 }
 

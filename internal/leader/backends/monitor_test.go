@@ -389,14 +389,14 @@ func TestMetrics(t *testing.T) {
 		}
 		f.start(1)
 		advance(5500 * time.Millisecond)
-		want := `# HELP lancemaster_backend_heartbeat_age_seconds Time since the backend's last successful heartbeat in this term, or else since the first attempt. Only on the leader.
+		want := `# HELP lancemaster_backend_heartbeat_age_seconds Time since the backend's last successful heartbeat under this leader, or else since the first attempt. Only on the leader.
 # TYPE lancemaster_backend_heartbeat_age_seconds gauge
 lancemaster_backend_heartbeat_age_seconds{backend_id="1"} 0.5
 lancemaster_backend_heartbeat_age_seconds{backend_id="2"} 5.5
 lancemaster_backend_heartbeat_age_seconds{backend_id="3"} 5.5
 lancemaster_backend_heartbeat_age_seconds{backend_id="4"} 5.5
 lancemaster_backend_heartbeat_age_seconds{backend_id="5"} 5.5
-# HELP lancemaster_backend_heartbeat_failures_total The backend's failed heartbeats in this term. Only on the leader.
+# HELP lancemaster_backend_heartbeat_failures_total The backend's failed heartbeats under this leader. Only on the leader.
 # TYPE lancemaster_backend_heartbeat_failures_total counter
 lancemaster_backend_heartbeat_failures_total{backend_id="1"} 0
 lancemaster_backend_heartbeat_failures_total{backend_id="2"} 2

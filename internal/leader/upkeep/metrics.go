@@ -27,7 +27,7 @@ func newMetrics() *metrics {
 			Name: "lancemaster_upkeep_requests_total", Help: "Requests to stores and disks for polling tables.",
 		}),
 		storeRequests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "lancemaster_upkeep_store_requests_total", Help: "Requests to object stores for polling tables, by the kind that determines their price.",
+			Name: "lancemaster_upkeep_store_requests_total", Help: "Requests to object stores for polling tables, by billing class.",
 		}, []string{"kind"}),
 		freed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "lancemaster_upkeep_freed_bytes_total", Help: "Bytes that cleanups have freed.",
@@ -75,24 +75,24 @@ var (
 	failedDesc  = gauge("unreadable_tables", "Tables that could not be read at their last poll. Only on the leader.")
 	wrongDesc   = gauge("wrong_tables", "Tables that need attention: their rule cannot maintain them until somebody acts. Only on the leader.")
 	rowsDesc    = gauge("unindexed_rows", "Unindexed rows of all tables under a rule. Only on the leader.")
-	overdueDesc = gauge("overdue_seconds", "The longest time by which an index exceeds its rule's lag. Only on the leader.")
+	overdueDesc = gauge("overdue_seconds", "The longest time that rows have stayed unindexed beyond their rule's lag. Only on the leader.")
 	waitingDesc = gauge("waiting_tables", "Tables with work that is due and waits for a worker, or for another job. Only on the leader.")
 	stalledDesc = gauge("stalled_seconds", "How long polls or jobs have been due without any progress. Only on the leader.")
 	worstRows   = gauge("table_unindexed_rows", "Unindexed rows of the 20 worst tables. Only on the leader.", "table")
-	worstLag    = gauge("table_overdue_seconds", "The time by which an index exceeds its rule's lag, for the 20 worst tables. Only on the leader.", "table")
+	worstLag    = gauge("table_overdue_seconds", "How long rows have stayed unindexed beyond the rule's lag, for the 20 worst tables. Only on the leader.", "table")
 
 	unreadDesc   = gauge("unread_tables", "Tables under a rule that this leader has yet to read, because they are new or were busy at a failover. Only on the leader.")
 	troubledDesc = gauge("troubled_tables", "Tables that need attention, are behind or have refused work. Only on the leader.", "reason")
-	troubleDesc  = gauge("table_trouble", "1 for each of the 20 worst tables of each reason code. Only on the leader.", "catalog", "table", "reason", "condition")
+	troubleDesc  = gauge("table_trouble", "1 for a table that needs attention, is behind or has refused work, up to 20 tables per reason. Only on the leader.", "catalog", "table", "reason", "condition")
 	catalogDesc  = gauge("catalog_trouble", "1 for a catalog whose tables cannot be listed, up to 20 catalogs per reason. Only on the leader.", "catalog", "reason")
 	delayedDesc  = gauge("delayed_tasks", "Maintenance tasks that are deferred or refused. Only on the leader.", "reason")
 	holdDesc     = gauge("hold_age_seconds", "Age of each of the 20 oldest holds. Only on the leader.", "hold", "holder", "tables")
 
 	observedDesc = gauge("observed_tables", "Tables under a rule whose calls lancemaster learn has observed. Only on the leader.")
 	callsDesc    = gauge("observed_calls", "Calls that lancemaster learn has observed. Only on the leader.", "kind", "indexed")
-	worstCalls   = gauge("table_observed_calls", "Observed calls of the 20 tables with the most unindexed calls. Only on the leader.", "table", "kind", "indexed")
-	lastCallDesc = gauge("table_last_call_timestamp_seconds", "When a kind of call was last observed, for the 20 tables with the most unindexed calls. Only on the leader.", "table", "kind")
-	builtDesc    = gauge("table_last_build_timestamp_seconds", "When the newest index was built, for the 20 tables with the most unindexed calls. Only on the leader.", "table")
+	worstCalls   = gauge("table_observed_calls", "Observed calls of the 20 tables with the most scans. Only on the leader.", "table", "kind", "indexed")
+	lastCallDesc = gauge("table_last_call_timestamp_seconds", "When a kind of call was last observed, for the 20 tables with the most scans. Only on the leader.", "table", "kind")
+	builtDesc    = gauge("table_last_build_timestamp_seconds", "When the newest index was built, for the 20 tables with the most scans. Only on the leader.", "table")
 
 	lowDesc    = gauge("low_recall_indexes", "Indexes whose recall is below target or has clearly dropped, or that return wrong rows or distances. Only on the leader.")
 	recallDesc = gauge("index_recall", "The last measured recall@10 of the 20 worst indexes. Only on the leader.", "table", "index")

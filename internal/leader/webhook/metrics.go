@@ -28,10 +28,10 @@ func newMetrics(s *Service) *metrics {
 			return 0
 		}),
 		refused: prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "lancemaster_webhook_refused_events", Help: "Events that the webhook has refused, and that are being retried.",
+			Name: "lancemaster_webhook_refused_events", Help: "Events that the webhook has rejected, and that are being retried.",
 		}, func() float64 { return float64(s.currentHealth().retries) }),
 		dropped: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "lancemaster_webhook_dropped_events_total", Help: "Events that were dropped because the webhook kept refusing them.",
+			Name: "lancemaster_webhook_dropped_events_total", Help: "Events that were dropped because the webhook kept rejecting them.",
 		}),
 	}
 	m.posts.WithLabelValues("accepted")
