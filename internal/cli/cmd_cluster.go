@@ -128,13 +128,14 @@ func (a *cli) clusterReopenCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "reopen",
 		Short: "End the quarantine after a restore or a recovery",
-		Long: `End the quarantine of a restored or recovered cluster. You must confirm two things that lancemaster cannot check:
+		Long: `End the quarantine that keeps a restored or recovered cluster from running jobs. You must confirm two things that
+lancemaster cannot check:
 
   1. Every master from before the restore is stopped for good. Such a master could still send jobs.
   2. At least 10 seconds after that, every backend was restarted. A backend could otherwise still change
      tables for the old masters.
 
-Admission stays closed and dispatch stays paused, so that you can look at the UNKNOWN jobs first.`,
+Afterwards, look at the UNKNOWN jobs, and then set admission.enabled=true and dispatch.paused=false.`,
 		Example: `  lancemaster cluster reopen --note "restored the backup of 03:00 after the fire"`,
 	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
 		if strings.TrimSpace(r.Note) == "" {

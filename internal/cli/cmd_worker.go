@@ -47,10 +47,12 @@ own machine. A worker that is offline for an hour is removed from the list.
 A worker needs Python 3.10 or newer, with NumPy and pylance ` + readers.Major(readers.Pylance) + `. With another pylance, the worker only checks
 indexes. Create its token with "lancemaster token create NAME --role worker".
 
-The masters must reach both ports of the worker. If the master is on the same machine, the worker listens only on
-loopback. Without TLS, such a worker serves only a master that runs as the worker's user, as root, or as the user
-who first received its token. If the master is on another machine, the worker listens on all addresses. Such a
-worker needs --trusted-network, or --tls-cert, --tls-key and --tls-ca with a certificate of the role worker.
+The masters must reach the worker's --port and --heartbeat-port. If the master is on the same machine, the worker
+listens only on loopback. Without TLS, such a worker serves only a master that runs as the worker's user, as root,
+or as the user who first received its token.
+
+If the master is on another machine, the worker listens on all addresses. Such a worker needs --trusted-network, or
+--tls-cert, --tls-key and --tls-ca with a certificate of the role worker.
 
 With --health-port, /readyz answers 200 once the masters have accepted and reached the worker. An outage of the
 masters fails neither /readyz nor /livez.

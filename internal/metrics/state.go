@@ -57,7 +57,7 @@ func NewState(from StateReader, now func() time.Time) prometheus.Collector {
 		admission:   d("admission_enabled", "1 while the setting admission.enabled is true."),
 		paused:      d("dispatch_paused", "1 while the setting dispatch.paused is true."),
 		quarantined: d("quarantined", "1 after a restore or a recovery, until an operator reopens the cluster."),
-		held:        d("deletions_held", "1 after a restore or a recovery, until an operator confirms the rules."),
+		held:        d("deletions_held", "1 while rules may delete nothing: from a restore or a recovery until somebody runs lancemaster rule confirm."),
 		level:       d("feature_level", "The cluster's feature level; 0 until the cluster is formed."),
 		incarnation: d("incarnation", "1 once the cluster is formed, and one more after each restore or recovery."),
 		applied:     d("raft_applied_index", "Raft index of the newest entry applied to the state."),

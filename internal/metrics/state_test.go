@@ -151,7 +151,7 @@ lancemaster_backends{state="draining"} 1
 # HELP lancemaster_catalogs Registered catalogs.
 # TYPE lancemaster_catalogs gauge
 lancemaster_catalogs 1
-# HELP lancemaster_deletions_held 1 after a restore or a recovery, until an operator confirms the rules.
+# HELP lancemaster_deletions_held 1 while rules may delete nothing: from a restore or a recovery until somebody runs lancemaster rule confirm.
 # TYPE lancemaster_deletions_held gauge
 lancemaster_deletions_held 0
 # HELP lancemaster_dispatch_paused 1 while the setting dispatch.paused is true.
