@@ -23,5 +23,5 @@ $(BIN)/applications/vectordb-%/done:
 	touch '$@'
 
 .PHONY: applications-sample
-applications-sample: ## The same for LanceDB itself and one library, and one lesson (npm)
-	$(MAKE) applications APPLICATIONS='lancedb langchain lancedb-0.25.3' ONLY='^(readme|recipe)-(lancedb|langchain)$$$$|^learn-payload'
+applications-sample: ## The same for LanceDB itself, one library, one old client and one lesson (npm)
+	$(MAKE) applications APPLICATIONS='lancedb langchain lancedb-0.25.3 node-0.15.0' ONLY='^(readme|recipe)-(lancedb|langchain|anythingllm)$$$$|^learn-payload'
