@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -21,7 +22,7 @@ func TestADriftingTableKeepsItsTargetAndASteadyOneItsIndex(t *testing.T) {
 	const rows, target = "12000", 0.9
 	for name, c := range map[string]struct {
 		topic  string
-		builds int
+		builds int64
 	}{"steady": {"0", 1}, "drifting": {"5", 2}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -36,12 +37,7 @@ func TestADriftingTableKeepsItsTargetAndASteadyOneItsIndex(t *testing.T) {
 			tb.drift("add", c.topic, rows)
 			q := tb.awaitMeasured(24_000)
 
-			builds := 0
-			for _, s := range q.History {
-				if s.Built {
-					builds++
-				}
-			}
+			builds := tb.builds()
 			found, err := strconv.ParseFloat(tb.drift("recall", c.topic), 64)
 			if reported, _ := q.Recall(); err != nil || builds != c.builds || found < target || reported < target {
 				t.Errorf("after %d builds queries have a recall of %v (%v), and %v is reported", builds, found, err, reported)
@@ -55,6 +51,23 @@ func TestADriftingTableKeepsItsTargetAndASteadyOneItsIndex(t *testing.T) {
 			}
 		})
 	}
+}
+
+// builds counts how often an index was trained: by a build, or by an optimize whose new rows would have missed the target.
+func (tb *table) builds() (n int64) {
+	tb.t.Helper()
+	var list api.Jobs
+	if err := json.Unmarshal([]byte(tb.answer("job", "list", "--state", "committed")), &list); err != nil {
+		tb.t.Fatal(err)
+	}
+	for _, j := range list.Jobs {
+		tb.t.Logf("job %d: %s", j.ID, j.Result.Message)
+		if j.Spec.Mutation.Builds() {
+			n++
+		}
+		n += j.Result.Figures.Get("indexes_rebuilt")
+	}
+	return n
 }
 
 func (tb *table) drift(command string, args ...string) string {
