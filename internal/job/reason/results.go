@@ -2,7 +2,7 @@ package reason
 
 // What a worker remarks on a job that it has done.
 var (
-	CheckLimits = define("CHECK_LIMITS", "this verification cannot find every kind of damage", "")
+	CheckLimits = define("CHECK_LIMITS", "no verification of this kind finds all damage", "")
 	NotChecked  = define("NOT_CHECKED", "a part of the table or of the index was not checked", "")
 	CopyUseless = define("COPY_USELESS", "the backup has none of the damaged files",
 		"give --from another copy")
