@@ -69,7 +69,7 @@ class Kept:
     postponed: Message | None = None  # why others stay
     for_recovery: dict[int, Message] = field(default_factory=dict)  # see recoverable.py and evidence.py
     undeleted: list[tuple[float, Message]] = field(default_factory=list)  # open late deletes, with their times
-    returned: list[str] = field(default_factory=list)  # files of dropped rows; they would outlast a tag that has them
+    returned: dict[str, Message] = field(default_factory=dict)  # files of dropped rows, which outlast a tag of theirs
 
 
 def version_has_values(plan: Plan, version: int, newest: set[str]) -> bool:
@@ -91,6 +91,7 @@ class Remnants:
         self.versions = sorted(version for version, path in plan.manifests.items() if path not in removed)
         self.newest = newest_units(plan)
         self.branches = self._read_branches()
+        self.recoveries_named: list[Message] = []  # with the versions of the present removal
         self.external_bases: list[str] = []  # that were seen to have files which Lance has not written
 
     def of(self, removal: Removal) -> list[Message]:
@@ -181,7 +182,8 @@ class Remnants:
         unpinned = with_values - pinned
         lent = with_values.intersection(request.keep_versions)
         recoveries = self.why.for_recovery
-        for why in dict.fromkeys(recoveries[version] for version in sorted(with_values & recoveries.keys())):
+        self.recoveries_named = [recoveries[version] for version in sorted(with_values & recoveries.keys())]
+        for why in dict.fromkeys(self.recoveries_named):
             yield replace(why, code=Reason.NOT_ERASED).after("old versions stay, since the cleanup has ")
         yield from self.of_protections(unpinned - lent - recoveries.keys(), with_values)
         if any(version_has_values(self.plan, v, self.newest) for v in old if v >= self.why.retained):
@@ -285,7 +287,8 @@ class Remnants:
         if roots := {root for path in left[Kind.UNLISTED] for root in self.census.unlisted_with(path)}:
             what = f"{listed('the detached or staged version', list(roots))} may keep removed values"
             yield lasting(what, "delete that manifest once no program needs it, and erase again with --orphan-age 1s")
-        if paths := sorted({*left[Kind.RECOVERABLE], *filter(removal.may_be_in, self.why.returned)}):
+        returned = [path for path, why in self.why.returned.items() if why not in self.recoveries_named]
+        if paths := sorted({*left[Kind.RECOVERABLE], *filter(removal.may_be_in, returned)}):
             what = f"{listed('the file', paths)} has rows that a repair has dropped"
             yield lasting(what, "read those that you need, and then delete it")
         if paths := left[Kind.UNREAD]:

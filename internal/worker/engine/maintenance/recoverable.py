@@ -18,7 +18,7 @@ from engine.safety.plan import Plan
 class Recoverable:
     notices: list[Message] = field(default_factory=list)
     versions: dict[int, Message] = field(default_factory=dict)  # that stay, each with its notice
-    files: list[str] = field(default_factory=list)
+    files: dict[str, Message] = field(default_factory=dict)  # likewise
 
 
 def keep(plan: Plan) -> Recoverable:
@@ -31,7 +31,7 @@ def keep(plan: Plan) -> Recoverable:
     for one in plan.ask("returned", paths=whole).get("recoveries", ()):
         why = notice(one["files"], one["job"], one["before"], one["undoable"])
         found.notices.append(why)
-        found.files += one["files"]
+        found.files |= dict.fromkeys(one["files"], why)
         found.versions |= dict.fromkeys(one["versions"], why)
     return found
 
