@@ -177,7 +177,8 @@ def test_only_readers_that_handle_them_get_several_segments(tmp_path, reader, ta
     lance.write_dataset(rows(ROWS), uri, **table)
     build(uri)
     append(uri)
-    assert keep(uri, "OPTIMIZE", oldest_reader=reader, merge_floor_bytes=1)["figures"]["rows_indexed"] == 50
+    keep(uri, "OPTIMIZE", oldest_reader=reader, merge_floor_bytes=1, accepts_client_bugs=True)
+    assert [index.num_rows_indexed for index in lance.dataset(uri).describe_indices()] == [ROWS + 50] * 2
     assert {name: len(ids) for name, ids in segments(uri).items()} == {"idx": scalar, "vectors": vector}
 
 
