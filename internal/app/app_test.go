@@ -48,7 +48,7 @@ func stop(t *testing.T, d *app.Single) {
 
 func dial(t *testing.T, d *app.Single) *client.Client {
 	t.Helper()
-	return apitest.Client(t, client.Config{Addresses: []string{d.Addrs().HTTP}})
+	return apitest.Client(t, client.Config{Addresses: []string{d.Addrs().HTTP}, Timeout: 5 * time.Minute}) // only against a hang
 }
 
 func demo(t *testing.T) intake.Submission {
